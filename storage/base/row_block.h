@@ -185,9 +185,11 @@ class RowBlock {
     return front_bytes() == front_bytes_of(other.value_bytes_, other.memo_room()) &&
            footprint() == footprint_of(front_bytes() + key_bytes_ + other.value_bytes_);
   }
-  /// Whether only the engine, the row cache and one tick hold the block, and the cache hides it. The
-  /// caller knows that those three hold it, and keeps the engine's readers away.
-  bool is_private() const { return cached() == Cached::kHidden && refs_.load() == 3; }
+  /// Whether the row cache hides the block, and only that cache, one tick and maybe the engine hold it.
+  /// The caller knows whether the engine does, and keeps the engine's readers away.
+  bool is_private(bool is_in_engine) const {
+    return cached() == Cached::kHidden && refs_.load() == (is_in_engine ? 3U : 2U);
+  }
   bool has_one_reference() const { return refs_.load() == 1; }
   /// Takes the value of `other`, which fits and which nobody else holds. Unless `other` is partial, it
   /// gets this block's old value. This block must be private, or have only the caller's reference.

@@ -4,14 +4,18 @@ syntropy_library(
           durability.cc
           engine.cc
           memory_divider.cc
+          logged/chain_writer.cc
           logged/commit_encoder.cc
           logged/dirty_iterator.cc
           logged/dirty_order.cc
           logged/dirty_set.cc
           logged/dirty_table.cc
+          logged/dirty_value.cc
           logged/log_format.cc
           logged/log_replay.cc
           logged/logged_engine.cc
+          logged/patch_chain.cc
+          logged/purge_guard.cc
           logged/segment_keys.cc
           logged/value_patch.cc
           logged/write_ahead_log.cc

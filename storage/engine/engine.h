@@ -51,6 +51,12 @@ enum class PriorValue : uint8_t {
 struct BlockChange {
   RowRef base;     // what the store has
   RowRef current;  // what it is to have; it may be a partial block over `base`
+  /// No PurgeFilter has been free to drop `base`, and none will be before the write has ended. This must
+  /// be true: the engine may then store only what differs from `base`.
+  bool is_base_kept = false;
+  /// `base` had to be read from the tables, and its cache has little room. It changes only what the
+  /// write costs.
+  bool is_base_cold = false;
   /// Set by write(): the stored block has taken the new value, and is `current` now. `base` has the old
   /// value then, unless it is partial.
   bool is_in_place = false;

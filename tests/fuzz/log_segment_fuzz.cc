@@ -1,7 +1,8 @@
 // Segments of the write-ahead log, as a start reads them, and the patches in them.
 //
 // Properties: replay never reads past the end, and gives a table or an error; a patch between any two
-// values gives the second one; compressed changes come back as they were.
+// values gives the second one; compressed changes come back as they were; a patch chain that a start
+// accepts can be applied to its base.
 
 #include <xxhash.h>
 
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "storage/engine/logged/log_replay.h"
+#include "storage/engine/logged/patch_chain.h"
 #include "tests/fuzz/check.h"
 #include "tests/support/apply_patch.h"
 #include "tests/support/memory_segments.h"
@@ -73,6 +75,15 @@ void check_patch(std::string_view before, std::string_view after) {
   SYNTROPY_CHECK(testing::apply_patch(&reader, &value) && reader.at_end() && value == after);
 }
 
+// A mutation never finds a base's checksum, so the steps follow the head of a true run.
+void check_chain(std::string_view base, std::string_view steps) {
+  std::string chain;
+  begin_chain_run(base, &chain);
+  chain += steps;
+  std::string value(base);
+  SYNTROPY_CHECK(!is_well_formed_chain(chain) || apply_chain(chain, &value));
+}
+
 }  // namespace
 }  // namespace syntropy
 
@@ -81,6 +92,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   syntropy::check_replay(input);
   syntropy::check_compression(input);
   syntropy::check_patch(input.substr(0, size / 2), input.substr(size / 2));
+  syntropy::check_chain(input.substr(0, size / 2), input.substr(size / 2));
   (void)syntropy::decode_checkpoint(input);
   return 0;
 }

@@ -68,10 +68,13 @@ TEST_F(ClusterSimulation, LongWritesStayWhole) {
 }
 
 TEST_F(ClusterSimulation, LongRowsChangeInPlace) {
+  uint64_t chained = 0;
   for (uint64_t seed = 1; seed <= quick_share(6); ++seed) {
     Simulation simulation({.seed = seed, .long_rows = true});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --long-rows --seed " << seed;
+    chained += simulation.figures().chained;
   }
+  EXPECT_GT(chained, 0u);
 }
 
 TEST_F(ClusterSimulation, ReplicasHaveTheBasesOfAllPatches) {

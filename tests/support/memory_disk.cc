@@ -5,17 +5,28 @@
 #include <cassert>
 #include <utility>
 
+#include "storage/engine/logged/patch_chain.h"
+
 namespace syntropy::testing {
 
 MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge)
     : random_(seed),
+      purge_(purge),
+      guard_(purge != nullptr ? std::make_shared<PurgeGuard>(*purge) : nullptr),
       options_{.buffer_bytes = uint64_t{4096} << random_.below(4),
                .bulk_bytes = 512,
                .background = false,
-               .purge = purge},
-      tables_(std::make_shared<MemoryEngine>(purge)) {
+               .purge = guard_},
+      tables_(std::make_shared<MemoryEngine>(guard_.get())) {
   const Status opened = open();
   assert(opened.ok());
+}
+
+uint64_t MemoryDisk::chained_bytes() const {
+  for (const auto& [name, value] : engine_->stats().more) {
+    if (name == "dirty_chained_bytes") return std::stoull(value);
+  }
+  return 0;
 }
 
 Status MemoryDisk::open() {
@@ -84,13 +95,18 @@ Status MemoryDisk::get_durable(std::string_view key, std::string* value) {
   }
   const DirtyEntry* const entry = durable_->find(XXH3_64bits(key.data(), key.size()), key);
   if (entry == nullptr) return tables_->get_durable(key, value);
+  if (entry->newest.is_chain != 0) {
+    Status read = tables_->get_durable(key, value);
+    if (read.ok()) apply_chain(entry->newest.row->value(), value);
+    return read;
+  }
   if (!entry->newest.row) return Status::not_found("no such key");
   value->assign(entry->newest.row->value());
   return {};
 }
 
 std::unique_ptr<MemoryDisk> MemoryDisk::copy() {
-  auto copy = std::make_unique<MemoryDisk>(random_.next(), options_.purge);
+  auto copy = std::make_unique<MemoryDisk>(random_.next(), purge_);
   const std::unique_ptr<EngineBatch> batch = copy->tables().new_batch();
   const std::unique_ptr<EngineIterator> at = engine_->iterate({}, {}, nullptr);
   for (at->seek({}); at->valid(); at->next()) {

@@ -31,6 +31,8 @@ class MemoryDisk {
   uint64_t dirty_bytes() const {
     return engine_->stats().memtable_bytes - tables_->stats().memtable_bytes;
   }
+  /// Of the rows for which the active segment has patch chains.
+  uint64_t chained_bytes() const;
 
   /// Starts the engine on a disk that works; nothing if it is running. After an error it stays read-only.
   Status open();
@@ -52,6 +54,8 @@ class MemoryDisk {
   void open_read_only();
 
   SeededRandom random_;
+  const PurgeFilter* const purge_;
+  const std::shared_ptr<PurgeGuard> guard_;
   LoggedEngineOptions options_;
   const std::shared_ptr<MemoryEngine> tables_;
   const std::shared_ptr<MemorySegments> log_ = std::make_shared<MemorySegments>();

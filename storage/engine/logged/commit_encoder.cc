@@ -55,6 +55,7 @@ void CommitEncoder::encode(const DirtyChange& change) {
                  change.prior);
     return;
   }
+  if (change.chained != nullptr) return encode_chain(change);
   DirtyEntry& entry = *change.entry;
   const std::string_view value = change.block->value();
   const bool is_repeated = entry.is_staged != 0;
@@ -66,7 +67,7 @@ void CommitEncoder::encode(const DirtyChange& change) {
     change.erases ? commit_.erase_new(entry.key()) : commit_.put_new(entry.key(), value);
   } else if (change.erases) {
     commit_.erase(entry.number);
-  } else if (is_repeated || !entry.newest.row) {
+  } else if (is_repeated || !entry.newest.row || entry.newest.is_chain != 0) {
     commit_.put(entry.number, value);
   } else {
     const RowRef& before = entry.newest.row;
@@ -75,10 +76,22 @@ void CommitEncoder::encode(const DirtyChange& change) {
   }
 }
 
+void CommitEncoder::encode_chain(const DirtyChange& change) {
+  const DirtyEntry& entry = *change.entry;
+  const std::string_view chain = change.block->value();
+  if (entry.newest.sequence == 0) {
+    replay_work_ += kReplayWorkPerKey;
+    return commit_.chain_new(entry.key(), chain);
+  }
+  const std::string_view before = entry.newest.row->value();
+  const Splice appended{before.size(), 0, chain.substr(before.size())};
+  commit_.splice(entry.number, before, {&appended, 1});
+  replay_work_ += chain.size();  // a replay copies a chain as it grows, and checks it
+}
+
 void CommitEncoder::encode_patch(uint32_t number, const RowRef& before, const RowRef& after,
                                  PriorValue prior) {
-  const PatchSearch search =
-      prior == PriorValue::kSimilar ? PatchSearch::kThorough : PatchSearch::kQuick;
+  const PatchSearch search = patch_search_for(prior);
   const bool moves = after->is_partial()
                          ? commit_.splice(number, before->value(), after->splices())
                          : commit_.replace(number, before->value(), after->value(), search);
@@ -92,7 +105,11 @@ CommitBuilder& CommitEncoder::encode_whole(std::span<const DirtyEntry* const> en
   commit_.begin(entries.size(), bytes);
   for (const DirtyEntry* entry : entries) {
     const RowRef& row = entry->newest.row;
-    row ? commit_.put_new(entry->key(), row->value()) : commit_.erase_new(entry->key());
+    if (entry->newest.is_chain != 0) {
+      commit_.chain_new(entry->key(), row->value());
+    } else {
+      row ? commit_.put_new(entry->key(), row->value()) : commit_.erase_new(entry->key());
+    }
   }
   return commit_;
 }

@@ -1,7 +1,7 @@
 // CommitEncoder: turns the changes of a batch into a commit of the write-ahead log (log_format.h), and
 // estimates what a replay of the segment's commits will cost.
 //
-// The first change of a key in a segment is logged whole. A later change names the key by its number
+// The first change of a key in a segment is logged whole, or as a patch chain. A later change names the key by its number
 // in the segment, and is a patch if that is shorter.
 //
 // Thread safety: one thread at a time. That thread also writes the dirty set.
@@ -41,6 +41,7 @@ class CommitEncoder {
 
  private:
   void encode(const DirtyChange& change);
+  void encode_chain(const DirtyChange& change);
   void encode_patch(uint32_t number, const RowRef& before, const RowRef& after, PriorValue prior);
 
   const bool compresses_;

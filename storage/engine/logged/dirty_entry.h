@@ -14,8 +14,9 @@
 namespace syntropy {
 
 struct DirtyVersion {
-  RowRef row = {};        // empty: the key is erased
-  uint64_t sequence = 0;  // of the commit that put `row` here; 0: that is still under way
+  RowRef row = {};             // empty: the key is erased
+  uint64_t sequence : 63 = 0;  // of the commit that put `row` here; 0: that is still under way
+  uint64_t is_chain : 1 = 0;   // the value of `row` is a patch chain (patch_chain.h)
   std::unique_ptr<DirtyVersion> older = {};
 };
 
@@ -31,7 +32,7 @@ struct DirtyEntry {
 
   /// The commit that has last changed it, also in place. For the writer.
   uint64_t changed_at() const {
-    return std::max(newest.sequence, newest.row ? newest.row->log_sequence() : 0);
+    return std::max<uint64_t>(newest.sequence, newest.row ? newest.row->log_sequence() : 0);
   }
 
   /// What a reader sees after the commit `sequence`. Null: the key was not dirty then.

@@ -35,20 +35,21 @@ void DirtyIterator::seek_before(std::string_view key, std::string_view end) {
 }
 
 void DirtyIterator::next() {
-  if (source_ == Source::kDirty) {
-    take_next_dirty();
-  } else {
+  if (source_ == Source::kStored) {
     stored_->next();
+  } else {
+    take_next_dirty();
   }
   settle();
 }
 
 std::string_view DirtyIterator::key() const {
-  return source_ == Source::kDirty ? dirty_->key() : stored_->key();
+  return source_ == Source::kStored ? stored_->key() : dirty_->key();
 }
 
 std::string_view DirtyIterator::value() const {
-  return source_ == Source::kDirty ? dirty_row_->value() : stored_->value();
+  if (source_ == Source::kStored) return stored_->value();
+  return source_ == Source::kDirty ? dirty_row_->value() : chained_;
 }
 
 void DirtyIterator::take_first_dirty() {
@@ -66,6 +67,7 @@ void DirtyIterator::take_next_dirty() {
     if (!read.value || (last != nullptr && read.entry->key() == last->key())) continue;
     dirty_ = read.entry;
     dirty_row_ = *std::move(read.value);
+    is_chain_ = read.is_chain;
   }
 }
 
@@ -96,14 +98,24 @@ void DirtyIterator::settle() {
       source_ = Source::kStored;
       return;
     }
+    const bool is_there = is_chain_ ? resolve_chains(order == 0) : static_cast<bool>(dirty_row_);
     if (order == 0) stored_->next();
-    if (dirty_row_) {
-      source_ = Source::kDirty;
+    if (is_there) {
+      source_ = is_chain_ ? Source::kChained : Source::kDirty;
       return;
     }
     take_next_dirty();
   }
   source_ = Source::kNone;
+}
+
+// `is_stored`: stored_ is at the dirty key. False: there is no value below the key's chains.
+bool DirtyIterator::resolve_chains(bool is_stored) {
+  const DirtyValue dirty = view_->find(dirty_->key());
+  if (dirty.row ? !*dirty.row : !is_stored) return false;
+  chained_.assign(dirty.row ? (*dirty.row)->value() : stored_->value());
+  dirty.apply_chains(&chained_);
+  return true;
 }
 
 }  // namespace syntropy

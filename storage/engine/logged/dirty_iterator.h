@@ -1,5 +1,5 @@
 // DirtyIterator: walks the tables through the dirty keys. A dirty value hides the tables' value of its
-// key, and an erased key is left out.
+// key, a patch chain changes it, and an erased key is left out.
 //
 // Thread safety: as EngineIterator.
 #pragma once
@@ -29,12 +29,13 @@ class DirtyIterator final : public EngineIterator {
   Status status() const override { return stored_->status(); }
 
  private:
-  enum class Source { kNone, kDirty, kStored };
+  enum class Source { kNone, kDirty, kChained, kStored };
 
   void take_first_dirty();
   void take_next_dirty();
   bool read_ahead();
   void settle();
+  bool resolve_chains(bool is_stored);
 
   const std::shared_ptr<const DirtySet::View> view_;
   const std::unique_ptr<EngineIterator> stored_;
@@ -46,6 +47,8 @@ class DirtyIterator final : public EngineIterator {
   size_t taken_ = 0;                   // of these; the others are behind dirty_
   const DirtyEntry* dirty_ = nullptr;  // the next dirty key of the view; null: there is none
   RowRef dirty_row_;                   // its value; empty if it is erased
+  bool is_chain_ = false;              // dirty_row_ is a patch chain
+  std::string chained_;                // the value that the chains give
   Source source_ = Source::kNone;      // of the current key
 };
 

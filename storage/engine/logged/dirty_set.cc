@@ -13,14 +13,24 @@
 namespace syntropy {
 namespace {
 
-std::optional<RowRef> value_in_tables(const DirtySet::Tables& tables, uint64_t hash,
-                                      std::string_view key, uint64_t sequence) {
+DirtyValue value_in_tables(const DirtySet::Tables& tables, uint64_t hash, std::string_view key,
+                           uint64_t sequence) {
+  DirtyValue value;
   for (const std::shared_ptr<DirtyTable>& table : tables) {
     const DirtyEntry* const entry = table->find(hash, key);
     const DirtyVersion* const version = entry != nullptr ? entry->at(sequence) : nullptr;
-    if (version != nullptr) return version->row;
+    if (version != nullptr) value.add_below(*version);
+    if (value.row) break;
   }
-  return std::nullopt;
+  return value;
+}
+
+bool fits_in_place(const BlockChange& change) {
+  // To exchange longer values takes more time than to look the key up.
+  constexpr size_t kMaxExchangedBytes = 4096;
+  const RowBlock& current = *change.current.get();
+  return change.base->fits(current) &&
+         (current.is_partial() || current.value_bytes() <= kMaxExchangedBytes);
 }
 
 // The change will put a new block into the table.
@@ -37,7 +47,7 @@ DirtySet::View::~View() {
   set_.snapshots_.erase(std::ranges::lower_bound(set_.snapshots_, sequence_));
 }
 
-std::optional<RowRef> DirtySet::View::find(std::string_view key) const {
+DirtyValue DirtySet::View::find(std::string_view key) const {
   const uint64_t hash = XXH3_64bits(key.data(), key.size());
   const std::lock_guard lock(set_.mutex_);
   return value_in_tables(tables_, hash, key, sequence_);
@@ -49,7 +59,10 @@ void DirtySet::View::read(std::span<DirtyRead> reads) const {
     lock.lock();  // others are frozen
   for (const DirtyRead& read : reads) prefetch_line(read.entry->newest.row.get());
   for (DirtyRead& read : reads) {
-    if (const DirtyVersion* const version = read.entry->at(sequence_)) read.value = version->row;
+    const DirtyVersion* const version = read.entry->at(sequence_);
+    if (version == nullptr) continue;
+    read.value = version->row;
+    read.is_chain = version->is_chain != 0;
   }
 }
 
@@ -58,16 +71,24 @@ bool DirtySet::View::has(const RowBlock& current) const {
   return current.log_sequence() != 0 && current.log_sequence() <= sequence_;
 }
 
-std::optional<RowRef> DirtySet::find(std::string_view key) const {
+DirtyValue DirtySet::find(std::string_view key) const {
   const uint64_t hash = XXH3_64bits(key.data(), key.size());
   const std::lock_guard lock(mutex_);
   return value_in_tables(tables_, hash, key, sequence_);
 }
 
+bool DirtySet::names(std::string_view key, const DirtyTable* except) const {
+  const uint64_t hash = XXH3_64bits(key.data(), key.size());
+  const auto has_key = [&](const std::shared_ptr<DirtyTable>& table) {
+    return table.get() != except && table->find(hash, key) != nullptr;
+  };
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(tables_, has_key) || std::ranges::any_of(retired_, has_key);
+}
+
 bool DirtySet::is_active(const RowBlock& block) const {
   const std::lock_guard lock(mutex_);
-  return block.log_sequence() > active_since_ ||
-         tables_.front()->find(block.hash(), block.key()) != nullptr;
+  return is_of_active_table(block) || tables_.front()->find(block.hash(), block.key()) != nullptr;
 }
 
 std::shared_ptr<const DirtySet::View> DirtySet::view(const std::function<void()>& at_that_moment) {
@@ -83,11 +104,8 @@ DirtySet::Tables DirtySet::tables() const {
 }
 
 bool DirtySet::suits_in_place(const BlockChange& change) const {
-  // To exchange longer values takes more time than to look the key up.
-  constexpr size_t kMaxExchangedBytes = 4096;
-  const RowBlock& current = *change.current.get();
-  return change.base->log_sequence() > active_since_ && change.base->fits(current) &&
-         (current.is_partial() || current.value_bytes() <= kMaxExchangedBytes);
+  const RowBlock& base = *change.base.get();
+  return is_of_active_table(base) && base.log_number() != kChainedNumber && fits_in_place(change);
 }
 
 void DirtySet::stage(std::span<DirtyChange> changes) {
@@ -113,15 +131,22 @@ void DirtySet::stage(std::span<DirtyChange> changes) {
   }
 }
 
-bool DirtySet::try_in_place(BlockChange& change, uint64_t sequence) const {
+bool DirtySet::try_in_place(BlockChange& change, uint64_t sequence, bool is_in_table) const {
   const RowBlock& stored = *change.base.get();
   const bool is_in_snapshot = !snapshots_.empty() && snapshots_.back() >= stored.log_sequence();
-  if (is_in_snapshot || !stored.is_private() || !change.current->has_one_reference()) return false;
+  if (is_in_snapshot || !stored.is_private(is_in_table) || !change.current->has_one_reference())
+    return false;
   stored.take_value_of(*change.current.get());
   stored.set_log_place(sequence, stored.log_number());
   std::swap(change.base, change.current);
   change.is_in_place = true;
   return true;
+}
+
+void DirtySet::apply_to_cached_row(BlockChange& change, uint64_t sequence) const {
+  if (!fits_in_place(change) || !try_in_place(change, sequence, /*is_in_table=*/false))
+    change.make_whole();
+  change.current->set_log_place(sequence, kChainedNumber);
 }
 
 void DirtySet::apply(std::span<DirtyChange> changes, uint64_t sequence) {
@@ -130,7 +155,7 @@ void DirtySet::apply(std::span<DirtyChange> changes, uint64_t sequence) {
   DirtyTable& table = *tables_.front();
   for (DirtyChange& change : changes) {
     if (change.replacement != nullptr) {
-      if (try_in_place(*change.replacement, sequence)) continue;
+      if (try_in_place(*change.replacement, sequence, /*is_in_table=*/true)) continue;
       const RowBlock* const base = change.replacement->base.get();
       take_block(change);
       change.entry = table.find(base->hash(), base->key());
@@ -138,9 +163,14 @@ void DirtySet::apply(std::span<DirtyChange> changes, uint64_t sequence) {
     }
     DirtyEntry& entry = *change.entry;
     entry.is_staged = false;
+    if (change.chained != nullptr) {
+      apply_to_cached_row(*change.chained, sequence);
+      table.set(entry, {.row = change.block, .sequence = sequence, .is_chain = 1}, snapshots_);
+      continue;
+    }
     if (entry.newest.row) entry.newest.row->set_log_place(0, 0);
     if (!change.erases) change.block->set_log_place(sequence, entry.number);
-    table.set(entry, change.erases ? RowRef() : change.block, sequence, snapshots_);
+    table.set(entry, {change.erases ? RowRef() : change.block, sequence}, snapshots_);
   }
   sequence_ = sequence;
 }

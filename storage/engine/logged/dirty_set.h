@@ -6,13 +6,14 @@
 // its values, all in one moment. So a reader sees whole commits, and only those that a sync covers.
 //
 // A key that the active table has already is changed in place, if no reader and no snapshot has its
-// block (row_block.h). The block knows the key's number, so the table isn't touched.
+// block (row_block.h). The block knows the key's number, so the table isn't touched. A row for which the
+// table has a patch chain (chain_writer.h) is changed in place too, though only the row cache holds it.
 //
 // Invariants
 //   1. A frozen table never changes.
 //   2. A frozen table leaves the stack only when the tables hold all of it.
 //   3. A block whose log sequence is above `active_since_` is the newest value of its key in the
-//      active table.
+//      active table. The table holds that block, unless its number is kChainedNumber.
 //
 // Thread safety: one thread at a time stages, applies and pushes; it may read the entries of the
 // active table without the lock. All other functions are for any thread.
@@ -29,8 +30,17 @@
 
 #include "storage/engine/engine.h"
 #include "storage/engine/logged/dirty_table.h"
+#include "storage/engine/logged/dirty_value.h"
+#include "storage/engine/logged/value_patch.h"
 
 namespace syntropy {
+
+/// The log number of a block for which a table has a patch chain.
+inline constexpr uint32_t kChainedNumber = UINT32_MAX;
+
+inline PatchSearch patch_search_for(PriorValue prior) {
+  return prior == PriorValue::kSimilar ? PatchSearch::kThorough : PatchSearch::kQuick;
+}
 
 struct DirtyChange {
   RowRef block;  // the key, and the value unless it is erased
@@ -40,12 +50,16 @@ struct DirtyChange {
   /// Not null: it stands in for `block` and `entry`. After stage(), it may be made in place.
   BlockChange* replacement = nullptr;
   RowRef partial = {};  // set by DirtySet::stage() if it has made `block` of a partial block
+  BlockChange* chained =
+      nullptr;  // set by ChainWriter: `block` is a chain that ends with this change
 };
 
 struct DirtyRead {
   const DirtyEntry* entry = nullptr;  // of the view's tables()[layer]
   size_t layer = 0;
-  std::optional<RowRef> value = {};  // set by DirtySet::View::read(), as DirtySet::find() gives it
+  // Set by DirtySet::View::read(), from that entry alone.
+  std::optional<RowRef> value = {};  // nullopt: the key was not dirty yet; empty: it is erased
+  bool is_chain = false;
 };
 
 class DirtySet {
@@ -63,8 +77,8 @@ class DirtySet {
 
     const Tables& tables() const { return tables_; }
     /// As DirtySet::find().
-    std::optional<RowRef> find(std::string_view key) const;
-    /// The same for several entries, whose waits for memory overlap. Commits wait meanwhile.
+    DirtyValue find(std::string_view key) const;
+    /// Reads several entries, whose waits for memory overlap. Commits wait meanwhile.
     void read(std::span<DirtyRead> reads) const;
     /// As EngineSnapshot::has(). It also knows the blocks of tables that have been written back.
     bool has(const RowBlock& current) const;
@@ -79,8 +93,13 @@ class DirtySet {
   DirtySet(std::shared_ptr<DirtyTable> table, uint64_t sequence)
       : tables_{std::move(table)}, sequence_(sequence), active_since_(sequence) {}
 
-  /// nullopt: the key is not dirty, so the tables have its value. An empty reference: it is erased.
-  std::optional<RowRef> find(std::string_view key) const;
+  DirtyValue find(std::string_view key) const;
+  /// Whether a table other than `except` has the key. Retired tables count until they are freed.
+  bool names(std::string_view key, const DirtyTable* except) const;
+  /// Whether a commit of the active table has written the block. For the thread that stages.
+  bool is_of_active_table(const RowBlock& block) const {
+    return block.log_sequence() > active_since_;
+  }
   /// Whether the active table has the block's key.
   bool is_active(const RowBlock& block) const;
   /// No table leaves the stack while `at_that_moment` runs: it may take a snapshot of the tables that
@@ -105,7 +124,8 @@ class DirtySet {
 
  private:
   bool suits_in_place(const BlockChange& change) const;
-  bool try_in_place(BlockChange& change, uint64_t sequence) const;
+  bool try_in_place(BlockChange& change, uint64_t sequence, bool is_in_table) const;
+  void apply_to_cached_row(BlockChange& change, uint64_t sequence) const;
 
   mutable std::mutex mutex_;  // guards all below, and the active table
   Tables tables_;

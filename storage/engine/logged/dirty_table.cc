@@ -9,6 +9,7 @@
 #include "storage/base/coding.h"
 #include "storage/base/compare_short.h"
 #include "storage/base/prefetch.h"
+#include "storage/engine/logged/patch_chain.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -24,6 +25,10 @@ constexpr size_t kMaxEntryChunks = (size_t{1} << (32 - kChunkOffsetBits)) - 1;
 constexpr size_t kIndexBytesPerEntry = 20 + sizeof(OrderedEntry);
 
 size_t footprint_of(const RowRef& row) { return row ? row->footprint() : 0; }
+
+size_t chained_bytes_of(const DirtyVersion& version) {
+  return version.is_chain != 0 ? chain_base_bytes(version.row->value()) : 0;
+}
 
 // Whether a snapshot was taken at `from` or later, and before `to`.
 bool has_snapshot_between(std::span<const uint64_t> snapshots, uint64_t from, uint64_t to) {
@@ -135,18 +140,22 @@ void DirtyTable::Shard::resize(size_t count) {
   }
 }
 
-void DirtyTable::set(DirtyEntry& entry, RowRef row, uint64_t sequence,
-                     std::span<const uint64_t> snapshots) {
+void DirtyTable::set(DirtyEntry& entry, DirtyVersion version, std::span<const uint64_t> snapshots) {
   DirtyVersion& newest = entry.newest;
-  assert(sequence >= newest.sequence && sequence != 0);
+  const uint64_t sequence = version.sequence;
+  assert(sequence >= newest.sequence && sequence != 0 && version.older == nullptr);
+  if (version.is_chain != 0 || newest.is_chain != 0) {
+    chained_bytes_.store(chained_bytes() + chained_bytes_of(version) - chained_bytes_of(newest),
+                         std::memory_order_relaxed);
+  }
   if (newest.sequence != 0 && has_snapshot_between(snapshots, newest.sequence, sequence)) {
     auto kept = std::make_unique<DirtyVersion>(std::move(newest));
     newest = {.older = std::move(kept)};
     count_bytes(sizeof(DirtyVersion), 0);
   }
-  count_bytes(footprint_of(row), footprint_of(newest.row));
-  newest.row = std::move(row);
-  newest.sequence = sequence;
+  count_bytes(footprint_of(version.row), footprint_of(newest.row));
+  version.older = std::move(newest.older);
+  newest = std::move(version);
   for (DirtyVersion* newer = &newest; newer->older != nullptr;) {
     if (has_snapshot_between(snapshots, newer->older->sequence, newer->sequence)) {
       newer = newer->older.get();

@@ -35,6 +35,11 @@ class DirtyTable {
   /// The memory that the entries, their values and the order take. Any thread.
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
 
+  /// Of the bases of its patch chains. Its write-back reads these, and writes about as much. Any thread.
+  size_t chained_bytes() const { return chained_bytes_.load(std::memory_order_relaxed); }
+  /// The memory that it would take without chains. Any thread.
+  size_t whole_bytes() const { return bytes() + chained_bytes(); }
+
   // `hash` is XXH3-64 of the key, as in RowBlock.
   /// Null if the key has no entry.
   DirtyEntry* find(uint64_t hash, std::string_view key) const;
@@ -47,9 +52,9 @@ class DirtyTable {
   }
   void prefetch_entry(uint64_t hash) const;
 
-  /// Gives the entry a new version; an empty `row` erases the key. Of the older versions, those stay
-  /// that one of the `snapshots` sees. These are sequence numbers below `sequence`, ascending.
-  void set(DirtyEntry& entry, RowRef row, uint64_t sequence, std::span<const uint64_t> snapshots);
+  /// Gives the entry a new version, which has no older one yet. Of the entry's older versions, those stay
+  /// that one of the `snapshots` sees. These are sequence numbers below the new one, ascending.
+  void set(DirtyEntry& entry, DirtyVersion version, std::span<const uint64_t> snapshots);
 
   /// In no particular order.
   template <class Visit>
@@ -97,6 +102,7 @@ class DirtyTable {
   std::array<DirtyOrder, 2> orders_;
   std::atomic<size_t> entries_{0};
   std::atomic<size_t> bytes_{0};
+  std::atomic<size_t> chained_bytes_{0};
 };
 
 }  // namespace syntropy

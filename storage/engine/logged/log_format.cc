@@ -85,11 +85,19 @@ void CommitBuilder::write_change(ChangeKind kind, uint64_t operand) {
   out_.write_varint(operand << kChangeKindBits | static_cast<uint8_t>(kind));
 }
 
-void CommitBuilder::put_new(std::string_view key, std::string_view value) {
-  write_change(ChangeKind::kPutNew, key.size());
+void CommitBuilder::write_new(ChangeKind kind, std::string_view key, std::string_view value) {
+  write_change(kind, key.size());
   out_.write_bytes(key);
   out_.write_varint(value.size());
   out_.write_bytes(value);
+}
+
+void CommitBuilder::put_new(std::string_view key, std::string_view value) {
+  write_new(ChangeKind::kPutNew, key, value);
+}
+
+void CommitBuilder::chain_new(std::string_view key, std::string_view chain) {
+  write_new(ChangeKind::kChainNew, key, chain);
 }
 
 void CommitBuilder::erase_new(std::string_view key) {

@@ -6,12 +6,14 @@
 //           | (8 * changes_bytes + 5):varint lz4_block                        the changes, compressed
 //   change := (8 * key_bytes + 0):varint key value_bytes:varint value         a key is put...
 //           | (8 * key_bytes + 1):varint key                                  ...or erased
+//           | (8 * key_bytes + 6):varint key chain_bytes:varint chain         ...or gets a patch chain
 //           | (8 * number + 2):varint value_bytes:varint value                a named key is put,
 //           | (8 * number + 3):varint                                         erased,
 //           | (8 * number + 4):varint patch                                   or patched (value_patch.h)
 //
 // - A segment names each key once. The keys get the numbers 0, 1, ... in that order. So the first
-//   change of a key in a segment has the whole value, and a segment can be replayed without the tables.
+//   change of a key in a segment has the whole value or a chain (patch_chain.h), and a segment can be
+//   replayed without the tables. A patch of a key that has a chain changes the bytes of that chain.
 // - `sequence` numbers the commits of a store, from 1 on.
 // - `durable` is the last commit that was synced when this one was written. So a reader can tell a
 //   tail that was never synced from damage to what was.
@@ -73,7 +75,7 @@ std::optional<std::string_view> changes_of_body(std::string_view body, std::stri
 /// A larger commit is never compressed. That bounds a writer's wait, and a reader's memory.
 inline constexpr size_t kMaxCompressedChangesBytes = size_t{1} << 20;
 
-enum class ChangeKind : uint8_t { kPutNew, kEraseNew, kPut, kErase, kPatch };
+enum class ChangeKind : uint8_t { kPutNew, kEraseNew, kPut, kErase, kPatch, kChainNew = 6 };
 inline constexpr int kChangeKindBits = 3;
 
 /// Encodes one commit after the other, in memory that it uses again.
@@ -85,6 +87,7 @@ class CommitBuilder {
   // The first change of a key in the segment.
   void put_new(std::string_view key, std::string_view value);
   void erase_new(std::string_view key);
+  void chain_new(std::string_view key, std::string_view chain);
   // A later one.
   void put(uint32_t number, std::string_view value);
   void erase(uint32_t number);
@@ -109,6 +112,7 @@ class CommitBuilder {
 
  private:
   void write_change(ChangeKind kind, uint64_t operand);
+  void write_new(ChangeKind kind, std::string_view key, std::string_view value);
 
   std::unique_ptr<char[]> room_;
   size_t room_bytes_ = 0;

@@ -95,7 +95,8 @@ class Replay {
       offset += CommitHeader::kBytes + body->size();
     }
     read_promises(window, {segment, offset});
-    keys.move_to(*replayed_.table, replayed_.sequence);
+    if (!keys.move_to(*replayed_.table, replayed_.sequence))
+      return Status::corruption(files_.path(segment) + " has an ill-formed patch chain");
     return window.status();
   }
 

@@ -73,11 +73,19 @@ struct LoggedSnapshot final : EngineSnapshot {
   std::shared_ptr<const DirtySet::View> view;
 };
 
-Status copy_dirty_value(const RowRef& row, std::string* value) {
+// `read_stored` puts the tables' value into `*value`.
+template <class ReadStored>
+Status read_value(const DirtyValue& dirty, std::string* value, const ReadStored& read_stored) {
   // Absent keys are common, and making a Status allocates.
   thread_local const Status kErased = Status::not_found("no such key");
-  if (!row) return kErased;
-  value->assign(row->value());
+  if (!dirty.row) {
+    if (Status read = read_stored(); !read.ok()) return read;
+  } else if (*dirty.row) {
+    value->assign((*dirty.row)->value());
+  } else {
+    return kErased;
+  }
+  dirty.apply_chains(value);
   return {};
 }
 
@@ -140,7 +148,9 @@ LoggedEngine::LoggedEngine(std::shared_ptr<Engine> tables, std::shared_ptr<Segme
       survey_(replayed.survey),
       dirty_(replayed.table, replayed.sequence),
       checkpoint_(checkpoint),
-      frozen_{{std::move(replayed.table), replayed.sequence}} {}
+      frozen_{{std::move(replayed.table), replayed.sequence}} {
+  if (options_.purge != nullptr) options_.purge->watch(&dirty_);
+}
 
 Result<std::unique_ptr<LoggedEngine>> LoggedEngine::open(std::shared_ptr<Engine> tables,
                                                          std::shared_ptr<SegmentFiles> files,
@@ -182,11 +192,13 @@ Status LoggedEngine::start(bool must_write_back) {
     checkpoint_.first_segment = replayed.sequence == 0 ? segment : segments->front();
   }
   replayed.next_segment = segment;
+  pacer_.set_write_back_buffers(buffers_of(*replayed.table));
   log_ = std::make_unique<WriteAheadLog>(replayed.sequence, segment, *std::move(file));
   active_ = std::make_shared<DirtyTable>();
   dirty_.push(active_, replayed.sequence);
   has_frozen_ = true;
-  const bool is_quick = options_.background && replayed.table->bytes() <= kMaxBytesWrittenAtStart;
+  const bool is_quick =
+      options_.background && replayed.table->whole_bytes() <= kMaxBytesWrittenAtStart;
   if (must_write_back || is_quick) {
     // On a full disk the node may still start, and serve reads.
     const Status written = degrade(write_back_frozen());
@@ -221,6 +233,7 @@ LoggedEngine::~LoggedEngine() {
   }
   work_wanted_.notify_all();
   if (thread_.joinable()) thread_.join();
+  if (options_.purge != nullptr) options_.purge->watch(nullptr);
 }
 
 Status LoggedEngine::close() {
@@ -244,15 +257,14 @@ Status LoggedEngine::close() {
 // --- reading -------------------------------------------------------------------------------------
 
 Status LoggedEngine::get(std::string_view key, ReadTier tier, std::string* value) {
-  const std::optional<RowRef> dirty = dirty_.find(key);
-  return dirty ? copy_dirty_value(*dirty, value) : tables_->get(key, tier, value);
+  return read_value(dirty_.find(key), value, [&] { return tables_->get(key, tier, value); });
 }
 
 Status LoggedEngine::get_at(const EngineSnapshot& snapshot, std::string_view key,
                             std::string* value) {
   const auto& taken = static_cast<const LoggedSnapshot&>(snapshot);
-  const std::optional<RowRef> dirty = taken.view->find(key);
-  return dirty ? copy_dirty_value(*dirty, value) : tables_->get_at(*taken.stored, key, value);
+  return read_value(taken.view->find(key), value,
+                    [&] { return tables_->get_at(*taken.stored, key, value); });
 }
 
 std::unique_ptr<EngineSnapshot> LoggedEngine::snapshot() {
@@ -304,6 +316,7 @@ EngineStats LoggedEngine::stats() const {
     stats.more.emplace_back(name, std::to_string(value));
   };
   add("dirty_bytes", dirty_bytes);
+  add("dirty_chained_bytes", chained_bytes_);
   add("log_segment_bytes", segment_bytes_);
   add("log_written_bytes", logged_bytes_);
   add("write_back_in_progress", has_frozen_ ? 1 : 0);
@@ -327,14 +340,17 @@ Status LoggedEngine::write(EngineBatch& given) {
       return Status::unavailable("the store is not open for writes");
     if (Status healthy = health(); !healthy.ok() || batch.empty()) return healthy;
     const size_t entries_before = active_->entries();
-    const auto bytes_before = static_cast<int64_t>(active_->bytes());
+    const auto bytes_before = static_cast<int64_t>(active_->whole_bytes());
     const double fill_before = fill_;
+    if (const uint64_t room = room_for_whole_rows(); batch.bytes() > room || chained_bytes_ != 0)
+      chain_writer_.chain(batch.changes(), dirty_, *active_, room);
     dirty_.stage(batch.changes());
     const WriteAheadLog::Appended appended = log_->append(encoder_.encode(batch.changes()));
     if (!appended.status.ok()) (void)degrade(appended.status);
     dirty_.apply(batch.changes(), log_->sequence());
     note_appended(appended.bytes);
-    bulk_.note_write(static_cast<int64_t>(active_->bytes()) - bytes_before, BulkWork::active());
+    bulk_.note_write(static_cast<int64_t>(active_->whole_bytes()) - bytes_before,
+                     BulkWork::active());
     delay = pacer_.delay({fill_, fill_ - fill_before, has_frozen_, backlog_});
     has_work = (is_write_back_due() && !has_frozen_) ||
                entries_before / kSortInterval != active_->entries() / kSortInterval;
@@ -344,22 +360,33 @@ Status LoggedEngine::write(EngineBatch& given) {
   return {};
 }
 
+// No chain begins while a file is damaged: the row cache may have rows that the tables have lost.
+uint64_t LoggedEngine::room_for_whole_rows() const {
+  if (has_damage_ || ReadAroundDamage::active()) return UINT64_MAX;
+  const uint64_t share = share_for_whole_rows();
+  return share - std::min<uint64_t>(share, active_->bytes());
+}
+
 void LoggedEngine::note_appended(size_t bytes) {
   encoder_.shrink();
   segment_bytes_ += bytes;
   logged_bytes_ += bytes;
+  chained_bytes_.store(active_->chained_bytes(), std::memory_order_relaxed);
   const auto share = [](uint64_t part, uint64_t whole) {
     return static_cast<double>(part) / static_cast<double>(whole);
   };
   fill_ = std::max({share(active_->bytes(), options_.buffer_bytes),
+                    share(active_->chained_bytes(), kChainedBuffers * options_.buffer_bytes),
                     share(segment_bytes_ + encoder_.saved_bytes(), 2 * options_.buffer_bytes),
                     encoder_.replay_share()});
 }
 
 // While memory ends the segments, each long row in them makes all other dirty keys be written more often.
+// And the more rows have chains, the fewer changes share each write of a row.
 bool LoggedEngine::is_costly_to_change(const RowBlock& stored) const {
-  const uint64_t share_bytes = options_.buffer_bytes / (was_crowded_ ? 16 : 2);
-  return encoder_.rewritten_bytes() > share_bytes && !dirty_.is_active(stored);
+  const bool has_many = encoder_.rewritten_bytes() > share_for_whole_rows() ||
+                        chained_bytes_ > kChainedBuffers / 4 * options_.buffer_bytes;
+  return has_many && !dirty_.is_active(stored);
 }
 
 // The writer has had its turn. It pays for the room that it took, so that the next one finds some.
@@ -439,7 +466,11 @@ Status LoggedEngine::restart_log() {
       const std::string_view key = entry.key();
       DirtyEntry& copy = next->find_or_add(XXH3_64bits(key.data(), key.size()), key);
       if (copy.newest.sequence != 0) return;  // from a newer table
-      next->set(copy, entry.newest.row, sequence + 1, {});
+      // A replay may find any part of the commits before, so a chain is repeated with all below it.
+      DirtyVersion version =
+          entry.newest.is_chain != 0 ? dirty_.find(key).joined() : DirtyVersion{entry.newest.row};
+      version.sequence = sequence + 1;
+      next->set(copy, std::move(version), {});
       repeated.push_back(&copy);
     });
   }
@@ -507,18 +538,34 @@ Status LoggedEngine::begin_segment() {
 
 // The log is in its new segment already. `sequence` is the last commit of the one before.
 void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
-  was_crowded_ = static_cast<double>(active_->bytes()) >=
+  was_crowded_ = static_cast<double>(active_->whole_bytes()) >=
                  WritePacer::kFreezeFill * static_cast<double>(options_.buffer_bytes);
+  pacer_.set_write_back_buffers(buffers_of(*active_));
   frozen_.push_back({std::exchange(active_, std::move(next)), sequence, log_->segment(),
-                     options_.purge, bulk_.wants_write_back()});
+                     options_.purge.get(), bulk_.wants_write_back()});
   bulk_.note_frozen();
   dirty_.push(active_, log_->sequence());
   encoder_.begin_segment();
   segment_bytes_ = 0;
+  chained_bytes_ = 0;
   const std::lock_guard lock(wake_mutex_);
   fill_ = 0;
   has_frozen_ = true;
   room_made_.notify_all();
+}
+
+// The tables hold a piece in memory, and the rows of chains may fill many buffers.
+uint64_t LoggedEngine::piece_bytes_of(const Frozen& frozen) const {
+  const uint64_t bytes = frozen.table->whole_bytes();
+  const uint64_t buffers = buffers_of(*frozen.table);
+  const uint64_t most = buffers > 1 ? bytes / buffers : UINT64_MAX;
+  if (!frozen.is_for_bulk_work) return most;
+  return std::min(most, std::max<uint64_t>(options_.bulk_bytes, bytes / kMaxWriteBackPieces));
+}
+
+// How many buffers its write-back fills.
+uint64_t LoggedEngine::buffers_of(const DirtyTable& table) const {
+  return table.chained_bytes() != 0 ? table.whole_bytes() / options_.buffer_bytes + 1 : 1;
 }
 
 Status LoggedEngine::step_write_back() {
@@ -527,14 +574,12 @@ Status LoggedEngine::step_write_back() {
     write_back_began_ = std::chrono::steady_clock::now();
     if (const Status synced = log_->sync_older_segments(); !synced.ok()) return synced;
     assert(oldest.sequence <= log_->durable());
-    const uint64_t piece_bytes =
-        std::max<uint64_t>(options_.bulk_bytes, oldest.table->bytes() / kMaxWriteBackPieces);
     write_back_.emplace(*tables_, oldest.purge, oldest.table, checkpoint_,
                         LogCheckpoint{.first_segment = oldest.next_segment,
                                       .last_segment = log_->segment(),
                                       .sequence = oldest.sequence,
                                       .begun_sequence = oldest.sequence},
-                        oldest.is_for_bulk_work ? piece_bytes : UINT64_MAX);
+                        piece_bytes_of(oldest));
   }
   // The next write-back begins with a sync of the active segment.
   if (write_back_->syncs_next() && fill_ >= WritePacer::kPacedFill) log_->prepare_sync();
@@ -546,7 +591,7 @@ Status LoggedEngine::step_write_back() {
 void LoggedEngine::finish_write_back() {
   checkpoint_ = write_back_->checkpoint();
   write_back_.reset();
-  if (frozen_.front().table->bytes() >= options_.buffer_bytes / 2) {
+  if (frozen_.front().table->whole_bytes() >= options_.buffer_bytes / 2) {
     const std::lock_guard lock(write_mutex_);
     pacer_.set_write_back_time(std::chrono::steady_clock::now() - write_back_began_);
   }
@@ -596,6 +641,7 @@ Status LoggedEngine::flush() {
 
 void LoggedEngine::tend(uint64_t now_ms) {
   tables_->tend(now_ms);
+  has_damage_ = !tables_->damaged_files().empty();
   if (options_.compaction_backlog) backlog_ = options_.compaction_backlog();
   const std::lock_guard lock(wake_mutex_);
   const uint64_t logged_bytes = logged_bytes_;

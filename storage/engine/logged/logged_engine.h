@@ -12,6 +12,8 @@
 // many bytes before compression, or when its replay would take about a second. One segment is written
 // back while the next one fills. Writers are slowed down meanwhile (write_pacer.h), and wait if that
 // one is full too.
+// When memory would end the segments, small changes of long rows become patch chains (chain_writer.h).
+// A segment is also full when the rows of its chains have kChainedBuffers times `buffer_bytes`.
 // Bulk work has a segment written back before it is full (bulk_share.h).
 //
 // Failure, as in engine.h. recover() begins a new segment with the outcome of all commits that were
@@ -20,6 +22,7 @@
 // Invariants
 //   1. The tables get no part of a segment before the whole segment is durable.
 //   2. A segment is removed only after the tables have durably moved their checkpoint behind it.
+//   3. The tables drop no value that is the base of a chain (purge_guard.h).
 //
 // Locks, in the order in which they are taken: work_mutex_, write_mutex_, wake_mutex_.
 //
@@ -39,9 +42,11 @@
 
 #include "storage/engine/engine.h"
 #include "storage/engine/logged/bulk_share.h"
+#include "storage/engine/logged/chain_writer.h"
 #include "storage/engine/logged/commit_encoder.h"
 #include "storage/engine/logged/dirty_set.h"
 #include "storage/engine/logged/log_replay.h"
+#include "storage/engine/logged/purge_guard.h"
 #include "storage/engine/logged/write_ahead_log.h"
 #include "storage/engine/logged/write_back.h"
 #include "storage/engine/logged/write_pacer.h"
@@ -65,14 +70,17 @@ struct LoggedEngineOptions {
   LogDamagePolicy on_damage = LogDamagePolicy::kRefuse;
   /// False: there is no thread. Each write() then does a step of the write-back, if one is due.
   bool background = true;
-  /// Null: dead rows are written back like others. Must outlive the engine.
-  const PurgeFilter* purge = nullptr;
+  /// Null: dead rows are written back like others. If the tables drop rows, this must be their filter.
+  std::shared_ptr<PurgeGuard> purge = {};
   /// How far the tables' compactions are behind, as in write_pacer.h. Asked from any thread. Empty: never.
   std::function<double()> compaction_backlog = {};
 };
 
 class LoggedEngine final : public Engine {
  public:
+  /// It bounds the time and the disk space that one write-back takes.
+  static constexpr uint64_t kChainedBuffers = 32;
+
   /// Replays the log, and begins a new segment. Errors are those of the tables and the files, and
   /// kCorruption, which names the damaged or missing segment. A refused log is left as it is.
   static Result<std::unique_ptr<LoggedEngine>> open(std::shared_ptr<Engine> tables,
@@ -122,8 +130,8 @@ class LoggedEngine final : public Engine {
     std::shared_ptr<DirtyTable> table;
     uint64_t sequence = 0;
     uint64_t next_segment = 0;
-    const PurgeFilter* purge = nullptr;  // null after a replay: the owner has yet to set it up
-    bool is_for_bulk_work = false;       // it is written back in pieces, which take less memory
+    const PurgeGuard* purge = nullptr;  // null after a replay: the owner has yet to set it up
+    bool is_for_bulk_work = false;      // it is written back in pieces, which take less memory
   };
 
   LoggedEngine(std::shared_ptr<Engine> tables, std::shared_ptr<SegmentFiles> files,
@@ -133,6 +141,8 @@ class LoggedEngine final : public Engine {
   Status degrade(const Status& cause);
 
   // Under write_mutex_.
+  uint64_t share_for_whole_rows() const { return options_.buffer_bytes / (was_crowded_ ? 16 : 2); }
+  uint64_t room_for_whole_rows() const;
   void note_appended(size_t bytes);
   void freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence);
 
@@ -147,6 +157,8 @@ class LoggedEngine final : public Engine {
   Status step_if_due();
   Status begin_segment();
   Status restart_log();
+  uint64_t buffers_of(const DirtyTable& table) const;
+  uint64_t piece_bytes_of(const Frozen& frozen) const;
   Status step_write_back();
   void finish_write_back();
   Status write_back_frozen();
@@ -171,6 +183,7 @@ class LoggedEngine final : public Engine {
 
   std::mutex write_mutex_;  // one commit at a time; guards the next block
   std::shared_ptr<DirtyTable> active_;
+  ChainWriter chain_writer_;
   CommitEncoder encoder_{options_.compresses};
   WritePacer pacer_{options_.buffer_bytes};
   bool is_closed_ = false;
@@ -179,8 +192,11 @@ class LoggedEngine final : public Engine {
   std::atomic<double> fill_{0};     // of the active segment: see WritePacer
   std::atomic<double> backlog_{0};  // of compactions, as of the last write-back or tend()
   std::atomic<bool> has_frozen_{false};
-  std::atomic<bool> was_crowded_{false};    // the last segment was frozen for its memory
+  std::atomic<bool> was_crowded_{
+      false};  // the last segment filled its memory, or would have without chains
+  std::atomic<bool> has_damage_{false};     // the tables have, as of the last tend()
   std::atomic<uint64_t> segment_bytes_{0};  // of the active one
+  std::atomic<uint64_t> chained_bytes_{0};  // of its table
   std::atomic<uint64_t> logged_bytes_{0};   // since the start, as the three below
   std::atomic<uint64_t> write_backs_{0};
   std::atomic<uint64_t> delayed_us_{0};

@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "storage/base/prefetch.h"
+#include "storage/engine/logged/dirty_value.h"
+#include "storage/engine/logged/patch_chain.h"
 
 namespace syntropy {
 namespace {
@@ -14,7 +16,8 @@ namespace {
 constexpr size_t kReplayAhead = 8;
 
 bool names_new_key(ChangeKind kind) {
-  return kind == ChangeKind::kPutNew || kind == ChangeKind::kEraseNew;
+  return kind == ChangeKind::kPutNew || kind == ChangeKind::kEraseNew ||
+         kind == ChangeKind::kChainNew;
 }
 
 void replace_value(RowRef* row, std::string_view value) {
@@ -40,6 +43,14 @@ bool splice_value(RowRef* row, Splices splices) {
     *row = partial->make_whole();
   }
   return true;
+}
+
+// `below`: what earlier segments have left of the key.
+DirtyVersion chain_over(RowRef chain, const DirtyVersion& below) {
+  if (below.sequence == 0) return {.row = std::move(chain), .is_chain = 1};
+  DirtyValue value{.chains = {std::move(chain)}};
+  value.add_below(below);
+  return value.joined();
 }
 
 }  // namespace
@@ -70,6 +81,7 @@ bool SegmentKeys::decode(ByteReader* reader) {
   if (names_new_key(change.kind) && !reader->read_bytes(change.number, &change.key)) return false;
   switch (change.kind) {
     case ChangeKind::kPutNew:
+    case ChangeKind::kChainNew:
     case ChangeKind::kPut: {
       uint32_t bytes = 0;
       return reader->read_varint32(&bytes) && reader->read_bytes(bytes, &change.value);
@@ -96,8 +108,8 @@ const SegmentKeys::Key* SegmentKeys::named_by(size_t change) const {
 bool SegmentKeys::apply(const Change& change) {
   if (names_new_key(change.kind)) {
     const uint64_t hash = XXH3_64bits(change.key.data(), change.key.size());
-    keys_.push_back(
-        {RowBlock::make(hash, change.key, change.value), change.kind == ChangeKind::kEraseNew});
+    keys_.push_back({RowBlock::make(hash, change.key, change.value),
+                     change.kind == ChangeKind::kEraseNew, change.kind == ChangeKind::kChainNew});
     return true;
   }
   if (change.number >= keys_.size()) return false;
@@ -107,11 +119,12 @@ bool SegmentKeys::apply(const Change& change) {
     return !key.is_erased && splice_value(&key.row, splices);
   }
   key.is_erased = change.kind == ChangeKind::kErase;
+  key.is_chain = false;
   replace_value(&key.row, change.value);
   return true;
 }
 
-void SegmentKeys::move_to(DirtyTable& table, uint64_t sequence) {
+bool SegmentKeys::move_to(DirtyTable& table, uint64_t sequence) {
   for (size_t i = 0; i < keys_.size(); ++i) {
     const std::span<const Key> ahead = std::span(keys_).subspan(i);
     if (ahead.size() > 3 * kReplayAhead) {
@@ -120,10 +133,16 @@ void SegmentKeys::move_to(DirtyTable& table, uint64_t sequence) {
       table.prefetch_entry(ahead[kReplayAhead].row->hash());
     }
     Key key = std::move(keys_[i]);
+    if (key.is_chain && !is_well_formed_chain(key.row->value())) return false;
     DirtyEntry& entry = table.find_or_add(key.row->hash(), key.row->key());
-    table.set(entry, key.is_erased ? RowRef() : std::move(key.row), sequence, {});
+    DirtyVersion version = key.is_chain
+                               ? chain_over(std::move(key.row), entry.newest)
+                               : DirtyVersion{key.is_erased ? RowRef() : std::move(key.row)};
+    version.sequence = sequence;
+    table.set(entry, std::move(version), {});
   }
   keys_.clear();
+  return true;
 }
 
 }  // namespace syntropy

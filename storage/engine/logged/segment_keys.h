@@ -23,12 +23,14 @@ class SegmentKeys {
   /// have been applied then.
   bool apply(std::string_view changes);
   /// Gives each key its value in the table, as of the commit `sequence`. Leaves no key here.
-  void move_to(DirtyTable& table, uint64_t sequence);
+  /// False if a patch chain is ill-formed.
+  bool move_to(DirtyTable& table, uint64_t sequence);
 
  private:
   struct Key {
     RowRef row;  // nobody else holds it; of an erased key it has no value
     bool is_erased = false;
+    bool is_chain = false;
   };
   // Points into the commit.
   struct Change {

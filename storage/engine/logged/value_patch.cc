@@ -137,9 +137,10 @@ std::optional<WrittenPatch> write_patch_in_step(std::string_view before, std::st
 }  // namespace
 
 std::optional<WrittenPatch> write_patch(std::string_view before, std::string_view after,
-                                        PatchSearch search, char* room) {
-  const size_t limit = after.size();
-  if (before.size() == limit && limit >= kWordBytes && limit <= kMaxInStepBytes) {
+                                        PatchSearch search, char* room, size_t limit) {
+  limit = std::min(limit, after.size());
+  if (before.size() == limit && after.size() == limit && limit >= kWordBytes &&
+      limit <= kMaxInStepBytes) {
     return write_patch_in_step(before, after, room);
   }
   const size_t suffix = equal_suffix(before, after);

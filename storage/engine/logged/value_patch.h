@@ -14,6 +14,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -34,10 +35,10 @@ struct WrittenPatch {
   bool moves_bytes = false;  // a splice changes the size, so applying it moves what follows
 };
 
-/// Writes the patch from `before` to `after` into `room`, which has after.size() bytes.
-/// nullopt: the patch would be no shorter than `after`.
+/// Writes the patch from `before` to `after` into `room`, which has after.size() or `limit` bytes,
+/// whichever is less. nullopt: the patch would be no shorter than that.
 std::optional<WrittenPatch> write_patch(std::string_view before, std::string_view after,
-                                        PatchSearch search, char* room);
+                                        PatchSearch search, char* room, size_t limit = SIZE_MAX);
 
 /// Writes the patch that the splices, one at least, make of `before`. `room` has max_patch_bytes().
 WrittenPatch write_patch(std::string_view before, Splices splices, char* room);

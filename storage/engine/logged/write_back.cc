@@ -1,15 +1,16 @@
 #include "storage/engine/logged/write_back.h"
 
-#include <array>
+#include <algorithm>
 #include <cassert>
-#include <span>
 #include <utility>
 
 #include "storage/base/prefetch.h"
+#include "storage/engine/bulk_work.h"
+#include "storage/engine/logged/patch_chain.h"
 
 namespace syntropy {
 
-WriteBack::WriteBack(Engine& tables, const PurgeFilter* purge, std::shared_ptr<DirtyTable> table,
+WriteBack::WriteBack(Engine& tables, const PurgeGuard* purge, std::shared_ptr<DirtyTable> table,
                      const LogCheckpoint& from, const LogCheckpoint& to, uint64_t sync_bytes)
     : tables_(tables),
       purge_(purge),
@@ -38,36 +39,65 @@ Status WriteBack::step(size_t bytes) {
     if (synced.ok()) unsynced_bytes_ = 0;
     return synced;
   }
-  fill_batch(bytes);
-  if (!cursor_.valid()) batch_->put(checkpoint_record_key(), encode_checkpoint(to_));
+  if (Status filled = fill_batch(bytes); !filled.ok()) return filled;
+  if (!has_entries()) batch_->put(checkpoint_record_key(), encode_checkpoint(to_));
   if (const Status written = tables_.write(*batch_); !written.ok()) return written;
   unsynced_bytes_ += batch_->bytes();
   batch_->clear();
-  if (!cursor_.valid()) stage_ = Stage::kSyncing;
+  if (!has_entries()) stage_ = Stage::kSyncing;
   return tables_.health();
 }
 
-void WriteBack::fill_batch(size_t bytes) {
-  // Neighbours in the order lie far apart in memory. The processor fetches a group all at once.
-  std::array<const DirtyEntry*, 16> group{};
-  while (cursor_.valid() && batch_->bytes() < bytes) {
-    size_t size = 0;
-    for (; size < group.size() && cursor_.valid(); cursor_.next()) group[size++] = &cursor_.entry();
-    for (const DirtyEntry* entry : std::span(group).first(size)) {
-      const char* const block = reinterpret_cast<const char*>(entry->newest.row.get());
-      if (block == nullptr) continue;
-      prefetch_line(block);
-      prefetch_line(block + 64);
-    }
-    for (const DirtyEntry* entry : std::span(group).first(size)) add_to_batch(*entry);
+// The bases of chains count towards `bytes`, also those that need no write.
+Status WriteBack::fill_batch(size_t bytes) {
+  size_t read_bytes = 0;
+  while (has_entries() && std::max(batch_->bytes(), read_bytes) < bytes) {
+    if (group_.empty()) take_group();
+    const DirtyEntry& entry = *group_.back();
+    if (Status added = add_entry(entry); !added.ok()) return added;
+    if (entry.newest.is_chain != 0) read_bytes += chain_base_bytes(entry.newest.row->value());
+    group_.pop_back();
   }
+  return {};
 }
 
-void WriteBack::add_to_batch(const DirtyEntry& entry) {
-  const RowRef& row = entry.newest.row;
-  const bool is_gone = !row || (purge_ != nullptr && purge_->may_drop(row->key(), row->value()));
-  if (!is_gone) {
-    batch_->put(row->key(), row->value());
+// Neighbours in the order lie far apart in memory. The processor fetches a group all at once.
+void WriteBack::take_group() {
+  constexpr size_t kGroupEntries = 16;
+  for (; group_.size() < kGroupEntries && cursor_.valid(); cursor_.next())
+    group_.push_back(&cursor_.entry());
+  for (const DirtyEntry* entry : group_) {
+    const char* const block = reinterpret_cast<const char*>(entry->newest.row.get());
+    if (block == nullptr) continue;
+    prefetch_line(block);
+    prefetch_line(block + 64);
+  }
+  std::ranges::reverse(group_);
+}
+
+Status WriteBack::add_entry(const DirtyEntry& entry) {
+  if (entry.newest.is_chain != 0) return add_chain(entry);
+  if (entry.newest.row) {
+    add_value(entry, entry.newest.row->value());
+  } else if (entry.was_absent == 0) {
+    batch_->erase(entry.key());
+  }
+  return {};
+}
+
+// A row whose base lies in a damaged place is lost with that place, like the other rows there. The tables
+// report the damage. To stop for it would refuse the very writes that mend it.
+Status WriteBack::add_chain(const DirtyEntry& entry) {
+  const BulkWork bulk(true);
+  Status read = tables_.get(entry.key(), ReadTier::kDisk, &chained_);
+  if (read.is(StatusCode::kCorruption) || read.is(StatusCode::kNotFound)) return {};
+  if (read.ok() && apply_chain(entry.newest.row->value(), &chained_)) add_value(entry, chained_);
+  return read;
+}
+
+void WriteBack::add_value(const DirtyEntry& entry, std::string_view value) {
+  if (purge_ == nullptr || !purge_->may_drop(entry.key(), value, table_.get())) {
+    batch_->put(entry.key(), value);
   } else if (entry.was_absent == 0) {
     batch_->erase(entry.key());
   }

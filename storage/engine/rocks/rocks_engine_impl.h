@@ -37,14 +37,14 @@ namespace syntropy {
 /// RocksDB asks about rows that open snapshots can see, too; see storage/keyspace/purge.h.
 class PurgeAdapter final : public rocksdb::CompactionFilter {
  public:
-  explicit PurgeAdapter(const PurgeFilter* purge) : purge_(purge) {}
+  explicit PurgeAdapter(std::shared_ptr<const PurgeFilter> purge) : purge_(std::move(purge)) {}
   const char* Name() const override { return "SyntropyPurge"; }
   Decision FilterV2(int level, const rocksdb::Slice& key, ValueType type,
                     const rocksdb::Slice& value, std::string* new_value,
                     std::string* skip_until) const override;
 
  private:
-  const PurgeFilter* const purge_;
+  const std::shared_ptr<const PurgeFilter> purge_;
 };
 
 class RocksEngine final : public Engine {

@@ -258,8 +258,9 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   parts.watch = std::make_shared<RocksWatch>(parts.damage);
   rocks->listeners = {parts.block_cache->tables(), parts.watch};
   rocks->wal_filter = parts.log_filter.get();
-  if (purge != nullptr) {
-    parts.purge = std::make_unique<PurgeAdapter>(purge);
+  const auto guard = purge != nullptr ? std::make_shared<PurgeGuard>(*purge) : nullptr;
+  if (guard != nullptr) {
+    parts.purge = std::make_unique<PurgeAdapter>(guard);
     rocks->compaction_filter = parts.purge.get();
   }
 
@@ -279,7 +280,7 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
                          {.buffer_bytes = options.write_buffer_bytes,
                           .compresses = options.compression != "none",
                           .on_damage = damage_policy(options, mark),
-                          .purge = purge,
+                          .purge = guard,
                           .compaction_backlog = [tables] { return tables->compaction_backlog(); }});
   if (!engine.ok()) return engine.status();
   tables->begin_compactions();

@@ -1,4 +1,4 @@
-// The log, the dirty set and the write-back on a disk in memory, against a map.
+// The log, the dirty set and the write-back on a disk in memory.
 #include "storage/engine/logged/logged_engine.h"
 
 #include <gmock/gmock.h>
@@ -6,179 +6,21 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <map>
 #include <thread>
 
-#include "storage/engine/bulk_work.h"
-#include "storage/row/part_records.h"
+#include "tests/storage/engine/logged_contents.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/memory_disk.h"
-#include "tests/support/soak.h"
 
 namespace syntropy {
 namespace {
 
+using testing::Contents;
+using testing::contents_of;
 using ::testing::HasSubstr;
+using testing::kPage;
 using testing::MemoryDisk;
-using Contents = std::map<std::string, std::string>;
-
-constexpr char kPage[] = {kPartPagePrefix, '\0'};
-
-std::string repeats(size_t bytes) { return std::string(bytes, 'r'); }
-
-Contents contents_of(Engine& engine, const EngineSnapshot* snapshot = nullptr) {
-  Contents contents;
-  for (auto& [key, value] : testing::scan(engine, {}, {}, snapshot)) {
-    EXPECT_TRUE(contents.empty() || contents.rbegin()->first < key);
-    if (key != checkpoint_record_key()) contents[key] = value;
-  }
-  return contents;
-}
-
-// Random batches, with every state that the store has had since it was last durable.
-class LoggedModel {
- public:
-  explicit LoggedModel(uint64_t seed)
-      : random_(seed), disk_(seed, nullptr), has_bulk_work_(seed % 3 == 0) {}
-
-  void step() {
-    const uint64_t draw = random_.below(200);
-    if (draw < 150) return write();
-    if (draw < 160) return note_durable(engine().sync());
-    if (draw < 170) return read();
-    if (draw < 178) return take_or_check_snapshot();
-    if (draw < 180) return note_durable(engine().flush());
-    if (draw < 186) return plant_fault();
-    if (draw < 195) return recover();
-    crash(draw < 197);
-  }
-
- private:
-  Engine& engine() { return disk_.engine(); }
-
-  // Rows and local records, some of which differ only behind the first 16 bytes.
-  std::string any_key() {
-    const char* const prefixes[] = {"a", "a long common beginning ", "\x81", kPage};
-    return prefixes[random_.below(4)] + std::to_string(random_.below(25));
-  }
-
-  void write() {
-    Contents next = states_.back();
-    const std::unique_ptr<EngineBatch> batch = engine().new_batch();
-    for (uint64_t changes = 1 + random_.below(4); changes > 0; --changes) {
-      const std::string key = any_key();
-      const PriorValue prior = next.contains(key) ? PriorValue::kSimilar : PriorValue::kAbsent;
-      std::string value = next[key];
-      value.replace(random_.below(value.size() + 1), random_.below(value.size() > 300 ? 99 : 9),
-                    std::to_string(random_.next()));
-      // Such a commit is compressed.
-      if (key.starts_with(kPage) && random_.one_in(3)) value = value.substr(0, 99) + repeats(600);
-      const RowRef block = RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value);
-      if (random_.one_in(4)) {
-        batch->erase_block(block, prior);
-        next.erase(key);
-      } else {
-        batch->put_block(block, prior);
-        next[key] = value;
-      }
-    }
-    const BulkWork bulk(has_bulk_work_ && !random_.one_in(4));
-    if (!engine().write(*batch).ok()) return;
-    states_.push_back(std::move(next));
-    if (engine().health().ok()) acknowledged_ = states_.size() - 1;
-  }
-
-  void read() {
-    const Contents& now = states_.back();
-    const std::string from = any_key();
-    const std::string to = std::max(from, any_key());
-    const auto found = now.find(from);
-    EXPECT_EQ(testing::get(engine(), from),
-              found == now.end() ? std::nullopt : std::optional(found->second));
-    testing::Pairs scanned = testing::scan(engine(), from, to);
-    std::erase_if(scanned, [](const auto& pair) { return pair.first == checkpoint_record_key(); });
-    EXPECT_EQ(scanned, testing::Pairs(now.lower_bound(from), now.lower_bound(to)));
-    seek_around(now);
-  }
-
-  // An iterator reads ahead, and a seek leaves that behind.
-  void seek_around(const Contents& now) {
-    const std::unique_ptr<EngineIterator> at = engine().iterate({}, "b", nullptr);
-    const auto end = now.lower_bound("b");
-    for (int seeks = 0; seeks < 3; ++seeks) {
-      const std::string from = std::min<std::string>(any_key(), "b");
-      at->seek(from);
-      auto wanted = now.lower_bound(from);
-      for (uint64_t left = random_.below(9); left != 0 && wanted != end; --left, ++wanted) {
-        ASSERT_TRUE(at->valid());
-        ASSERT_EQ(at->key(), wanted->first);
-        EXPECT_EQ(at->value(), wanted->second);
-        at->next();
-      }
-      EXPECT_EQ(at->valid(), wanted != end);
-    }
-  }
-
-  void take_or_check_snapshot() {
-    auto& [snapshot, then] = snapshots_[random_.below(snapshots_.size())];
-    if (snapshot != nullptr) {
-      EXPECT_EQ(contents_of(engine(), snapshot.get()), then);
-      const std::string key = any_key();
-      std::string value;
-      EXPECT_EQ(engine().get_at(*snapshot, key, &value).ok(), then.contains(key));
-      EXPECT_TRUE(!then.contains(key) || then[key] == value);
-    }
-    snapshot = random_.one_in(4) ? nullptr : engine().snapshot();
-    then = states_.back();
-  }
-
-  void plant_fault() {
-    const Status error = Status::io_error("the disk fails");
-    const uint64_t draw = random_.below(4);
-    if (draw == 0) disk_.log().fail_next_append(error);
-    if (draw == 1) disk_.log().fail_next_sync(error);
-    if (draw == 2) disk_.log().fail_next_create(error);
-    disk_.maybe_fail_tables(error);
-  }
-
-  void recover() {
-    if (!engine().health().ok()) note_durable(engine().recover());
-  }
-
-  void note_durable(const Status& outcome) {
-    if (!outcome.ok()) return;
-    states_.erase(states_.begin(), states_.end() - 1);
-    acknowledged_ = 0;
-  }
-
-  void crash(bool keeps_power) {
-    for (auto& [snapshot, then] : snapshots_) snapshot.reset();
-    keeps_power ? disk_.kill() : disk_.lose_power();
-    const Status opened = disk_.open();
-    ASSERT_TRUE(opened.ok()) << opened.message();
-    const Contents found = contents_of(engine());
-    const auto oldest = states_.begin() + static_cast<ptrdiff_t>(keeps_power ? acknowledged_ : 0);
-    EXPECT_NE(std::find(oldest, states_.end(), found), states_.end())
-        << "the store is no prefix of the writes, or one that is too short";
-    states_ = {found};
-    acknowledged_ = 0;
-  }
-
-  SeededRandom random_;
-  MemoryDisk disk_;
-  const bool has_bulk_work_;
-  std::vector<Contents> states_{1};  // the first one is durable
-  size_t acknowledged_ = 0;          // the state of the last write that survives the process
-  std::array<std::pair<std::unique_ptr<EngineSnapshot>, Contents>, 3> snapshots_;
-};
-
-TEST(LoggedEngineModel, AgreesWithAMapOverFaultsAndCrashes) {
-  for (uint64_t seed = 1; seed <= testing::soak_rounds(40) && !HasFailure(); ++seed) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    LoggedModel model(seed);
-    for (int i = 0; i < 2000 && !HasFailure(); ++i) model.step();
-  }
-}
+using testing::repeats;
 
 class LoggedEngineTest : public ::testing::Test {
  protected:
@@ -408,7 +250,7 @@ TEST_F(LoggedEngineTest, ReplayedRowsAreNotPurgedAndLaterOnesAre) {
     }
   } kPurge{};
   ASSERT_TRUE(testing::put(engine(), "replayed", "dead").ok());
-  disk_.options().purge = &kPurge;
+  disk_.options().purge = std::make_shared<PurgeGuard>(kPurge);
   reopen(1 << 20);
   ASSERT_TRUE(testing::put(engine(), "later", "dead").ok());
   ASSERT_TRUE(engine().flush().ok());
@@ -540,6 +382,20 @@ TEST(WritePacer, AWriteBackThatTakesAsLongAsTheLastOneKeepsRoundsShort) {
     ASSERT_LT(8 * delay, std::chrono::milliseconds(125));
     waited += delay;
   }
+}
+
+// Each write has a hundredth of the segment's patches, whose rows fill twenty buffers.
+TEST(WritePacer, AWriteBackOfManyBuffersStopsNoWriter) {
+  WritePacer pacer(32 << 20);
+  pacer.set_write_back_time(std::chrono::milliseconds(200));
+  pacer.set_write_back_buffers(20);
+  WritePacer::Duration until_full{};
+  for (int writes = 1; writes < 100; ++writes) {
+    const WritePacer::Duration delay = pacer.delay({writes * 0.01, 0.01, true});
+    EXPECT_LE(delay, std::chrono::milliseconds(150));
+    until_full += delay;
+  }
+  EXPECT_GT(until_full, 20 * std::chrono::milliseconds(200));
 }
 
 TEST(WritePacer, EachUnitOfBacklogHalvesTheRate) {

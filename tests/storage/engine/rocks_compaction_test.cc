@@ -99,6 +99,25 @@ class RocksCompaction : public ::testing::Test {
   std::unique_ptr<Engine> engine_;
 };
 
+// The snapshot may have a patch chain over the stored row.
+TEST_F(RocksCompaction, KeepsALongDeadRowWhileASnapshotHasItsKeyDirty) {
+  struct : PurgeFilter {
+    bool may_drop(std::string_view key, std::string_view) const override { return key == "row"; }
+  } all;
+  RocksOptions options;
+  options.dir = dir_ / "purged";
+  const std::unique_ptr<Engine> engine = *open_rocks_engine(options, &all);
+  ASSERT_TRUE(testing::put(*engine, "row", "short").ok());
+  std::unique_ptr<EngineSnapshot> snapshot = engine->snapshot();
+  ASSERT_TRUE(engine->flush().ok());
+  ASSERT_TRUE(testing::put(*engine, "row", std::string(5000, 'v')).ok());
+  ASSERT_TRUE(engine->compact("", "").ok());
+  EXPECT_TRUE(testing::get(*engine, "row"));
+  snapshot.reset();
+  ASSERT_TRUE(engine->compact("", "").ok());
+  EXPECT_FALSE(testing::get(*engine, "row"));
+}
+
 TEST_F(RocksCompaction, ReadsManyBlocksAtOnce) {
   write_one_file();
   write_one_file();

@@ -118,6 +118,7 @@ class InPlaceModel {
     bool has_long_ticks = false;  // so that a tick changes one row many times
     bool has_copies = false;
     bool deletes_often = false;  // so that collections are spread again, over their dead parts
+    int min_buffer_bits = 18;    // below 16, changes of long rows become patch chains
   };
 
   InPlaceModel(uint64_t seed, Shape shape) : random_(seed), shape_(shape), disk_(seed, nullptr) {
@@ -146,6 +147,7 @@ class InPlaceModel {
     EXPECT_EQ(replica_->keyspace().key_count(0), plain_->keyspace().key_count(0));
   }
   size_t patched_ticks() const { return patched_ticks_; }
+  size_t chained_ticks() const { return chained_ticks_; }
 
  private:
   // A command, which may add what it has read to its answer.
@@ -157,7 +159,7 @@ class InPlaceModel {
     snapshot_.reset();
     fast_.reset();
     disk_.kill();
-    disk_.options().buffer_bytes = uint64_t{1} << (18 + random_.below(4));
+    disk_.options().buffer_bytes = uint64_t{1} << (shape_.min_buffer_bits + random_.below(4));
     ASSERT_TRUE(disk_.open().ok());
     // The smaller cache keeps evicting.
     fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : size_t{64} << 20,
@@ -310,6 +312,7 @@ class InPlaceModel {
     std::optional<WholeRows> whole;
     if (log != nullptr && ++ticks_ % 3 == 0) whole.emplace(*log);
     EXPECT_TRUE(run_on(*fast_) == run_on(*plain_));
+    chained_ticks_ += disk_.chained_bytes() != 0 ? 1 : 0;
     if (log != nullptr) replicate(*log->read(offset, SIZE_MAX), whole.has_value());
     EXPECT_TRUE(reader_ == nullptr || held_ == held_copy_) << "a row has changed under its reader";
   }
@@ -404,6 +407,7 @@ class InPlaceModel {
   size_t ticks_ = 0;
   size_t patched_ticks_ = 0;
 
+  size_t chained_ticks_ = 0;
   std::unique_ptr<Tick> reader_;  // holds `held_`
   std::string_view held_;
   std::string held_copy_;
@@ -419,6 +423,7 @@ void run_model(InPlaceModel::Shape shape, uint64_t seeds, int steps) {
     for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) model.step();
     model.compare();
     EXPECT_EQ(model.patched_ticks() != 0, shape.has_copies);
+    EXPECT_TRUE(shape.min_buffer_bits >= 16 || model.chained_ticks() != 0);
     if (::testing::Test::HasFailure()) return;
   }
 }
@@ -442,6 +447,12 @@ TEST(InPlaceModel, WorkingCopiesOfAClusterNodeGiveTheBytesOfThePlainPath) {
 TEST(InPlaceModel, PatchesGiveAReplicaTheBytesOfThePlainPath) {
   run_model({.has_copies = true}, 2, 1000);
   run_model({.elements = 6, .has_copies = true, .deletes_often = true}, 2, 1000);
+}
+
+TEST(InPlaceModel, PatchChainsGiveTheBytesOfThePlainPath) {
+  run_model({.ordered_elements = 60, .min_buffer_bits = 13}, 3, 1500);
+  run_model({.has_long_ticks = true, .min_buffer_bits = 14}, 1, 400);
+  run_model({.has_copies = true, .min_buffer_bits = 13}, 1, 1000);
 }
 
 class InPlaceTest : public ::testing::Test {

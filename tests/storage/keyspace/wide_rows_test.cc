@@ -76,6 +76,30 @@ class WideRowsTest : public ::testing::Test {
     run([&](Tick& tick) { set_fields(tick, 0, key, pair); });
   }
 
+  // The crowd: hashes that take about 4 MiB together, and one that gets every second change.
+  static constexpr uint64_t kCrowdKeys = 120;
+  void fill_crowd() {
+    fill_hash("hot");
+    for (uint64_t key = 0; key < kCrowdKeys; ++key) fill_hash(std::to_string(key));
+  }
+  // Returns the bytes logged for each change.
+  uint64_t change_crowd(uint64_t changes, size_t fields, size_t value_bytes) {
+    const uint64_t before = disk_.log().appended_bytes();
+    std::string value(value_bytes, '\0');
+    for (uint64_t i = 0; i < changes; ++i) {
+      const std::string key = i % 2 == 0 ? "hot" : std::to_string(random_.below(kCrowdKeys));
+      std::ranges::generate(value, [&] { return static_cast<char>(random_.next()); });
+      set_field(key, std::to_string(random_.below(fields)), value);
+    }
+    return (disk_.log().appended_bytes() - before) / changes;
+  }
+  size_t spread_of_crowd() {
+    size_t spread = 0;
+    for (uint64_t key = 0; key < kCrowdKeys; ++key)
+      spread += is_in_parts(std::to_string(key)) ? 1 : 0;
+    return spread;
+  }
+
   void fill_half_of_the_cache() {
     keyspace_->set_row_cache_bytes(RowCache::kReadersBytes + (size_t{8} << 20));
     for (int key = 0; key < 5000; ++key)
@@ -164,23 +188,28 @@ TEST_F(WideRowsTest, NextChangeSpreadsAHashWhoseFieldsExpire) {
   EXPECT_TRUE(is_in_parts("hash"));
 }
 
+// The changes are too long for patch chains.
 TEST_F(WideRowsTest, RowsThatCrowdTheWriteBufferAreSpreadAndOftenChangedOnesStay) {
-  constexpr uint64_t kKeys = 120;  // twice the buffer
   restart(uint64_t{2} << 20);
-  fill_hash("hot");
-  for (uint64_t key = 0; key < kKeys; ++key) fill_hash(std::to_string(key));
-  const auto logged_bytes_per_change = [&](uint64_t changes) {
-    const uint64_t before = disk_.log().appended_bytes();
-    for (uint64_t i = 0; i < changes; ++i) {
-      const std::string key = i % 2 == 0 ? "hot" : std::to_string(random_.below(kKeys));
-      set_field(key, std::to_string(random_.below(kFields)), std::string(20, 'a' + i % 26));
-    }
-    return (disk_.log().appended_bytes() - before) / changes;
+  fill_crowd();
+  const auto logged_beyond_the_values = [&](uint64_t changes) {
+    return change_crowd(changes, /*fields=*/1, /*value_bytes=*/5000) - 5000;
   };
-  const uint64_t at_first = logged_bytes_per_change(2000);
-  (void)logged_bytes_per_change(14'000);
-  EXPECT_LT(logged_bytes_per_change(10'000), at_first / 10);
+  const uint64_t at_first = logged_beyond_the_values(500);
+  (void)logged_beyond_the_values(14'000);
+  EXPECT_LT(logged_beyond_the_values(2000), at_first / 10);
   EXPECT_FALSE(is_in_parts("hot"));
+}
+
+TEST_F(WideRowsTest, RowsWithPatchChainsStayUntilTheyWouldFillManyBuffers) {
+  restart(uint64_t{2} << 20);
+  fill_crowd();
+  EXPECT_LT(change_crowd(10'000, kFields, 20), 500U);
+  EXPECT_EQ(spread_of_crowd(), 0U);
+
+  restart(uint64_t{256} << 10);
+  (void)change_crowd(10'000, kFields, 20);
+  EXPECT_GT(spread_of_crowd(), 0U);
 }
 
 TEST_F(WideRowsTest, RowsThatFitIntoTheWriteBufferStay) {

@@ -1,0 +1,27 @@
+#include "storage/engine/logged/dirty_value.h"
+
+#include <cassert>
+
+#include "storage/engine/logged/patch_chain.h"
+
+namespace syntropy {
+
+void DirtyValue::apply_chains(std::string* value) const {
+  for (size_t i = chains.size(); i-- > 0;) apply_chain(chains[i]->value(), value);
+}
+
+DirtyVersion DirtyValue::joined() const {
+  assert(!chains.empty());
+  if (row && !*row) return {};  // a damaged log has lost the base
+  std::string bytes;
+  if (row) {
+    bytes = (*row)->value();
+    apply_chains(&bytes);
+  } else {
+    for (size_t i = chains.size(); i-- > 0;) bytes += chains[i]->value();
+  }
+  return {.row = RowBlock::make(chains.front()->hash(), chains.front()->key(), bytes),
+          .is_chain = row ? 0U : 1U};
+}
+
+}  // namespace syntropy

@@ -1,0 +1,255 @@
+// Patch chains: their bytes, what they cost, and what happens when their base is in danger.
+#include "storage/engine/logged/patch_chain.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <xxhash.h>
+
+#include <initializer_list>
+#include <map>
+#include <string>
+
+#include "tests/storage/engine/logged_contents.h"
+#include "tests/support/memory_disk.h"
+
+namespace syntropy {
+namespace {
+
+// A run that leads through these values.
+std::string run_through(std::initializer_list<std::string> values) {
+  std::string run;
+  begin_chain_run(*values.begin(), &run);
+  for (const std::string* to = values.begin() + 1; to != values.end(); ++to) {
+    const Splice splice{0, to[-1].size(), *to};
+    std::string patch(max_patch_bytes({&splice, 1}), '\0');
+    patch.resize(write_patch(to[-1], {&splice, 1}, patch.data()).bytes);
+    add_to_chain_run(patch, &run);
+  }
+  return run;
+}
+
+std::string after_chain(const std::string& chain, std::string value) {
+  apply_chain(chain, &value);
+  return value;
+}
+
+TEST(PatchChain, EachValueThatAWriteBackMayLeaveLeadsToTheLastOne) {
+  const std::string chain =
+      run_through({"a", "long", "b"}) + run_through({"b", "a"}) + run_through({"a", "c"});
+  for (const char* const stored : {"a", "b", "c"})
+    EXPECT_EQ(after_chain(chain, stored), "c") << stored;
+}
+
+TEST(PatchChain, RunThatWasCutShortGivesWayToItsRepetition) {
+  EXPECT_EQ(after_chain(run_through({"a", "b"}) + run_through({"a", "b", "c"}), "a"), "c");
+}
+
+TEST(PatchChain, AnotherValueOfTheSameSizeStaysAsItIs) {
+  std::string value = "other";
+  EXPECT_FALSE(apply_chain(run_through({"first", "final"}), &value));
+  EXPECT_EQ(value, "other");
+}
+
+TEST(PatchChain, CutOrMisfitBytesAreIllFormed) {
+  const std::string head = run_through({"abc"});
+  const std::string chain = run_through({"abc", "abcd"});
+  EXPECT_EQ(chain_base_bytes(chain), 3U);
+  for (size_t bytes = 0; bytes <= chain.size(); ++bytes)
+    EXPECT_EQ(is_well_formed_chain(chain.substr(0, bytes)),
+              bytes == head.size() || bytes == chain.size())
+        << bytes;
+  EXPECT_FALSE(is_well_formed_chain(run_through({"ab"}) + chain.substr(head.size())));
+  EXPECT_FALSE(is_well_formed_chain(chain + "?"));
+}
+
+// The tables have rows of 10 kB, which are eight times as large as the buffer together.
+class ChainedEngineTest : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kBufferBytes = 250'000;
+  static constexpr size_t kRowBytes = 10'000;
+  static constexpr int kRows = 200;
+
+  ChainedEngineTest() {
+    disk_.kill();
+    disk_.options().buffer_bytes = kBufferBytes;
+    EXPECT_TRUE(disk_.open().ok());
+    for (int row = 0; row < kRows; ++row) add_row(row);
+    EXPECT_TRUE(disk_.engine().flush().ok());
+  }
+
+  void add_row(int row) {
+    const std::string key = std::to_string(row);
+    cache_[row] =
+        RowBlock::make(XXH3_64bits(key.data(), key.size()), key, testing::repeats(kRowBytes));
+    cache_[row]->set_cached(RowBlock::Cached::kHidden);
+    EXPECT_TRUE(testing::put(disk_.engine(), key, cache_[row]->value()).ok());
+  }
+  // Whether the engine has made a chain of it.
+  bool change(int row, size_t offset, std::string_view bytes, bool is_cold = false) {
+    const Splice splice{offset, bytes.size(), bytes};
+    BlockChange change{cache_[row], cache_[row]->make_partial({&splice, 1}), are_bases_kept_,
+                       is_cold};
+    const std::unique_ptr<EngineBatch> batch = disk_.engine().new_batch();
+    batch->replace_block(&change, PriorValue::kSimilar);
+    EXPECT_TRUE(testing::write_stored(disk_.engine(), *batch).ok());
+    cache_[row] = change.current;
+    cache_[row]->set_cached(RowBlock::Cached::kHidden);
+    return change.current->log_number() == kChainedNumber;
+  }
+  // Changes rows until one gets a chain, and returns that one.
+  int begin_chain() {
+    int row = 0;
+    while (!change(row, 0, "changed")) ++row;
+    return row;
+  }
+  void expect_rows_as_cached() {
+    for (const auto& [row, block] : cache_)
+      EXPECT_TRUE(testing::get(disk_.engine(), block->key()) == block->value()) << row;
+  }
+
+  // It takes every row for dead whose first bytes were never changed.
+  struct Unchanged final : PurgeFilter {
+    bool may_drop(std::string_view, std::string_view value) const override {
+      return is_on && value.starts_with("rrr");
+    }
+    bool is_on = false;
+  } unchanged_;
+  testing::MemoryDisk disk_{1, &unchanged_};
+  std::map<int, RowRef> cache_;
+  bool are_bases_kept_ = true;
+};
+
+TEST_F(ChainedEngineTest, RowsThatOutgrowTheBufferLogTheirChangesAndAreWrittenOnce) {
+  const uint64_t logged_bytes = disk_.log().appended_bytes();
+  const std::vector<uint64_t> segments = *disk_.log().list();
+  for (size_t round = 0; round < 10; ++round) {
+    for (int row = 0; row < kRows / 2; ++row) change(row, 100 * round, "new bytes");
+  }
+  EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, kBufferBytes);
+  EXPECT_EQ(*disk_.log().list(), segments) << "a write-back has begun";
+  disk_.kill();
+  expect_rows_as_cached();
+}
+
+TEST_F(ChainedEngineTest, ChainedRowChangesInPlace) {
+  const int row = begin_chain();
+  const RowBlock* const block = cache_[row].get();
+  EXPECT_TRUE(change(row, 50, "again"));
+  EXPECT_EQ(cache_[row].get(), block);
+
+  const RowRef reader = cache_[row];
+  EXPECT_TRUE(change(row, 50, "third"));
+  EXPECT_EQ(reader->value().substr(50, 5), "again");
+}
+
+TEST_F(ChainedEngineTest, RowThatChangesOftenLeavesItsChain) {
+  const int row = begin_chain();
+  size_t changes = 0;
+  while (change(row, 0, std::string(100, static_cast<char>('a' + changes % 2)))) ++changes;
+  EXPECT_LE(changes, ChainWriter::kMaxChainBytes / 100);
+  EXPECT_EQ(disk_.chained_bytes(), 0U);
+  expect_rows_as_cached();
+}
+
+TEST_F(ChainedEngineTest, SegmentEndsBeforeItsWriteBackGrowsTooLarge) {
+  for (int row = kRows; row < 6 * kRows; ++row) add_row(row);
+  uint64_t most = 0;
+  for (int row = 0; row < 6 * kRows; ++row) {
+    change(row, 0, "changed");
+    most = std::max(most, disk_.chained_bytes());
+  }
+  EXPECT_GT(most, LoggedEngine::kChainedBuffers * kBufferBytes / 2);
+  EXPECT_LE(most, LoggedEngine::kChainedBuffers * kBufferBytes);
+  expect_rows_as_cached();
+}
+
+TEST_F(ChainedEngineTest, RowsThatTheCacheKeepsLosingGetNoChains) {
+  for (int row = 0; row < kRows; ++row)
+    EXPECT_TRUE(!change(row, 0, "changed", /*is_cold=*/row % 2 == 0) || row < kRows / 10) << row;
+}
+
+TEST_F(ChainedEngineTest, ChangesBecomeCostlyOnlyWhenManyRowsHaveChains) {
+  for (int row = kRows; row < 2 * kRows; ++row) add_row(row);
+  ASSERT_TRUE(disk_.engine().flush().ok());
+  const RowBlock& last = *cache_.rbegin()->second.get();
+  int row = 0;
+  while (row < 2 * kRows - 1 && !disk_.engine().is_costly_to_change(last))
+    change(row++, 0, "changed");
+  EXPECT_NEAR(static_cast<double>(disk_.chained_bytes()), 8 * kBufferBytes, kRowBytes);
+}
+
+TEST_F(ChainedEngineTest, ReadOfMemoryAloneNeedsTheBaseThere) {
+  const int row = begin_chain();
+  disk_.tables().set_cold(true);
+  std::string value;
+  EXPECT_TRUE(disk_.engine()
+                  .get(cache_[row]->key(), ReadTier::kMemory, &value)
+                  .is(StatusCode::kIncomplete));
+}
+
+TEST_F(ChainedEngineTest, BaseIsNotPurgedWhileALogOrASnapshotNeedsIt) {
+  const std::string key = std::to_string(begin_chain());
+  const std::string base = testing::repeats(kRowBytes);
+  const std::shared_ptr<PurgeGuard> guard = disk_.options().purge;
+  unchanged_.is_on = true;
+  EXPECT_FALSE(guard->may_drop(key, base));
+  EXPECT_TRUE(guard->may_drop("not dirty", base));
+
+  disk_.kill();
+  EXPECT_FALSE(guard->may_drop(key, base)) << "no engine runs";
+  ASSERT_TRUE(disk_.open().ok());
+  std::unique_ptr<EngineSnapshot> snapshot = disk_.engine().snapshot();
+  ASSERT_TRUE(disk_.engine().flush().ok());
+  EXPECT_FALSE(guard->may_drop(key, base));
+
+  snapshot.reset();
+  ASSERT_TRUE(disk_.engine().flush().ok());
+  EXPECT_TRUE(guard->may_drop(key, base));
+}
+
+TEST_F(ChainedEngineTest, WriteBackThatCannotReadABaseIsTriedAgain) {
+  const int row = begin_chain();
+  disk_.tables().fail_next_read(Status::io_error("the disk fails"));
+  EXPECT_TRUE(disk_.engine().flush().is(StatusCode::kIoError));
+  EXPECT_FALSE(disk_.engine().health().ok());
+  ASSERT_TRUE(disk_.engine().recover().ok());
+  EXPECT_TRUE(testing::get(disk_.tables(), cache_[row]->key()) == cache_[row]->value());
+}
+
+TEST_F(ChainedEngineTest, DamagedBaseStopsNeitherWritesNorOtherChains) {
+  const int damaged = begin_chain();
+  ASSERT_TRUE(change(damaged + 1, 0, "changed"));
+  disk_.tables().fail_next_read(Status::corruption("a block is damaged"));
+  ASSERT_TRUE(disk_.engine().flush().ok());
+  ASSERT_LT(std::to_string(damaged), std::to_string(damaged + 1));
+  cache_.erase(damaged);
+  expect_rows_as_cached();
+}
+
+TEST_F(ChainedEngineTest, RowThatTheTablesMayHaveDroppedIsLoggedWhole) {
+  const int row = begin_chain() + 1;
+  ASSERT_TRUE(testing::erase(disk_.tables(), cache_[row]->key()).ok());
+  are_bases_kept_ = false;
+  change(row, 0, "changed");
+  expect_rows_as_cached();
+}
+
+TEST_F(ChainedEngineTest, MendingBeginsNoChain) {
+  const int row = begin_chain();
+  const ReadAroundDamage around;
+  EXPECT_FALSE(change(row + 1, 0, "changed"));
+}
+
+TEST_F(ChainedEngineTest, IllFormedChainInTheLogIsNamed) {
+  CommitBuilder commit;
+  commit.begin(1, 100);
+  commit.chain_new("key", "no chain");
+  testing::MemorySegments files;
+  ASSERT_TRUE((*files.create(1))->append(commit.finish({.sequence = 1}, {.segment = 1})).ok());
+  const Result<ReplayedLog> replayed = replay_log(files, {1, 1, 0, 0}, ReplayScope::kPrefix);
+  EXPECT_THAT(std::string(replayed.status().message()),
+              ::testing::HasSubstr(files.path(1) + " has an ill-formed patch chain"));
+}
+
+}  // namespace
+}  // namespace syntropy
