@@ -1,5 +1,7 @@
 #include "storage/engine/logged/commit_encoder.h"
 
+#include <cassert>
+
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 
@@ -79,6 +81,7 @@ void CommitEncoder::encode(const DirtyChange& change) {
 void CommitEncoder::encode_chain(const DirtyChange& change) {
   const DirtyEntry& entry = *change.entry;
   const std::string_view chain = change.block->value();
+  assert(entry.newest.sequence == 0 || entry.newest.is_chain != 0);
   if (entry.newest.sequence == 0) {
     replay_work_ += kReplayWorkPerKey;
     return commit_.chain_new(entry.key(), chain);

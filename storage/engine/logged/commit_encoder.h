@@ -1,8 +1,8 @@
 // CommitEncoder: turns the changes of a batch into a commit of the write-ahead log (log_format.h), and
 // estimates what a replay of the segment's commits will cost.
 //
-// The first change of a key in a segment is logged whole, or as a patch chain. A later change names the key by its number
-// in the segment, and is a patch if that is shorter.
+// The first change of a key in a segment is logged whole, or as a patch chain. A later change names
+// the key by its number in the segment, and is a patch if that is shorter.
 //
 // Thread safety: one thread at a time. That thread also writes the dirty set.
 #pragma once

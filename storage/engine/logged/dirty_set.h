@@ -50,8 +50,8 @@ struct DirtyChange {
   /// Not null: it stands in for `block` and `entry`. After stage(), it may be made in place.
   BlockChange* replacement = nullptr;
   RowRef partial = {};  // set by DirtySet::stage() if it has made `block` of a partial block
-  BlockChange* chained =
-      nullptr;  // set by ChainWriter: `block` is a chain that ends with this change
+  /// Set by ChainWriter in place of `replacement`: `block` is a chain that ends with this change.
+  BlockChange* chained = nullptr;
 };
 
 struct DirtyRead {

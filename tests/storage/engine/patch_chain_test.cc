@@ -5,9 +5,13 @@
 #include <gtest/gtest.h>
 #include <xxhash.h>
 
+#include <array>
+#include <atomic>
+#include <cstdlib>
 #include <initializer_list>
 #include <map>
 #include <string>
+#include <thread>
 
 #include "tests/storage/engine/logged_contents.h"
 #include "tests/support/memory_disk.h"
@@ -238,6 +242,35 @@ TEST_F(ChainedEngineTest, MendingBeginsNoChain) {
   const int row = begin_chain();
   const ReadAroundDamage around;
   EXPECT_FALSE(change(row + 1, 0, "changed"));
+}
+
+// Each commit gives a row a greater number, and write-backs change the bases under the reader.
+TEST_F(ChainedEngineTest, ReaderBesideTheWriteBackNeverGoesBack) {
+  disk_.kill();
+  disk_.options().background = true;
+  disk_.options().buffer_bytes = kBufferBytes / 4;
+  ASSERT_TRUE(disk_.open().ok());
+  std::array<std::atomic<int>, kRows> written{};
+  std::atomic<bool> is_done = false;
+  std::thread reader([&] {
+    for (int row = 0; !is_done; row = (row + 7) % kRows) {
+      const int least = written[row];
+      const std::string key = std::to_string(row);
+      const std::string value = row % 2 == 0
+                                    ? testing::get(disk_.engine(), key).value()
+                                    : testing::scan(disk_.engine(), key, key + '\0').at(0).second;
+      ASSERT_GE(std::atoi(value.c_str()), least);
+    }
+  });
+  size_t chained = 0;
+  for (int number = 100'000; number < 110'000; ++number) {
+    chained += change(number % kRows, 0, std::to_string(number)) ? 1 : 0;
+    written[number % kRows] = number;
+  }
+  is_done = true;
+  reader.join();
+  EXPECT_GT(chained, 5000U);
+  expect_rows_as_cached();
 }
 
 TEST_F(ChainedEngineTest, IllFormedChainInTheLogIsNamed) {
