@@ -143,9 +143,11 @@ bool DirtySet::try_in_place(BlockChange& change, uint64_t sequence, bool is_in_t
   return true;
 }
 
+// A copy that was read from the engine is replaced. Only that tells the row cache to refuse what a slow
+// reader has read before (row_cache.h, rule 2).
 void DirtySet::apply_to_cached_row(BlockChange& change, uint64_t sequence) const {
-  if (!fits_in_place(change) || !try_in_place(change, sequence, /*is_in_table=*/false))
-    change.make_whole();
+  const bool suits = change.base->log_sequence() != 0 && fits_in_place(change);
+  if (!suits || !try_in_place(change, sequence, /*is_in_table=*/false)) change.make_whole();
   change.current->set_log_place(sequence, kChainedNumber);
 }
 

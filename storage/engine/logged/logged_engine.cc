@@ -384,8 +384,9 @@ void LoggedEngine::note_appended(size_t bytes) {
 // While memory ends the segments, each long row in them makes all other dirty keys be written more often.
 // And the more rows have chains, the fewer changes share each write of a row.
 bool LoggedEngine::is_costly_to_change(const RowBlock& stored) const {
+  constexpr uint64_t kCostlyChainedBuffers = 8;
   const bool has_many = encoder_.rewritten_bytes() > share_for_whole_rows() ||
-                        chained_bytes_ > kChainedBuffers / 4 * options_.buffer_bytes;
+                        chained_bytes_ > kCostlyChainedBuffers * options_.buffer_bytes;
   return has_many && !dirty_.is_active(stored);
 }
 

@@ -78,7 +78,7 @@ struct LoggedEngineOptions {
 
 class LoggedEngine final : public Engine {
  public:
-  /// It bounds the time and the disk space that one write-back takes.
+  /// The rows of a segment's chains fill at most so many buffers. That bounds the time of its write-back.
   static constexpr uint64_t kChainedBuffers = 32;
 
   /// Replays the log, and begins a new segment. Errors are those of the tables and the files, and
@@ -140,8 +140,9 @@ class LoggedEngine final : public Engine {
   Status start(bool must_write_back);
   Status degrade(const Status& cause);
 
-  // Under write_mutex_.
   uint64_t share_for_whole_rows() const { return options_.buffer_bytes / (was_crowded_ ? 16 : 2); }
+
+  // Under write_mutex_.
   uint64_t room_for_whole_rows() const;
   void note_appended(size_t bytes);
   void freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence);
@@ -192,8 +193,7 @@ class LoggedEngine final : public Engine {
   std::atomic<double> fill_{0};     // of the active segment: see WritePacer
   std::atomic<double> backlog_{0};  // of compactions, as of the last write-back or tend()
   std::atomic<bool> has_frozen_{false};
-  std::atomic<bool> was_crowded_{
-      false};  // the last segment filled its memory, or would have without chains
+  std::atomic<bool> was_crowded_{false};    // the last segment's whole rows fill a buffer
   std::atomic<bool> has_damage_{false};     // the tables have, as of the last tend()
   std::atomic<uint64_t> segment_bytes_{0};  // of the active one
   std::atomic<uint64_t> chained_bytes_{0};  // of its table

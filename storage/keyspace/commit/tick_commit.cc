@@ -232,7 +232,8 @@ void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
   if (entry.base && entry.base->value_bytes() >= RowBlock::kMinPartialBytes) {
     // During an overrun, the cache may hold rows that compaction has removed.
     entry.is_base_kept = entry.base_counted && shared_.expiry.overrun_ms.load() == 0;
-    entry.is_base_cold = entry.base->log_sequence() == 0 && !shared_.cache.is_half_empty(entry.base->hash());
+    entry.is_base_cold =
+        entry.base->log_sequence() == 0 && !shared_.cache.is_half_empty(entry.base->hash());
   }
   const bool is_edited = entry.base && is_collection(row->kind);
   put_entry(batch, entry, is_edited ? PriorValue::kSimilar : prior);

@@ -1,6 +1,7 @@
 // Changes in place, on a node's own engine. The plain path is a keyspace without a cache, on an engine
 // that copies every value.
 #include <gtest/gtest.h>
+#include <xxhash.h>
 
 #include <atomic>
 #include <functional>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "storage/keyspace/commit/commit_view.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
@@ -128,6 +130,7 @@ class InPlaceModel {
   void step() {
     clock_.advance_ms(random_.below(3));
     const uint64_t draw = random_.below(100);
+    if (draw < 5 && has_chains()) return run_tick_beside_slow_readers();
     if (draw < 75) return run_tick();
     if (draw < 85) return hold_row();
     if (draw < 92) return take_or_check_snapshot();
@@ -147,6 +150,7 @@ class InPlaceModel {
     EXPECT_EQ(replica_->keyspace().key_count(0), plain_->keyspace().key_count(0));
   }
   size_t patched_ticks() const { return patched_ticks_; }
+  bool has_chains() const { return shape_.min_buffer_bits < 16; }
   size_t chained_ticks() const { return chained_ticks_; }
 
  private:
@@ -162,7 +166,8 @@ class InPlaceModel {
     disk_.options().buffer_bytes = uint64_t{1} << (shape_.min_buffer_bits + random_.below(4));
     ASSERT_TRUE(disk_.open().ok());
     // The smaller cache keeps evicting.
-    fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : size_t{64} << 20,
+    const size_t roomy_bytes = size_t{has_chains() ? 256U : 64U} << 20;
+    fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : roomy_bytes,
                   shape_.ordered_elements, shape_.elements);
     plain_.emplace(plain_engine_, clock_, 0, shape_.ordered_elements, shape_.elements);
     if (shape_.has_copies) {
@@ -317,6 +322,24 @@ class InPlaceModel {
     EXPECT_TRUE(reader_ == nullptr || held_ == held_copy_) << "a row has changed under its reader";
   }
 
+  // Each reader has missed a row before the tick, and hands it to the cache after an eviction.
+  void run_tick_beside_slow_readers() {
+    RowCache& cache = fast_->keyspace().shared().cache;
+    const auto evict_all = [&cache, capacity = cache.capacity()] {
+      cache.set_capacity(0);
+      cache.set_capacity(capacity);
+    };
+    evict_all();
+    std::vector<std::pair<RowRef, uint32_t>> read;
+    for (const auto& [key, value] : testing::scan(disk_.engine(), {}, kRowKeysEnd)) {
+      const uint64_t hash = XXH3_64bits(key.data(), key.size());
+      read.emplace_back(make_block(hash, key, value), cache.lookup(hash, key).generation);
+    }
+    run_tick();
+    evict_all();
+    for (const auto& [row, generation] : read) cache.fill(row, generation);
+  }
+
   // The replica takes several records in one commit, so it patches some rows twice.
   void replicate(const std::string& record, bool has_whole_rows) {
     check_logged_rows(record);
@@ -423,7 +446,7 @@ void run_model(InPlaceModel::Shape shape, uint64_t seeds, int steps) {
     for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) model.step();
     model.compare();
     EXPECT_EQ(model.patched_ticks() != 0, shape.has_copies);
-    EXPECT_TRUE(shape.min_buffer_bits >= 16 || model.chained_ticks() != 0);
+    EXPECT_TRUE(!model.has_chains() || model.chained_ticks() != 0);
     if (::testing::Test::HasFailure()) return;
   }
 }
