@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Hashes that outgrow the write buffer: a write costs what it changes, and no fault loses one.
+"""Hashes that outgrow the write buffer: a write logs its change, and survives a crash.
 
 SYNTROPY_SOAK=1 runs 50 rounds of each crash.
 """
@@ -68,13 +68,19 @@ class PatchChains(E2ETest):
         logged = storage_figure(client, "log_written_bytes") - before
         self.assertLess(logged / (200 * 50), FIELDS * 100 / 10)
 
+    def change_until_chained(self, client, hashes):
+        for _ in range(100):
+            if storage_figure(client, "dirty_chained_bytes") != 0:
+                return
+            hashes.change_some(client, 1)
+        self.fail("no row gets a patch chain")
+
     def run_rounds(self, server, end):
         client = self.connect(server)
         hashes = Hashes(client)
         for _ in range(ROUNDS):
             hashes.change_some(client, hashes.random.randrange(100))
-            while storage_figure(client, "dirty_chained_bytes") == 0:
-                hashes.change_some(client, 1)
+            self.change_until_chained(client, hashes)
             end()
             client = self.connect(server.start())
             self.assertEqual(hashes.differing(client), [])

@@ -5,7 +5,7 @@
 //   chain := run+
 //   run   := 'B' base_bytes:varint base_check:u64 ('P' patch)*            (little-endian)
 //
-// `base_check` is the lower half of XXH3-128 of the base. So a run is never applied to another value than its own base.
+// `base_check` is the lower half of XXH3-128 of the base. So a run is applied only to its own base.
 //
 // The tables may be ahead of a chain, because a write-back is under way or was cut short. And after a
 // failure of the log, a later run may repeat an earlier one and go beyond it. So a reader applies the

@@ -123,7 +123,7 @@ class ChainedEngineTest : public ::testing::Test {
   bool are_bases_kept_ = true;
 };
 
-TEST_F(ChainedEngineTest, RowsThatOutgrowTheBufferLogTheirChangesAndAreWrittenOnce) {
+TEST_F(ChainedEngineTest, RowsThatOutgrowTheBufferLogTheirChangesAndEndNoSegment) {
   const uint64_t logged_bytes = disk_.log().appended_bytes();
   const std::vector<uint64_t> segments = *disk_.log().list();
   for (size_t round = 0; round < 10; ++round) {
