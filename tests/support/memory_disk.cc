@@ -22,9 +22,9 @@ MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge)
   assert(opened.ok());
 }
 
-uint64_t MemoryDisk::chained_bytes() const {
+uint64_t MemoryDisk::figure(std::string_view wanted) const {
   for (const auto& [name, value] : engine_->stats().more) {
-    if (name == "dirty_chained_bytes") return std::stoull(value);
+    if (name == wanted) return std::stoull(value);
   }
   return 0;
 }

@@ -32,7 +32,9 @@ class MemoryDisk {
     return engine_->stats().memtable_bytes - tables_->stats().memtable_bytes;
   }
   /// Of the rows for which the active segment has patch chains.
-  uint64_t chained_bytes() const;
+  uint64_t chained_bytes() const { return figure("dirty_chained_bytes"); }
+  /// One of EngineStats::more.
+  uint64_t figure(std::string_view wanted) const;
 
   /// Starts the engine on a disk that works; nothing if it is running. After an error it stays read-only.
   Status open();

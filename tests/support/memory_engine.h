@@ -54,6 +54,7 @@ class MemoryEngine : public Engine {
                  std::atomic<bool>* cancelled = nullptr) override;
   EngineStats stats() const override;
   std::vector<uint64_t> sizes(const std::vector<std::string>& bounds) const override;
+  std::vector<DamagedFile> damaged_files() const override { return damaged_files_; }
 
   // --- for tests ---------------------------------------------------------------------------------
 
@@ -71,6 +72,8 @@ class MemoryEngine : public Engine {
   /// From now on, an iterator fails with kCorruption when it comes to this key. To be set while no
   /// other thread uses the engine.
   void damage(std::string key) { damaged_ = std::move(key); }
+  /// What damaged_files() says from now on. To be set in the same way.
+  void report_damage(std::vector<DamagedFile> files) { damaged_files_ = std::move(files); }
   /// Called once, by the next iterate() on a snapshot: what it does comes after that. To be set while
   /// no other thread uses the engine.
   void before_next_walk(std::function<void()> act) { before_walk_ = std::move(act); }
@@ -116,6 +119,7 @@ class MemoryEngine : public Engine {
   const PurgeFilter* const purge_;
   std::function<void()> before_walk_;
   std::optional<std::string> damaged_;
+  std::vector<DamagedFile> damaged_files_;
   std::atomic<bool> is_behind_{false};
   mutable std::atomic<uint64_t> behind_checks_{0};
   mutable std::mutex mutex_;  // guards all below

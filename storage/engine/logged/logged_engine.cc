@@ -319,6 +319,7 @@ EngineStats LoggedEngine::stats() const {
   add("dirty_chained_bytes", chained_bytes_);
   add("log_segment_bytes", segment_bytes_);
   add("log_written_bytes", logged_bytes_);
+  add("unapplied_chains", unapplied_chains_);
   add("write_back_in_progress", has_frozen_ ? 1 : 0);
   add("write_backs", write_backs_);
   add("write_delay_us", delayed_us_);
@@ -591,6 +592,7 @@ Status LoggedEngine::step_write_back() {
 
 void LoggedEngine::finish_write_back() {
   checkpoint_ = write_back_->checkpoint();
+  unapplied_chains_ += write_back_->unapplied_chains();
   write_back_.reset();
   if (frozen_.front().table->whole_bytes() >= options_.buffer_bytes / 2) {
     const std::lock_guard lock(write_mutex_);

@@ -197,8 +197,9 @@ class LoggedEngine final : public Engine {
   std::atomic<bool> has_damage_{false};     // the tables have, as of the last tend()
   std::atomic<uint64_t> segment_bytes_{0};  // of the active one
   std::atomic<uint64_t> chained_bytes_{0};  // of its table
-  std::atomic<uint64_t> logged_bytes_{0};   // since the start, as the three below
+  std::atomic<uint64_t> logged_bytes_{0};   // since the start, as the four below
   std::atomic<uint64_t> write_backs_{0};
+  std::atomic<uint64_t> unapplied_chains_{0};
   std::atomic<uint64_t> delayed_us_{0};
   std::atomic<uint64_t> recoveries_{0};
   std::atomic<bool> is_degraded_{false};

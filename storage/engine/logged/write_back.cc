@@ -90,9 +90,14 @@ Status WriteBack::add_entry(const DirtyEntry& entry) {
 Status WriteBack::add_chain(const DirtyEntry& entry) {
   const BulkWork bulk(true);
   Status read = tables_.get(entry.key(), ReadTier::kDisk, &chained_);
-  if (read.is(StatusCode::kCorruption) || read.is(StatusCode::kNotFound)) return {};
-  if (read.ok() && apply_chain(entry.newest.row->value(), &chained_)) add_value(entry, chained_);
-  return read;
+  const bool is_lost = read.is(StatusCode::kCorruption) || read.is(StatusCode::kNotFound);
+  if (!read.ok() && !is_lost) return read;
+  if (!is_lost && apply_chain(entry.newest.row->value(), &chained_)) {
+    add_value(entry, chained_);
+  } else {
+    ++unapplied_chains_;
+  }
+  return {};
 }
 
 void WriteBack::add_value(const DirtyEntry& entry, std::string_view value) {

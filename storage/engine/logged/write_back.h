@@ -39,6 +39,8 @@ class WriteBack {
   bool syncs_next() const { return stage_ == Stage::kSyncing; }
   bool is_done() const { return stage_ == Stage::kDone; }
   const LogCheckpoint& checkpoint() const { return to_; }
+  /// Chains for which the tables had no base. Only a write-back that was cut short, or damage, leaves such.
+  uint64_t unapplied_chains() const { return unapplied_chains_; }
 
  private:
   // A step moves on to the next stage when it has nothing left to do in this one.
@@ -57,6 +59,7 @@ class WriteBack {
   const LogCheckpoint to_;
   const uint64_t sync_bytes_;
   uint64_t unsynced_bytes_ = 0;
+  uint64_t unapplied_chains_ = 0;
   std::vector<const DirtyEntry*> group_;      // the next entries for a batch, the first one last
   DirtyCursor cursor_;                        // behind these
   std::string chained_;                       // room for the value of a chain

@@ -228,6 +228,20 @@ TEST_F(ChainedEngineTest, DamagedBaseStopsNeitherWritesNorOtherChains) {
   ASSERT_LT(std::to_string(damaged), std::to_string(damaged + 1));
   cache_.erase(damaged);
   expect_rows_as_cached();
+  EXPECT_EQ(disk_.figure("unapplied_chains"), 1U);
+}
+
+TEST_F(ChainedEngineTest, NoChainBeginsWhileAFileIsDamaged) {
+  const int row = begin_chain() + 1;
+  ASSERT_TRUE(testing::erase(disk_.tables(), cache_[row]->key()).ok());
+  disk_.tables().report_damage({DamagedFile()});
+  disk_.engine().tend(1);
+  EXPECT_FALSE(change(row, 0, "changed"));
+
+  disk_.tables().report_damage({});
+  disk_.engine().tend(2);
+  EXPECT_TRUE(change(row + 1, 0, "changed"));
+  expect_rows_as_cached();
 }
 
 TEST_F(ChainedEngineTest, RowThatTheTablesMayHaveDroppedIsLoggedWhole) {
@@ -270,6 +284,7 @@ TEST_F(ChainedEngineTest, ReaderBesideTheWriteBackNeverGoesBack) {
   is_done = true;
   reader.join();
   EXPECT_GT(chained, 5000U);
+  EXPECT_EQ(disk_.figure("unapplied_chains"), 0U);
   expect_rows_as_cached();
 }
 
