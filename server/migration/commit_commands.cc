@@ -43,12 +43,8 @@ class KeyCommands {
 
   /// `before` is the first row of what the replica has. False: nothing was written; use write_whole().
   bool write_changes(const RowView& before) {
-    if (before.kind != row_.kind || has_parts(before) != has_parts(row_)) return false;
-    if (has_parts(row_) ? part_floor(before, row_.kind) != part_floor(row_, row_.kind)
-                        : !is_collection(row_.kind))
-      return false;
-    const ChangedElements changes = has_parts(row_) ? changed_parts() : changed_elements(before);
-    if (!write_changed(before, changes)) return false;
+    const std::optional<ChangedElements> changes = changes_since(before);
+    if (!changes || !write_changed(before, *changes)) return false;
     if (key_expiry(before) != key_expiry(row_)) write_expiry();
     return true;
   }
@@ -78,6 +74,25 @@ class KeyCommands {
     return changes;
   }
 
+  // nullopt: the commit doesn't show them.
+  std::optional<ChangedElements> changes_since(const RowView& before) const {
+    if (before.kind != row_.kind) return std::nullopt;
+    if (has_parts(before)) {
+      if (!has_parts(row_) || part_floor(before, row_.kind) != part_floor(row_, row_.kind))
+        return std::nullopt;
+      return changed_parts();
+    }
+    if (!is_collection(row_.kind)) return std::nullopt;
+    const std::string_view old_elements = parse_collection(before)->elements;
+    if (shape_ == ValueShape::kStream) {
+      // Commands can't turn a stream into one that was made anew.
+      if (cleared_of(before) != cleared_of(row_)) return std::nullopt;
+      return changed_stream_elements(old_elements);
+    }
+    if (has_parts(row_)) return std::nullopt;
+    return changed_elements(old_elements);
+  }
+
   ChangedElements changed_parts() const {
     ChangedElements changes;
     const Version floor = part_floor(row_, row_.kind);
@@ -90,13 +105,41 @@ class KeyCommands {
     return without_unchanged(std::move(changes));
   }
 
-  ChangedElements changed_elements(const RowView& before) const {
+  // Of a collection in one row. Both rows have their elements in the order of the names.
+  ChangedElements changed_elements(std::string_view old_elements) const {
     ChangedElements changes;
-    ElementView element;
-    for (ElementReader old(parse_collection(before)->elements); old.next(&element);)
-      changes[element.name].before = row_above(element.value);
-    for (ElementReader now(parse_collection(row_)->elements); now.next(&element);)
-      changes[element.name].after = row_above(element.value);
+    ElementReader old_reader(old_elements);
+    ElementView old;
+    bool has_old = old_reader.next(&old);
+    const auto pass_old = [&](bool has_changed) {
+      if (has_changed) changes[old.name].before = row_above(old.value);
+      has_old = old_reader.next(&old);
+    };
+    ElementView now;
+    for (ElementReader reader(parse_collection(row_)->elements); reader.next(&now);) {
+      while (has_old && old.name < now.name) pass_old(/*has_changed=*/true);
+      const bool is_same = has_old && old.name == now.name && old.value == now.value;
+      if (is_same) {
+        pass_old(/*has_changed=*/false);
+      } else {
+        changes[now.name].after = row_above(now.value);
+      }
+    }
+    while (has_old) pass_old(/*has_changed=*/true);
+    return without_unchanged(std::move(changes));
+  }
+
+  // Of a stream that had no parts. nullopt: it has some that other commits have written.
+  std::optional<ChangedElements> changed_stream_elements(std::string_view old_elements) const {
+    if (!has_parts(row_)) return changed_elements(old_elements);
+    ChangedElements changes = changed_parts();
+    const auto is_new = [](const auto& element) { return !element.second.before; };
+    if (changes.size() != OrderedReader(tick_, value_).size() ||
+        !std::ranges::all_of(changes, is_new))
+      return std::nullopt;
+    ElementView old;
+    for (ElementReader reader(old_elements); reader.next(&old);)
+      changes[old.name].before = row_above(old.value);
     return without_unchanged(std::move(changes));
   }
 
@@ -178,11 +221,8 @@ class KeyCommands {
 
   // Tools that listen would rather see XADD than a dump.
   void write_stream() {
-    const ChangedElements changes = changed_parts();
-    const auto is_new = [](const auto& element) { return !element.second.before; };
-    const bool is_all = changes.size() == OrderedReader(tick_, value_).size() &&
-                        changes.contains(kStreamMetaName) && std::ranges::all_of(changes, is_new);
-    if (!is_all || !write_stream_changes(tick_, value_, changes, out_))
+    const std::optional<ChangedElements> all = changed_stream_elements({});
+    if (!all || !all->contains(kStreamMetaName) || !write_stream_changes(tick_, value_, *all, out_))
       out_.add({"RESTORE", key_, "0", dump_payload(tick_, value_)});
   }
 

@@ -18,7 +18,7 @@ enum class FormatLevel : uint32_t {
   /// and a consumer's active time.
   kTerms = 4,
   kSites = 5,  // the rows of a linked site, counters whose entries have `since`, counted scores
-  /// Patches in the replication log, and replies of a comparison in LZ4. No store holds this level.
+  /// Patches in the replication log, replies of a comparison in LZ4, and streams in one row.
   kPatches = 6,
 };
 

@@ -189,6 +189,11 @@ Version CollectionWriter::renew_head() {
   return terms_.version;
 }
 
+void CollectionWriter::spread_row() {
+  const RowRef stored = at_.row;
+  spread(*decode_row(stored->value()));
+}
+
 void CollectionWriter::spread(RowView row) {
   std::string renewed;
   const Version dead = Parts(store_, owner_).summary().floor;

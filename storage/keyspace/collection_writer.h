@@ -24,6 +24,9 @@ class CollectionWriter {
   /// Tick::put_elements(). False, and nothing is written, if no element is alive.
   bool replace(std::span<ElementChange> elements, uint64_t expires_at_ms);
 
+  /// Spreads the checked collection that lies in the place's row. Its elements keep their versions.
+  void spread_row();
+
   // For a spool. They write only the head, and return the version that its elements are to have.
   /// Begins a spread collection without elements, whatever was at the key.
   Version replace_head(uint64_t expires_at_ms);

@@ -38,6 +38,7 @@ FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) 
   if (is_site_row(row_key)) return FormatLevel::kSites;
   if (is_library_row(row_key))
     return holds_code(row_key) ? FormatLevel::kAllTypes : FormatLevel::kTerms;
+  if (is_stream_in_row(row)) return FormatLevel::kPatches;
   const RowView decoded = *decode_row(row);
   if (has_expiry_versions(decoded)) return FormatLevel::kTerms;
   if (!has_subkey(row_key)) return kind_entry(decoded.kind).level;

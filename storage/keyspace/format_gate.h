@@ -8,8 +8,8 @@
 // Invariants
 //   1. The record of the held level is written before the first row of that level.
 //   2. The held level falls only when the store discards all rows.
-//   3. A store that isn't replicated may write all formats. It records only those parts that the
-//      versions before FormatLevel::kTerms can't read.
+//   3. A store that isn't replicated may write all formats. It records only streams in one row, and
+//      those parts that the versions before FormatLevel::kTerms can't read.
 //
 // Thread safety: any thread, but hold() and forget() need the keyspace's lock, held exclusively.
 #pragma once

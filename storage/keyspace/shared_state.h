@@ -114,7 +114,7 @@ struct PartLimits {
     const auto fits = [&](size_t max_count, size_t max_bytes) {
       return count <= max_count && bytes <= max_bytes;
     };
-    if (kind_entry(kind).is_always_spread || !fits(elements, collection_bytes)) return false;
+    if (!fits(elements, collection_bytes)) return false;
     if (!is_ordered(kind)) return !is_sent_whole || count <= replicated_elements;
     return fits(ordered_elements, ordered_bytes) &&
            (!is_sent_whole || fits(replicated_ordered_elements, replicated_ordered_bytes));

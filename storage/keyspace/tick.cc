@@ -204,17 +204,20 @@ void Tick::warm(uint16_t db, std::string_view key) {
 
 void Tick::warm_part(RowKind kind, std::string_view name) {
   assert(!warm_.empty());
+  if (!shared_.parts.any) return;
   set_part_row_key(warmed_key_, kind, name, &buffer_);
   warm_.push_back(XXH3_64bits(buffer_.data(), buffer_.size()));
 }
 
 void Tick::warm_summary(RowKind kind) {
   assert(!warm_.empty());
+  if (!shared_.parts.any) return;
   set_part_record_key(kPartSummaryPrefix, warmed_key_, kind, &buffer_);
   warm_.push_back(XXH3_64bits(buffer_.data(), buffer_.size()));
 }
 
 void Tick::warm_index(RowKind kind) {
+  if (!shared_.parts.any) return;
   warm_summary(kind);
   const std::string root = order_node_key(warmed_key_, kind);
   warm_.push_back(XXH3_64bits(root.data(), root.size()));

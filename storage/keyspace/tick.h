@@ -97,7 +97,7 @@ class Tick {
   void warm_part(RowKind kind, std::string_view name);
   /// The summary of that key, which has parts...
   void warm_summary(RowKind kind);
-  /// ...and also the root of its order index.
+  /// ...and also the root of its order index. These three do nothing in a store without parts.
   void warm_index(RowKind kind);
   size_t warmed() const { return warm_.size(); }
   void prefetch();

@@ -12,6 +12,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
+#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -20,9 +21,12 @@ namespace {
 // that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
-  // Only a linked store writes other rows of a later level, and it has the list of sites before.
-  if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
-  if (!shared.has_copies() && !has_subkey(at.row_key)) return;
+  if (formats.held() == kNewestFormatLevel) return;
+  if (!is_stream_in_row(row)) {
+    // Only a linked store writes other rows of a later level, and it has the list of sites before.
+    if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
+    if (!shared.has_copies() && !has_subkey(at.row_key)) return;
+  }
   const FormatLevel level = format_level_of_row(at.row_key, row);
   if (level <= formats.held()) return;
   const bool is_stored = at.row && !at.written && decode_row(at.row->value()).ok() &&
@@ -283,6 +287,7 @@ void TickStore::write_block(RowPlace& at, RowRef block) {
   constexpr RowKind kNone = RowKind::kTombstone;
   const RowKind had = at.row ? kind_of_parts(at.row->value()).value_or(kNone) : kNone;
   const RowKind has = kind_of_parts(block->leading_bytes()).value_or(kNone);
+  if (at.row) note_replaced(at.row_key, at.row->value());
   set_row(at, std::move(block));
   if (had != kNone) follow_head(*this, at.row_key, had);
   if (has != kNone && has != had) follow_head(*this, at.row_key, has);
@@ -305,6 +310,11 @@ void TickStore::set_row(RowPlace& at, RowRef block) {
 void TickStore::note_filled(std::string_view row_key, std::string_view row) {
   if (shared_.interest.in_fills == 0 || !is_ordered(decode_row(row)->kind)) return;
   note_filled(decode_row_key(row_key)->key);
+}
+
+void TickStore::note_replaced(std::string_view row_key, std::string_view row) {
+  if (shared_.interest.in_fills != 0 && is_stream_in_row(row))
+    note_filled(decode_row_key(row_key)->key);
 }
 
 void TickStore::note_filled(std::string_view key) {

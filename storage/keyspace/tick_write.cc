@@ -247,13 +247,14 @@ uint64_t Tick::drain_expired(uint64_t limit) {
   if (!collected.ok()) rows_.fail(collected);
   const uint64_t drained = expiry_.drained().size() - before;
   if (drained != 0) rows_.note_uncommitted();
-  if (shared_.parts.any && !shared_.has_copies()) {
+  if ((shared_.parts.any || shared_.interest.in_fills != 0) && !shared_.has_copies()) {
     // Compaction may take these rows from now on, so their parts must learn that they are dead.
     const TickRows::UseDisk disk(rows_);
     for (const DueKey& due : std::span(expiry_.drained()).subspan(before)) {
       const RowPlace at = rows_.find(due.db, due.row_key);
-      const std::optional<RowKind> kind = at.row ? kind_of_parts(at.row->value()) : std::nullopt;
-      if (kind) follow_head(store_, due.row_key, *kind);
+      if (!at.row) continue;
+      store_.note_replaced(due.row_key, at.row->value());
+      if (const auto kind = kind_of_parts(at.row->value())) follow_head(store_, due.row_key, *kind);
     }
   }
   return drained + drain_parts(store_, limit - drained);

@@ -157,7 +157,7 @@ void ElementMerger::begin_head(const PartSummary& left, const ValueImage& image)
 }
 
 bool ElementMerger::must_spread(const ValueImage& image) const {
-  if (was_spread_ || kind_entry(kind_).is_always_spread) return true;
+  if (was_spread_) return true;
   if (!image.first.empty() && is_spread(*decode_row(image.first))) return true;
   size_t elements = kept_.size();
   size_t bytes = 0;

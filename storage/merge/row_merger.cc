@@ -19,6 +19,7 @@
 #include "storage/row/library_row.h"
 #include "storage/row/merge.h"
 #include "storage/row/part.h"
+#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -161,11 +162,25 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   if (checked.ok()) checked = check_stamp(*newest_stamp_of(*row), "row");
   if (checked.ok() && is_library_row(row_key)) checked = check_library_row(row_key, *row);
   if (!checked.ok()) return checked;
-  const Result<RowPlace*> place = store_.locate_given(row_key);
-  if (!place.ok()) return place.status();
+  if (const Result<RowPlace*> at = store_.locate_given(row_key); !at.ok()) return at.status();
   // Rows that a flush has killed are gone for good wherever its stamp is known.
   if (row->version.stamp <= databases_.flush_stamp(key->db)) return false;
 
+  const RowKind kind = key->subkey.empty() ? row->kind : owner_of(*key).kind;
+  const bool was_spread = kind == RowKind::kStream && decides() && spread_own_stream(*key, row_value);
+  const Result<bool> joined = join_stored(*key, row_key, *row, row_value, deletions, purged);
+  if (!joined.ok()) return joined;
+  if (*joined && kind == RowKind::kStream) store_.note_filled(key->key);
+  if (!rows_.ok()) return rows_.outcome();
+  return was_spread || *joined;
+}
+
+// `key` and `row` are `row_key` and `row_value`, decoded and checked. Reads that fail are left in `rows_`.
+Result<bool> RowMerger::join_stored(const RowKeyView& key, std::string_view row_key,
+                                    const RowView& row, std::string_view row_value,
+                                    Deletions deletions, HlcStamp purged) {
+  const Result<RowPlace*> place = store_.locate_given(row_key);
+  if (!place.ok()) return place.status();
   RowPlace& at = **place;
   const RowRef stored = at.row;
   std::optional<RowView> present;
@@ -176,33 +191,33 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
         is_collection(decoded->kind) ? check_payload(*stored.get(), *decoded) : Status();
     if (!sound.ok()) return sound;
     const bool forgotten = deletions == Deletions::kForgotten &&
-                           decoded->kind == RowKind::kTombstone && row->kind != RowKind::kTombstone;
+                           decoded->kind == RowKind::kTombstone && row.kind != RowKind::kTombstone;
     if (!forgotten) present = *decoded;
   }
   std::string joined;
-  if (present) merge_unless_settled(*present, *row, &joined);
+  if (present) merge_unless_settled(*present, row, &joined);
   std::string standing;
-  const std::string_view merged = without_flushed(present ? joined : row_value, key->db, &standing);
+  const std::string_view merged = without_flushed(present ? joined : row_value, key.db, &standing);
   bool changed = !stored || merged != stored->value();
   if (changed) {
-    follow_clocks_of(*row);
-    store_anywhere(*key, at, merged);
+    follow_clocks_of(row);
+    if (row.kind == RowKind::kStream && decides() && is_stream_in_row(merged)) {
+      store_spread(key, at, *decode_row(merged));
+      return true;
+    }
+    store_anywhere(key, at, merged);
   }
-  if (present && present->kind == row->kind && is_spread(*present) != is_spread(*row)) {
+  if (present && present->kind == row.kind && is_spread(*present) != is_spread(row)) {
     if (is_spread(*present)) {
       // What is settled here and has no part was deleted, however late an old row comes.
       const HlcStamp forgotten = parse_collection(*present)->head.purged;
-      purged = std::max(purged, std::min(forgotten, store_.purged_up_to(key->slot)));
+      purged = std::max(purged, std::min(forgotten, store_.purged_up_to(key.slot)));
     }
-    changed |= is_spread(*row) ? merge_elements(*key, *present, *row, merged, 0)
-                               : merge_elements(*key, *row, *present, merged, purged);
+    changed |= is_spread(row) ? merge_elements(key, *present, row, merged, 0)
+                               : merge_elements(key, row, *present, merged, purged);
   }
-  if (!key->subkey.empty() && owner_of(*key).kind == RowKind::kStream) {
-    const bool decides = shared_.has_copies() && !rows_.follows_log() && !is_copied_;
-    if (decides) changed |= finish_stream_merge(store_, *key, present.value_or(RowView{}), *row);
-    if (changed) store_.note_filled(key->key);
-  }
-  if (!rows_.ok()) return rows_.outcome();
+  if (!key.subkey.empty() && owner_of(key).kind == RowKind::kStream && decides())
+    changed |= finish_stream_merge(store_, key, present.value_or(RowView{}), row);
   return changed;
 }
 

@@ -61,6 +61,10 @@ class RowMerger {
  private:
   Result<bool> merge_news(std::string_view row_key, std::string_view row_value, Deletions deletions,
                           HlcStamp purged);
+  Result<bool> join_stored(const RowKeyView& key, std::string_view row_key, const RowView& row,
+                           std::string_view row_value, Deletions deletions, HlcStamp purged);
+  /// Whether this node adds what a merge of a stream adds (stream_merge.h).
+  bool decides() const { return shared_.has_copies() && !rows_.follows_log() && !is_copied_; }
   bool take_successor(std::string_view row_key, std::string_view row_value, const RowView& row);
   bool take_splices(RowPlace& at, Splices splices, std::string_view row_value);
   std::string_view without_flushed(std::string_view row, uint16_t physical_db,
@@ -73,6 +77,8 @@ class RowMerger {
   void store_anywhere(const RowKeyView& key, RowPlace& at, std::string_view row);
   bool merge_elements(const RowKeyView& key, const RowView& small, const RowView& spread,
                       std::string_view merged, HlcStamp purged);
+  bool spread_own_stream(const RowKeyView& key, std::string_view incoming);
+  void store_spread(const RowKeyView& key, RowPlace& at, const RowView& row);
   void recount_flushed_parts(uint16_t physical_db);
 
   TickStore& store_;

@@ -2,12 +2,28 @@
 #include <algorithm>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "storage/base/slot.h"
+#include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/stream_merge.h"
+#include "storage/row/stream_elements.h"
 
 namespace syntropy {
+namespace {
+
+// The arguments of finish_stream_merge().
+struct MergedElement {
+  std::string row_key;
+  RowView ours;
+  RowRef our_bytes;  // that `ours` points into
+  RowView theirs;
+};
+
+}  // namespace
 
 // A first row or a part.
 void RowMerger::store_anywhere(const RowKeyView& key, RowPlace& at, std::string_view row) {
@@ -33,6 +49,8 @@ bool RowMerger::merge_elements(const RowKeyView& key, const RowView& small, cons
   Parts parts(store_, {key.db, key.key, head.kind});
   parts.follow_head();
   bool changed = false;
+  const bool has_rules = head.kind == RowKind::kStream && decides();
+  std::vector<MergedElement> unfinished;
   ElementReader reader(parse_collection(small)->elements);
   for (ElementView element; reader.next(&element);) {
     const RowView row = element.row();
@@ -43,11 +61,43 @@ bool RowMerger::merge_elements(const RowKeyView& key, const RowView& small, cons
     const bool is_dead = row.kind == RowKind::kTombstone || row.expired(now_ms);
     if (newest <= forgotten && (is_dead || is_stale)) continue;
     RowPlace at = parts.find(element.name);
-    if (at.known && (at.row || newest > purged))
-      changed |= parts.merge(at, element.name, rest ? *rest : element.value);
+    if (!at.known || (!at.row && newest <= purged)) continue;
+    if (has_rules)
+      unfinished.push_back({at.row_key, parts.row_at(at).value_or(RowView{}), at.row, row});
+    changed |= parts.merge(at, element.name, rest ? *rest : element.value);
   }
   parts.save();
+  for (const MergedElement& part : unfinished)
+    changed |= finish_stream_merge(store_, *decode_row_key(part.row_key), part.ours, part.theirs);
   return changed;
+}
+
+// The rules of a stream's merge are for parts. So a stream in one row is spread before another node's
+// row of that stream is merged, unless that is the same row. `key` is of the `incoming` row.
+bool RowMerger::spread_own_stream(const RowKeyView& key, std::string_view incoming) {
+  // The store has never had a stream in one row.
+  if (shared_.formats.held() < FormatLevel::kPatches) return false;
+  RowPlace& first = rows_.locate(key.db, store_.first_row_key(key.db, key.key));
+  if (!first.row || !is_stream_in_row(first.row->value()) || first.row->value() == incoming)
+    return false;
+  const RowView own = *decode_row(first.row->value());
+  if (own.version.stamp <= databases_.flush_stamp(key.db)) return false;
+  if (const Status sound = check_payload(*first.row.get(), own); !sound.ok()) {
+    rows_.fail_at(key.key, sound);
+    return false;
+  }
+  CollectionWriter(store_, first, key.key, RowKind::kStream).spread_row();
+  return true;
+}
+
+// Stores another node's collection in one row as if that node had sent a head and parts.
+void RowMerger::store_spread(const RowKeyView& key, RowPlace& at, const RowView& row) {
+  CollectionHead head = parse_collection(row)->head;
+  head.spread = row.version.stamp;
+  std::string first;
+  CollectionBuilder().finish(row.kind, row.version, std::move(head), &first);
+  store_.write_encoded(at, first);
+  merge_elements(key, row, *decode_row(first), first, 0);
 }
 
 // A value that was changed after another node's flush may have parts from before it.

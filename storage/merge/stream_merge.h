@@ -7,6 +7,8 @@
 //      XREADGROUP hands out late entries first.
 //   3. An acknowledgement wins over a newer delivery, unless the group was set anew in between, or XCLAIM forced it.
 //
+// The rules are for parts. So RowMerger spreads a stream in one row, its own or the other node's.
+//
 // Rows come in any order, so each rule is applied by whichever of its rows comes last. It is done at once,
 // because the tombstones that show acknowledgements are purged later. What is written has the version of
 // its cause, or the next one. So a DEL that is still on its way kills both.

@@ -111,7 +111,7 @@ std::optional<Succession> find_succession(std::string_view present, std::string_
   const RowView old_row = *decode_row(present);
   const Result<RowView> row = decode_row(next);
   if (!row.ok() || row->kind != old_row.kind || row->version < old_row.version) return std::nullopt;
-  if (kind_entry(row->kind).is_always_spread) return std::nullopt;
+  if (kind_entry(row->kind).merges_in_parts) return std::nullopt;
   const Result<CollectionView> old_view = parse_collection(old_row);
   const Result<CollectionView> new_view = parse_collection(*row);
   if (!new_view.ok() || !is_plain(*old_view) || !is_plain(*new_view) ||

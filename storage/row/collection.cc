@@ -213,7 +213,9 @@ Result<RowView> check_element(const RowView& row, const CollectionHead& head,
   if (!is_element(value->kind)) {
     return ill_formed("an element is neither a string nor a counter");
   }
-  if (!is_element_of(row.kind, *value)) {
+  const auto is_well_formed = kind_entry(row.kind).is_element;
+  if (!is_element_of(row.kind, *value) ||
+      (is_well_formed != nullptr && !is_well_formed(element.name, *value))) {
     return ill_formed("an element is not of its type");
   }
   const Result<HlcStamp> newest = newest_stamp_of(*value);
@@ -226,8 +228,6 @@ Result<RowView> check_element(const RowView& row, const CollectionHead& head,
 Status check_collection(const RowView& row) {
   const Result<CollectionView> view = parse_collection(row);
   if (!view.ok()) return view.status();
-  if (kind_entry(row.kind).is_always_spread && !view->elements.empty())
-    return ill_formed("a stream that is not spread");
   ElementReader reader(view->elements);
   CollectionBuilder again(view->elements.size());
   ElementView element;

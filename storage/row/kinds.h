@@ -77,10 +77,11 @@ struct KindEntry {
 
   // Of a collection.
   ElementOrder order = ElementOrder::kNone;
-  bool has_values = true;         // false: an element is only its name
-  bool elements_expire = false;   // an element may have an expiry of its own
-  bool is_always_spread = false;  // its elements are parts, however few they are
-  /// Says whether a part's name and payload are well-formed. Null: all are.
+  bool has_values = true;        // false: an element is only its name
+  bool elements_expire = false;  // an element may have an expiry of its own
+  /// Its merge has rules for parts. So a store with copies spreads it, however few its elements are.
+  bool merges_in_parts = false;
+  /// Says whether an element's name and payload are well-formed. Null: all are.
   bool (*is_element)(std::string_view name, const RowView& element) = nullptr;
 
   const JoinRules* join = nullptr;  // of a joinable kind
@@ -132,7 +133,7 @@ constexpr KindEntry make_kind_entry(RowKind kind) {
       return {.layout = Layout::kCollection,
               .level = FormatLevel::kAllTypes,
               .order = ElementOrder::kByName,
-              .is_always_spread = true,
+              .merges_in_parts = true,
               .is_element = is_stream_element,
               .events = {.type = kStreamEvent, .of_element = stream_event}};
     case RowKind::kLongString:

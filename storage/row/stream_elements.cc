@@ -225,6 +225,14 @@ bool is_stream_element(std::string_view name, const RowView& row) {
          texts % 2 == 0;
 }
 
+bool is_stream_in_row(std::string_view row) {
+  constexpr size_t kCountAt = sizeof(uint32_t);  // in the payload (collection.h)
+  if (row.size() < 2 || static_cast<RowKind>(row[1] & 0x7F) != RowKind::kStream) return false;
+  const Result<RowView> first = decode_row(row);
+  return first.ok() && first->payload.size() >= kCountAt + sizeof(uint32_t) &&
+         load_le<uint32_t>(first->payload.data() + kCountAt) != 0;
+}
+
 FormatLevel stream_element_level(std::string_view name, const RowView& row) {
   switch (static_cast<StreamSection>(name.front())) {
     case StreamSection::kConsumer:

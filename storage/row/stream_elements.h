@@ -1,5 +1,5 @@
-// The elements of a stream. A stream is a collection (collection.h) that is always spread, and ordered by
-// the names of its elements. Each element is a string or a tombstone.
+// The elements of a stream. A stream is a collection (collection.h) that is ordered by the names of its
+// elements. Each element is a string or a tombstone. Only a standalone store makes a stream in one row.
 //
 //   element   name                   value                                          (big-endian)
 //   consumer  'c' group consumer     seen_ms:u64 [active_ms:u64]      without it, the same as seen_ms
@@ -124,6 +124,10 @@ Deduplication decode_deduplication(std::string_view value);
 std::string encode_message_id(EntryId id);
 EntryId decode_message_id(std::string_view value);
 std::string encode_entry_fields(std::span<const std::string_view> fields);
+
+/// Whether an encoded first row is a stream that has its elements in the row. The row's first 64 bytes
+/// are enough.
+bool is_stream_in_row(std::string_view row);
 
 /// The lowest level that reads this element, which is well-formed.
 FormatLevel stream_element_level(std::string_view name, const RowView& row);

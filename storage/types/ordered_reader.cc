@@ -103,6 +103,16 @@ std::vector<NamedValue> OrderedReader::copy(RankRange ranks, bool backwards) con
   return elements;
 }
 
+std::string OrderedReader::last_name() const {
+  if (parts_) return parts_->order().last_key();
+  std::string last;
+  walk_names(all().part(0, 1, /*backwards=*/true), [&](std::string_view name, std::string_view) {
+    last = name;
+    return true;
+  });
+  return last;
+}
+
 void OrderedReader::walk_names(RankRange ranks, const Visitor& visit) const {
   if (parts_) return walk_index(ranks, false, /*with_values=*/false, visit);
   walk(ranks, false, visit);

@@ -59,7 +59,7 @@ class OrderedReader {
   std::vector<std::string> names(RankRange ranks) const;
   void walk_names(RankRange ranks, const Visitor& visit) const;
   /// Of the last element of a stream; empty if there is none.
-  std::string last_name() const { return parts_ ? parts_->order().last_key() : std::string(); }
+  std::string last_name() const;
 
  protected:
   Tick& tick() const { return tick_; }

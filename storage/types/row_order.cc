@@ -87,6 +87,8 @@ uint64_t RowOrder::rank(std::string_view key) const {
   const uint64_t score = has_scores_ ? load_be<uint64_t>(key.data()) : 0;
   const std::string_view name = key.substr(has_scores_ ? kScoreBytes : 0);
   if (const std::optional<ScoreRanks> ranks = kept_ranks()) return ranks->rank(score, name);
+  if (const ElementIndex index = has_scores_ ? ElementIndex() : index_by_rank())
+    return index.place_of_new(name);
   uint64_t below = 0;
   ElementReader reader(elements_);
   reader.prefetch();

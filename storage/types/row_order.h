@@ -1,8 +1,8 @@
-// RowOrder: the living elements of a sorted set or list that lies in one row, by rank.
+// RowOrder: the living elements of a sorted set, list or stream that lies in one row, by rank.
 //
-// The row has them in the order of their names. That is the order of a list. Of a sorted set only as
-// much is sorted as a read needs: nothing for a rank, and one end for a short range there. A sorted
-// set whose order is often read keeps it (storage/keyspace/memo/score_ranks.h).
+// The row has them in the order of their names. That is the order of a list or stream. Of a sorted set
+// only as much is sorted as a read needs: nothing for a rank, and one end for a short range there. A
+// sorted set whose order is often read keeps it (storage/keyspace/memo/score_ranks.h).
 //
 // Thread safety: one thread.
 #pragma once

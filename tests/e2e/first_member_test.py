@@ -21,13 +21,16 @@ def write_wide_rows(client, name):
     numbers = range(WIDE)
     pairs = [word for i in numbers for word in (i % 7 * WIDE + i, f"value{i}")]
     run(client, ["HSET", f"hash:{name}", *pairs], ["ZADD", f"zset:{name}", *pairs],
-        ["SADD", f"set:{name}", *numbers], ["RPUSH", f"list:{name}", *numbers])
+        ["SADD", f"set:{name}", *numbers], ["RPUSH", f"list:{name}", *numbers],
+        *(["XADD", f"stream:{name}", i + 1, "field", i] for i in range(WIDE // 2)),
+        f"XGROUP CREATE stream:{name} group 7")
 
 
 def change_wide_rows(client, name):
     run(client, f"HDEL hash:{name} 0", f"HINCRBY hash:{name} count 2", f"SREM set:{name} 5 6",
         f"ZINCRBY zset:{name} 9000 value3", f"ZPOPMIN zset:{name} 2", f"LPOP list:{name} 3",
-        f"LINSERT list:{name} AFTER 77 new")
+        f"LINSERT list:{name} AFTER 77 new", f"XADD stream:{name} MAXLEN 390 9000 field new",
+        f"XGROUP SETID stream:{name} group 30")
 
 
 def is_one_row(client, key):
@@ -145,7 +148,8 @@ class FirstMember(BackupCase):
         other, third = self.members.start().replicas()
         for one in (client, reference):
             change_wide_rows(one, "early")
-            run(one, "PEXPIREAT hash:late 4000000000000", "COPY zset:kept zset:copy")
+            run(one, "PEXPIREAT hash:late 4000000000000", "COPY zset:kept zset:copy",
+                "PEXPIREAT stream:late 4000000000000", "COPY stream:kept stream:copy")
         self.assertFalse(is_one_row(client, "hash:early"))
         self.assertEqual(client.integer("WAIT", 2, 30_000), 2)
 

@@ -131,6 +131,28 @@ class RedisReplica(CompareCase):
             finally:
                 tool.terminate()
 
+    def test_a_stream_that_outgrows_its_row_is_never_sent_whole(self):
+        self.follow()
+        self.ours.call("XADD", "X1", 1, "a", "b")
+        self.ours.call("XGROUP", "CREATE", "X1", "g", 0)
+        for number in range(2, 100):
+            self.ours.pipeline([["XADD", "X1", number, "a", "v" * 1000],
+                                ["XREADGROUP", "GROUP", "g", "c", "STREAMS", "X1", ">"],
+                                ["XACK", "X1", "g", number - 2]])
+        self.assert_same()
+        self.assertNotIn("cmdstat_restore", self.theirs.text("INFO", "commandstats"))
+
+    def test_a_stream_that_is_made_anew_in_one_commit_replaces_the_old_one(self):
+        self.follow()
+        self.ours.pipeline([["XADD", "X1", 9, "a", "b"], ["XDEL", "X1", 9]])
+        self.assert_same()
+        self.ours.pipeline([["MULTI"], ["DEL", "X1"], ["XADD", "X1", 1, "a", "b"],
+                            ["XDEL", "X1", 1], ["XSETID", "X1", 2], ["EXEC"]])
+        self.assert_same()
+        self.ours.pipeline([["MULTI"], ["DEL", "X1"], ["XADD", "X1", "MAXLEN", 0, 5, "a", "b"],
+                            ["EXEC"]])
+        self.assert_same()
+
     def test_it_follows_a_replica_of_a_cluster(self):
         primary, replica = Cluster(self, 2, 60_000, options=AS_REDIS_7_0).create(1)
         self.theirs.text("REPLICAOF", "127.0.0.1", replica.port)

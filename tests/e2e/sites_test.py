@@ -96,6 +96,30 @@ class Conflicts(SitesCase):
         shown = "".join(site.cli("set-aside", "show", "--all")[1] for site in (eu, us))
         self.assertIn('"string" = "1"', shown)
 
+    def test_a_stream_from_before_the_link_gives_its_group_each_entry_once(self):
+        def read(client):
+            streams = client.xreadgroup("g", "c", {"stream": ">"})
+            return [fields["v"] for _, entries in streams for _, fields in entries]
+
+        eu = self.site("eu")
+        a = self.client(eu)
+        a.xgroup_create("stream", "g", mkstream=True)
+        a.xadd("stream", {"v": "acknowledged"}, "1-0")
+        self.assertEqual((read(a), a.xack("stream", "g", "1-0")), (["acknowledged"], 1))
+        a.xadd("stream", {"v": "old"}, "2-0")
+        us = self.site("us").join(eu.create())
+        await_links(eu, us)
+        b = self.client(us)
+        self.part(eu, us)
+        a.xadd("stream", {"v": "ahead"}, "9-0")
+        b.xadd("stream", {"v": "late"}, "5-0")
+        self.assertEqual(read(a), ["old", "ahead"])
+        self.unite(eu, us)
+        self.assertEqual(read(a), ["late"])
+        await_writes(eu, us)
+        self.assertEqual((read(b), b.xlen("stream")), ([], 4))
+        self.assertEqual(eu.do("compare"), "us: equal\n")
+
     def test_deleted_keys_wait_for_an_absent_site_and_never_return(self):
         eu, us = self.pair()
         self.client(eu).mset({f"k{n}": n for n in range(100)})

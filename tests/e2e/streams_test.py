@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Streams: waiting readers, restarts, clusters. ordered_types_test.py checks the replies."""
 
+import itertools
+
 from harness.case import main, wait_until
 from harness.cli import cli
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
@@ -38,8 +40,12 @@ class Alone(WaitingCase):
         self.assertIsNone(run(self.client, "XREAD BLOCK 1 STREAMS s $"))
 
     def test_a_consumer_stops_waiting_when_its_group_or_key_goes(self):
-        for command in ("XGROUP DESTROY s g", "DEL s", "SET s v", "FLUSHALL", "SWAPDB 0 1",
-                        "RENAME s t", "PEXPIRE s 1"):
+        commands = ("XGROUP DESTROY s g", "DEL s", "SET s v", "FLUSHALL", "SWAPDB 0 1",
+                    "RENAME s t", "PEXPIRE s 1", "PEXPIRE s 200")
+        in_one_row, in_parts = "x", "x" * 100_000
+        for value, command in itertools.product((in_one_row, in_parts), commands):
+            self.client.call("XADD", "s", "*", "a", value)
+            run(self.client, "XGROUP SETID s g $")
             consumer, reader = self.waiters(self.server, GROUP_READ,
                                             "XREAD BLOCK 99000 STREAMS s $")
             run(self.client, command)

@@ -29,6 +29,7 @@ syntropy_test(
     dispatch/session_test.cc
     dispatch/spool_model_test.cc
     dispatch/spool_test.cc
+    dispatch/stream_row_test.cc
     test_node.cc
     dispatch/transaction_test.cc
     network/turn_order_test.cc

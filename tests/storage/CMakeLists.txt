@@ -46,6 +46,7 @@ syntropy_test(
           ../support/page_cache.cc
           keyspace/stored_limits_test.cc
           types/types_test.cc
+          types/stream_trim_test.cc
     merge/early_acknowledgement_test.cc
     row/spool_records_test.cc
   LINK memory_engine syntropy_types)

@@ -56,15 +56,20 @@ class TrimOptions {
 
   /// Adds the entry, and trims the stream.
   void add_and_trim(Stream& stream, EntryId id, std::span<const std::string_view> fields) {
-    const bool trims_first = call_.tick.spool() != nullptr;  // a spool isn't read back
-    if (trims_first) {
-      trim_->expects_entry = true;
-      if (trim_->max_length != UINT64_MAX) --trim_->max_length;
+    const Stream::NewEntry entry{id, fields};
+    uint64_t removed = 0;
+    if (!trim_) {
+      stream.add({&entry, 1});
+    } else if (call_.tick.spool() == nullptr) {
+      removed = stream.add_and_trim({&entry, 1}, complete_trim(fields));
+    } else {  // a spool isn't read back
+      StreamTrim first = complete_trim(fields);
+      first.expects_entry = true;
+      if (first.max_length != UINT64_MAX) --first.max_length;
+      removed = stream.trim(first);
+      stream.add({&entry, 1});
     }
-    uint64_t removed = trims_first ? apply(stream, fields) : 0;
-    stream.add(id, fields);
     notify(call_, kStreamEvent, "xadd");
-    if (!trims_first) removed = apply(stream, fields);
     if (removed != 0) notify(call_, kStreamEvent, "xtrim");
   }
 
@@ -74,14 +79,14 @@ class TrimOptions {
            references_.value_or(StreamReferences::kKeep) == StreamReferences::kKeep;
   }
 
-  /// `added` are the fields of the entry that XADD adds.
-  uint64_t apply(Stream& stream, std::span<const std::string_view> added = {}) {
+  /// The trim with all its options; there must be one. `added` are the fields of the entry that XADD adds.
+  StreamTrim complete_trim(std::span<const std::string_view> added = {}) const {
     constexpr uint64_t kDefaultLimit = 100 * StreamNodes::kMaxEntries;
-    if (!trim_) return 0;
-    trim_->references = references_.value_or(StreamReferences::kKeep);
-    if (trim_->is_approximate && !added.empty()) trim_->min_step = StreamNodes::entries_like(added);
-    if (trim_->is_approximate && limit_ != 0U) trim_->limit = limit_.value_or(kDefaultLimit);
-    return stream.trim(*trim_);
+    StreamTrim trim = trim_.value_or(StreamTrim{});
+    trim.references = references_.value_or(StreamReferences::kKeep);
+    if (trim.is_approximate && !added.empty()) trim.min_step = StreamNodes::entries_like(added);
+    if (trim.is_approximate && limit_ != 0U) trim.limit = limit_.value_or(kDefaultLimit);
+    return trim;
   }
 
  private:
@@ -205,8 +210,8 @@ void xadd_series(Call& call, Series& series) {
     if (length + entries.size() - trim->max_length >= trim->min_step) break;
   }
   if (entries.empty()) return;
-  stream.add(entries);
-  if (trim) stream.trim(*trim);
+  if (!trim) return stream.add(entries);
+  stream.add_and_trim(entries, *trim);
 }
 
 void xtrim_command(Call& call) {
@@ -217,7 +222,7 @@ void xtrim_command(Call& call) {
   if (!options.check(/*must_trim=*/true)) return;
   Stream stream(call.tick, call.db(), call.args[1]);
   if (!check_type(call, stream)) return;
-  const uint64_t removed = options.apply(stream);
+  const uint64_t removed = stream.trim(options.complete_trim());
   if (removed != 0) notify(call, kStreamEvent, "xtrim");
   reply_count(call, removed);
 }

@@ -18,8 +18,7 @@ bool fits_narrow_row(const SharedState& shared, const CollectionShape& shape) {
 bool fits_wide_row(const SharedState& shared, const CollectionShape& shape) {
   const PartLimits& limits = shared.part_limits;
   return shape.elements <= limits.wide_elements && shape.bytes <= limits.wide_bytes &&
-         !kind_entry(shape.kind).is_always_spread && !shared.has_copies() &&
-         2 * shape.bytes <= shared.cache.max_row_bytes();
+         !shared.has_copies() && 2 * shape.bytes <= shared.cache.max_row_bytes();
 }
 
 bool is_wide(const SharedState& shared, const RowPlace& at, const RowView& present) {
@@ -38,6 +37,7 @@ bool stays_wide(const SharedState& shared, const RowPlace& at, const RowView& pr
 
 bool is_one_row(const SharedState& shared, const RowPlace& at, const CollectionShape& shape,
                 const std::optional<RowView>& present) {
+  if (kind_entry(shape.kind).merges_in_parts && shared.has_copies()) return false;
   if (fits_narrow_row(shared, shape)) return true;
   if (!fits_wide_row(shared, shape)) return false;
   if (present && is_wide(shared, at, *present)) return stays_wide(shared, at, *present);

@@ -2,7 +2,8 @@
 // repairs both ask it. docs/large-values.md has the cases.
 //
 // A collection is not spread while it is within PartLimits::fits_row(). A standalone store may also keep
-// a larger one in a *wide row*. A spread collection stays spread, however small it becomes.
+// a larger one in a *wide row*. A store with copies spreads every stream (KindEntry::merges_in_parts).
+// A spread collection stays spread, however small it becomes.
 //
 // Thread safety: the caller holds the keyspace's lock exclusively.
 #pragma once

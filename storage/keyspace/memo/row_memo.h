@@ -1,8 +1,8 @@
 // What the memo of a row's block holds (RowBlock::memo()), and how much room a block gets for it.
 //
-//   hash, set, list   an ElementIndex
-//   sorted set        an ElementIndex, and maybe its ScoreRanks (score_ranks.h)
-//   HyperLogLog       the estimate, as u64
+//   hash, set, list, stream   an ElementIndex
+//   sorted set                an ElementIndex, and maybe its ScoreRanks (score_ranks.h)
+//   HyperLogLog               the estimate, as u64
 //
 // A memo only saves time. Each reader also works on a block without one, or without room for one.
 //

@@ -62,6 +62,7 @@ void Stream::write() {
   if (!tick_.is_too_long()) tick_.change_elements(db_, key_, RowKind::kStream, changes);
   staged_.clear();
   elements_.reset();
+  touched_.reset();
 }
 
 void Stream::spool_staged() {
@@ -75,6 +76,7 @@ void Stream::write_without(std::span<const RankRange> ranks) {
   remove_ranks(tick_, {db_, key_, RowKind::kStream}, elements(), ranks, staged_changes());
   staged_.clear();
   elements_.reset();
+  touched_.reset();
 }
 
 // The meta element keeps a stream alive that has no entries.
@@ -96,7 +98,7 @@ void Stream::stage_removed_entries(uint64_t count, EntryId max_deleted_id) {
                            std::max(old.max_deleted_id, max_deleted_id)})});
 }
 
-void Stream::add(std::span<const NewEntry> entries) {
+void Stream::stage_entries(std::span<const NewEntry> entries) {
   stage_creation();
   const Version version = now();
   const uint64_t tag = entry_tag(version);
@@ -111,7 +113,36 @@ void Stream::add(std::span<const NewEntry> entries) {
       }
     }
   }
+}
+
+void Stream::add(std::span<const NewEntry> entries) {
+  stage_entries(entries);
   write();
+}
+
+// It counts before it writes: a read of a long row behind a write copies it (storage/keyspace/overlay.h).
+uint64_t Stream::add_and_trim(std::span<const NewEntry> entries, const StreamTrim& trim) {
+  constexpr uint64_t kMaxRemovedAtOnce = 128;  // a longer trim may have a quicker way
+  const bool keeps_new = trim.max_length >= entries.size() && trim.min_id <= entries.front().id;
+  const bool by_nodes = trim.is_approximate && trim.references == StreamReferences::kKeep;
+  const RankRange all = entry_ranks();
+  const uint64_t recent = trim.min_id == EntryId{} ? all.size() : length({trim.min_id});
+  const uint64_t kept = keeps_new ? std::min(recent, trim.max_length - entries.size()) : 0;
+  const uint64_t count = std::min(all.size() - kept, trim.limit);
+  stage_entries(entries);
+  if (keeps_new && (count == 0 || (by_nodes && count < trim.min_step))) {
+    write();
+    return 0;
+  }
+  if (keeps_new && !trim.is_approximate && trim.references == StreamReferences::kKeep &&
+      count <= kMaxRemovedAtOnce) {
+    stage_removal(all.part(0, count));
+    stage_removed_entries(count, {});
+    write();
+    return count;
+  }
+  write();
+  return this->trim(trim);
 }
 
 // The greatest number of the oldest entries, up to `count`, that fills whole nodes.

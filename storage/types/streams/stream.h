@@ -84,7 +84,9 @@ class Stream final : public StreamReader {
     const NewEntry entry{id, fields};
     add(std::span(&entry, 1));
   }
-  // These two return how many entries were removed.
+  // These three return how many entries were removed.
+  /// add(), and then trim(). Most often that is one write, and no read behind it.
+  uint64_t add_and_trim(std::span<const NewEntry> entries, const StreamTrim& trim);
   uint64_t trim(const StreamTrim& trim);
   uint64_t remove(std::span<const EntryId> ids);
   enum class Removal : uint8_t { kAbsent, kRemoved, kReferenced };
@@ -105,7 +107,8 @@ class Stream final : public StreamReader {
   std::optional<uint64_t> remove_consumer(const StreamConsumer& consumer);
 
   /// Hands out entries that the group hasn't got, late ones first, and returns how many. `count`, not 0, as in walk().
-  /// If there are any, a consumer that exists counts as seen, unless the tick spools.
+  /// If there are any, a consumer that exists counts as seen, unless the tick spools. Then a
+  /// touch_consumer() that would change nothing reads nothing either.
   uint64_t deliver(const StreamConsumer& consumer, uint64_t count, bool needs_ack,
                    const EntryVisitor& visit);
   /// The same with those that are pending at the consumer.
@@ -137,6 +140,13 @@ class Stream final : public StreamReader {
     bool is_unique = false;                 // as in ElementChange
   };
 
+  // A consumer that deliver() has noted as seen.
+  struct Touched {
+    std::string_view group;
+    std::string_view name;
+    bool is_active = false;
+  };
+
   const OrderedReader& elements() const override;
   /// Newer than all that is in the stream.
   Version now() const;
@@ -146,6 +156,7 @@ class Stream final : public StreamReader {
   std::vector<RankRange> references_to(RankRange ranks) const;
 
   void stage_creation();
+  void stage_entries(std::span<const NewEntry> entries);
   void stage_seen(const StreamConsumer& consumer, std::optional<ConsumerTimes> last,
                   bool is_active);
   void stage_removal(RankRange ranks);
@@ -166,6 +177,7 @@ class Stream final : public StreamReader {
   const uint16_t db_;
   const std::string_view key_;
   std::vector<Staged> staged_;
+  std::optional<Touched> touched_;  // until the next write
 };
 
 /// The tag of the entries that are added at that version. No writer uses one twice with the same id, and

@@ -102,6 +102,10 @@ void Stream::stage_seen(const StreamConsumer& consumer, std::optional<ConsumerTi
 }
 
 bool Stream::touch_consumer(const StreamConsumer& consumer, bool is_active) {
+  if (touched_ && touched_->group == consumer.group && touched_->name == consumer.name &&
+      (touched_->is_active || !is_active)) {
+    return false;
+  }
   const std::optional<ConsumerTimes> last = times(consumer);
   stage_seen(consumer, last, is_active);
   write();
@@ -119,6 +123,7 @@ std::optional<uint64_t> Stream::remove_consumer(const StreamConsumer& consumer) 
   writer.remove(consumer_name(consumer.group, consumer.name));
   writer.finish();
   elements_.reset();
+  touched_.reset();
   return pending;
 }
 
@@ -171,9 +176,10 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   if (walk(ahead, count - delivered, false, std::cref(advance)) != 0)
     stage_group(consumer.group, state);
   // This saves the caller's touch_consumer() a write. A spool would get the consumer twice.
-  if (const auto last = delivered != 0 && !tick_.spool() ? times(consumer) : std::nullopt)
-    stage_seen(consumer, last, needs_ack);
+  const auto last = delivered != 0 && !tick_.spool() ? times(consumer) : std::nullopt;
+  if (last) stage_seen(consumer, last, needs_ack);
   write();
+  if (last) touched_ = {consumer.group, consumer.name, needs_ack};
   return delivered;
 }
 

@@ -72,6 +72,13 @@ class MergingNode {
     ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
   }
 
+  /// A standalone store gets copies, and keeps its rows.
+  void join_cluster() {
+    keyspace_.reset();
+    replicated_ = true;
+    open();
+  }
+
   /// Drops what a compaction may drop.
   void compact() {
     ASSERT_TRUE(keyspace_->settle_purge().ok());

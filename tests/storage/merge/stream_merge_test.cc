@@ -54,6 +54,8 @@ class StreamSide : public MergingNode {
     return values;
   }
 
+  bool is_one_row() { return is_stream_in_row(rows().at(row_key(0, "s"))); }
+
   std::vector<std::string> pending() {
     std::vector<std::string> values;
     with([&](Stream& stream) {
@@ -66,10 +68,35 @@ class StreamSide : public MergingNode {
   }
 };
 
+// Where the two sides have their stream from.
+enum class StreamOrigin {
+  kCluster,
+  kOneRow,   // one side made it as a standalone store, and the other one has copied that row
+  kTwoRows,  // each side made its own as a standalone store
+};
+
 struct StreamSides {
-  StreamSides() {
-    a.with([](Stream& stream) { stream.set_group("g", {}, 0); });
-    heal();
+  explicit StreamSides(StreamOrigin origin = StreamOrigin::kCluster)
+      : a(100, {}, origin == StreamOrigin::kCluster), b(200, {}, origin != StreamOrigin::kTwoRows) {
+    const auto make_group = [](Stream& stream) { stream.set_group("g", {}, 0); };
+    a.with(make_group);
+    if (origin == StreamOrigin::kTwoRows) b.with(make_group);
+    if (origin == StreamOrigin::kCluster) heal();
+  }
+
+  // Of kOneRow.
+  void copy_the_row() {
+    a.join_cluster();
+    b.run([&](Tick& tick) {
+      for (const auto& [key, row] : a.rows()) ASSERT_TRUE(*RowMerger(tick).merge_copied(key, row));
+    });
+    EXPECT_TRUE(a.is_one_row() && b.is_one_row());
+  }
+  // Of kTwoRows.
+  void link_the_rows() {
+    a.join_cluster();
+    b.join_cluster();
+    EXPECT_TRUE(a.is_one_row() && b.is_one_row());
   }
 
   void heal() {
@@ -81,8 +108,8 @@ struct StreamSides {
     b.check_derived();
   }
 
-  StreamSide a{100};
-  StreamSide b{200};
+  StreamSide a;
+  StreamSide b;
 };
 
 class StreamMerge : public ::testing::Test, public StreamSides {};
@@ -190,17 +217,99 @@ TEST_F(StreamMerge, ADeletionOnItsWayTakesWhatTheMergeHasWritten) {
   EXPECT_EQ(b.keyspace().key_count(0), 0U);
 }
 
-// Rows seep through in any order while both sides go on.
-void run_stream_history(uint64_t seed) {
+TEST(StreamInOneRow, TheSameRowChangesNothingAndAWriteSpreadsIt) {
+  StreamSides sides(StreamOrigin::kOneRow);
+  sides.a.add(1, "read");
+  sides.a.read(1, /*acknowledges=*/true);
+  sides.a.add(2, "unread");
+  sides.copy_the_row();
+  sides.b.merge({sides.a.rows(), {}});
+  EXPECT_TRUE(sides.b.is_one_row());
+  sides.a.add(3, "new");
+  EXPECT_FALSE(sides.a.is_one_row());
+  sides.heal();
+  EXPECT_THAT(sides.b.read(), ElementsAre("unread", "new"));
+}
+
+TEST(StreamInOneRow, EntriesOfAnotherRowThatTheGroupHasPassedAreLate) {
+  StreamSides sides(StreamOrigin::kTwoRows);
+  sides.a.add(1, "late");
+  sides.b.add(2, "read");
+  sides.b.read(1, /*acknowledges=*/true);
+  sides.link_the_rows();
+  sides.b.merge({sides.a.rows(), {}});
+  EXPECT_THAT(sides.b.read(), ElementsAre("late"));
+}
+
+TEST(StreamInOneRow, AnEntryThatComesAheadOfItsHeadIsLateThoughAClientWritesFirst) {
+  StreamSides sides(StreamOrigin::kOneRow);
+  sides.a.add(5, "read");
+  sides.a.read();
+  sides.a.join_cluster();
+  sides.b.add(1, "late");
+  Rows parts = sides.b.rows();
+  parts.erase(row_key(0, "s"));
+  sides.a.merge({parts, {}});
+  sides.a.add(6, "next");
+  EXPECT_THAT(sides.a.read(), ElementsAre("late", "next"));
+}
+
+TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
+  for (const bool expires : {false, true}) {
+    StreamSide side(1, {}, /*replicated=*/false);
+    side.add(1, "entry");
+    side.with_tick([&](Tick& tick) { tick.set_expiry(0, "s", side.clock().wall_ms() + 100); });
+    ASSERT_TRUE(side.is_one_row());
+    side.keyspace().shared().interest.in_fills = 1;
+    if (expires) side.clock().advance_ms(60'000);
+    side.with_tick([&](Tick& tick) {
+      EXPECT_TRUE(expires ? tick.drain_expired(10) == 1 : tick.erase(0, "s"));
+      EXPECT_THAT(tick.key_changes().filled, ElementsAre("s"));
+    });
+  }
+}
+
+TEST(StreamInOneRow, AnOlderNodeGetsNoSuchRow) {
+  StreamSides sides(StreamOrigin::kOneRow);
+  sides.a.add(1, "entry");
+  sides.a.join_cluster();
+  EXPECT_EQ(sides.a.keyspace().formats().held(), FormatLevel::kPatches);
+
+  sides.b.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
+  {
+    Tick tick(sides.b.keyspace());
+    tick.begin_command(sides.b.clock().wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    const std::string key = row_key(0, "s");
+    EXPECT_FALSE(RowMerger(tick).merge_copied(key, sides.a.rows().at(key)).ok());
+  }
+  sides.b.merge({sides.a.rows(), {}});
+  EXPECT_FALSE(sides.b.is_one_row());
+  EXPECT_LE(sides.b.keyspace().formats().held(), FormatLevel::kSites);
+  EXPECT_THAT(sides.b.read(), ElementsAre("entry"));
+}
+
+// Rows seep through in any order while both sides go on. Standalone stores write the first steps alone.
+void run_stream_history(uint64_t seed, StreamOrigin origin) {
   SeededRandom random(seed);
-  StreamSides sides;
+  StreamSides sides(origin);
   std::set<std::string> unread;
+  std::set<std::string> read;
   std::set<std::string> acknowledged;
-  for (int step = 0; step < 60; ++step) {
-    const bool first = random.one_in(2);
+  // The other store can't learn that these were read: a standalone one keeps no acknowledgements.
+  std::set<std::string> read_alone;
+  const int alone = origin == StreamOrigin::kCluster ? 0 : 20;
+  const int steps = origin == StreamOrigin::kCluster || seed % 2 == 0 ? 60 : alone + 4;
+  for (int step = 0; step < steps; ++step) {
+    if (step == alone && origin == StreamOrigin::kOneRow) sides.copy_the_row();
+    if (step == alone && origin == StreamOrigin::kTwoRows) {
+      sides.link_the_rows();
+      read_alone = read;
+    }
+    const bool first = random.one_in(2) || (step < alone && origin == StreamOrigin::kOneRow);
     StreamSide& side = first ? sides.a : sides.b;
     side.clock().advance_ms(random.below(50));
-    if (random.one_in(6)) {
+    if (step >= alone && random.one_in(6)) {
       Rows some = (first ? sides.b : sides.a).rows();
       std::erase_if(some, [&](const auto&) { return random.one_in(2); });
       side.merge({some, {}});
@@ -209,23 +318,31 @@ void run_stream_history(uint64_t seed) {
     } else {
       const bool acknowledges = random.one_in(2);
       for (const std::string& value : side.read(1 + random.below(3), acknowledges)) {
-        unread.erase(value);
+        read.insert(unread.extract(value));
         if (acknowledges) acknowledged.insert(value);
       }
     }
   }
   sides.heal();
   for (const std::string& value : sides.a.read())
-    EXPECT_EQ(unread.erase(value), 1U) << value << " comes again";
+    EXPECT_TRUE(unread.erase(value) == 1 || read_alone.contains(value)) << value << " comes again";
   EXPECT_THAT(unread, IsEmpty());
   for (const std::string& value : sides.a.pending())
-    EXPECT_FALSE(acknowledged.contains(value)) << value;
+    EXPECT_TRUE(!acknowledged.contains(value) || read_alone.contains(value)) << value;
 }
 
 TEST(StreamHistories, EveryEntryReachesTheGroupAndAcknowledgedOnesStaySo) {
   for (uint64_t seed = 1; seed <= soak_rounds(500) && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    run_stream_history(seed);
+    run_stream_history(seed, StreamOrigin::kCluster);
+  }
+}
+
+TEST(StreamHistories, SoItIsWithStreamsThatBeganInOneRow) {
+  for (uint64_t seed = 1; seed <= soak_rounds(200) && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    run_stream_history(seed, StreamOrigin::kOneRow);
+    run_stream_history(seed, StreamOrigin::kTwoRows);
   }
 }
 
