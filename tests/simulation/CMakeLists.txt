@@ -7,6 +7,7 @@ syntropy_library(
           expiring_keys.cc
           disk_trouble.cc
           faulty_transport.cc
+          inherited_values.cc
           ledger.cc
           long_writes.cc
           majority_clients.cc

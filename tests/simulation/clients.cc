@@ -95,6 +95,7 @@ void Clients::begin(bool flushes) {
   if (!world_.options().strict) client_of_majorities();
   if (world_.options().long_writes) client_of_long_writes();
   if (world_.options().patches) client_of_reshaped_keys();
+  if (world_.options().was_standalone) client_of_inherited_values();
   if (flushes) flush_some();
 }
 
@@ -154,6 +155,12 @@ void Clients::client_of_streams() {
   const std::optional<Admitted> request = admit_anywhere(world_, key);
   if (!request || !streams_.request(*request, key)) return;
   world_.observer().served(*request->node, slot_of(key), world_.past().forced);
+}
+
+void Clients::client_of_inherited_values() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(80), [this] { client_of_inherited_values(); });
+  inherited_.request();
 }
 
 void Clients::client_of_long_writes() {

@@ -11,6 +11,7 @@
 
 #include "tests/simulation/bank_clients.h"
 #include "tests/simulation/expiring_keys.h"
+#include "tests/simulation/inherited_values.h"
 #include "tests/simulation/long_writes.h"
 #include "tests/simulation/majority_clients.h"
 #include "tests/simulation/request_path.h"
@@ -32,12 +33,14 @@ class Clients {
 
   ExpiringKeys& expiring_keys() { return expiring_keys_; }
   StreamClients& streams() { return streams_; }
+  InheritedValues& inherited() { return inherited_; }
   BankClients& banks() { return banks_; }
 
  private:
   void client();
   void client_of_expiring_keys();
   void client_of_streams();
+  void client_of_inherited_values();
   void client_of_long_writes();
   void client_of_reshaped_keys();
   void client_of_majorities();
@@ -60,6 +63,7 @@ class Clients {
   World& world_;
   ExpiringKeys expiring_keys_;
   StreamClients streams_;
+  InheritedValues inherited_{world_, streams_};
   LongWriteClients long_writes_;
   ReshapingClients reshaping_;
   MajorityClients majorities_;

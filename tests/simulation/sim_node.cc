@@ -128,6 +128,22 @@ void SimNode::start() {
   if (tenant_ != nullptr) tenant_->begin_life();
 }
 
+void SimNode::live_standalone(const std::function<void(Tick&)>& write) {
+  KeyspaceOptions options;
+  options.databases = 1;
+  options.row_cache_bytes = size_t{256} << 20;  // a small cache allows no wide rows
+  options.new_writer_id = random_.next() | 1;
+  options.part_limits = settings_.part_limits;
+  Status done = disk_->open();
+  if (done.ok()) {
+    keyspace_ = std::move(*Keyspace::open(engine(), clock_, purge_, options));
+    done = this->write(0, write);
+  }
+  if (done.ok()) done = engine().sync();
+  if (!done.ok()) watch_.violation(name() + " can't write alone: " + std::string(done.message()));
+  kill();
+}
+
 // As the server does with a replicated store outside of a cluster.
 Status SimNode::start_alone() {
   work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,

@@ -89,6 +89,8 @@ class SimNode {
   TimeMs began() const { return began_; }  // its present life
   bool running() const { return up() && !process_->stopped(); }
   void start();
+  /// While down: opens its store as a standalone one, writes one tick, and makes that durable.
+  void live_standalone(const std::function<void(Tick&)>& write);
   /// Takes up changed settings, as after CONFIG SET.
   void configure();
   /// While down: comes back as a version that announces this level.

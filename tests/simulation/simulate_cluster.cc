@@ -7,6 +7,7 @@
 //   simulate_cluster ... --few-primaries  one or two shards, which elect by themselves
 //   simulate_cluster ... --strict         cluster-consistency strict
 //   simulate_cluster ... --set            replica sets of either mode, half of them with a witness
+//   simulate_cluster ... --was-standalone such sets, whose first member has values from before
 //
 // Ends with 1 at the first violation, whose seed it prints. Progress goes to standard error.
 #include <spdlog/spdlog.h>
@@ -40,6 +41,7 @@ struct Arguments {
   bool few_primaries = false;
   bool strict = false;
   bool set = false;
+  bool was_standalone = false;
   std::string key;
 };
 
@@ -55,6 +57,7 @@ bool parse(int count, char** words, Arguments* arguments) {
                        : word == "--few-primaries" ? &arguments->few_primaries
                        : word == "--strict"        ? &arguments->strict
                        : word == "--set"           ? &arguments->set
+                       : word == "--was-standalone" ? &arguments->was_standalone
                                                    : nullptr;
     if (flag != nullptr) {
       *flag = true;
@@ -119,7 +122,7 @@ int main(int count, char** words) {
         stderr,
         "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
         " [--keep-going] [--moves] [--disks] [--long-writes] [--long-rows] [--few-primaries]"
-        " [--patches] [--strict] [--set]\n");
+        " [--patches] [--strict] [--set] [--was-standalone]\n");
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
@@ -139,7 +142,9 @@ int main(int count, char** words) {
     options.patches = arguments.patches;
     options.few_primaries = arguments.few_primaries;
     options.strict = arguments.strict;
-    Simulation simulation(arguments.set ? as_replica_set(options) : options);
+    options.was_standalone = arguments.was_standalone;
+    const bool is_set = arguments.set || arguments.was_standalone;
+    Simulation simulation(is_set ? as_replica_set(options) : options);
     const std::string violation = simulation.run();
     const SimulationFigures& figures = simulation.figures();
     sum.writes += figures.writes;

@@ -161,6 +161,7 @@ void Simulation::create_cluster() {
 
 void Simulation::set_up() {
   constexpr TimeMs kLatestStartMs = 2000;
+  if (world_.options().was_standalone) clients_.inherited().write_standalone();
   for (auto& node : world_.nodes()) {
     if (world_.options().set) {
       world_.in(world_.random().below(kLatestStartMs), [&node] { node->start(); });
@@ -338,14 +339,13 @@ void Simulation::check() {
   }
   if (world_.options().strict && world_.past().breaks_elections()) return;
   for (const auto& node : world_.nodes()) world_.note_purges(*node);
+  const bool may_have_lost = world_.past().may_have_lost || world_.figures().flushes != 0;
+  if (world_.options().was_standalone) clients_.inherited().check(may_have_lost);
   for (const char* const key : StreamClients::kKeys) {
     SimNode* const owner =
         world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
     const std::string wrong =
-        owner == nullptr
-            ? ""
-            : clients_.streams().check(
-                  *owner, key, world_.past().may_have_lost || world_.figures().flushes != 0);
+        owner == nullptr ? "" : clients_.streams().check(*owner, key, may_have_lost);
     if (!wrong.empty()) world_.fail(wrong);
   }
   clients_.banks().check();

@@ -113,6 +113,13 @@ TEST_F(ClusterSimulation, ReplicaSetsFormAndHeal) {
   }
 }
 
+TEST_F(ClusterSimulation, ValuesOfAStandaloneNodeGoOnInItsReplicaSet) {
+  for (uint64_t seed = 1; seed <= quick_share(8); ++seed) {
+    ASSERT_EQ(Simulation(as_replica_set({.seed = seed, .was_standalone = true})).run(), "")
+        << "replay: simulate_cluster --was-standalone --seed " << seed;
+  }
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});

@@ -65,30 +65,40 @@ void StreamClients::delete_acknowledged(Stream& stream, Known& known) {
   }
 }
 
-bool StreamClients::request(const Admitted& admitted, const std::string& key) {
-  const std::string name = random_.one_in(3) ? "slow" : "quick";
+StreamClients::Effects StreamClients::execute(Tick& tick, const std::string& key) {
+  Effects effects;
+  effects.group = random_.one_in(3) ? "slow" : "quick";
   Known& known = streams_[key];
-  Group& group = known.groups[name];
+  Stream stream(tick, 0, key);
+  if (!stream.group(effects.group)) {
+    ++known.groups[effects.group].creations;
+    stream.set_group(effects.group, {}, 0);
+  } else if (random_.one_in(3)) {
+    add(tick, key, &effects);
+  } else {
+    consume(stream, effects.group, known, &effects);
+  }
+  return effects;
+}
+
+void StreamClients::note_reply(const std::string& key, const Effects& effects) {
+  Known& known = streams_[key];
+  known.added.insert(effects.added.begin(), effects.added.end());
+  known.messages.insert(effects.messages.begin(), effects.messages.end());
+  known.groups[effects.group].acknowledged.insert(effects.acknowledged.begin(),
+                                                  effects.acknowledged.end());
+}
+
+bool StreamClients::request(const Admitted& admitted, const std::string& key) {
   Effects effects;
   bool wrote = false;
   const Status done = execute_admitted(admitted, [&](Tick& tick) {
-    Stream stream(tick, 0, key);
-    if (!stream.group(name)) {
-      ++group.creations;
-      stream.set_group(name, {}, 0);
-    } else if (random_.one_in(3)) {
-      add(tick, key, &effects);
-    } else {
-      consume(stream, name, known, &effects);
-    }
+    effects = execute(tick, key);
     wrote = tick.pending_bytes() != 0;
   });
   if (!done.ok() || !wrote) return false;
-  when_released(*admitted.node, /*wrote=*/true, admitted.guarantee, [&known, &group, effects] {
-    known.added.insert(effects.added.begin(), effects.added.end());
-    known.messages.insert(effects.messages.begin(), effects.messages.end());
-    group.acknowledged.insert(effects.acknowledged.begin(), effects.acknowledged.end());
-  });
+  when_released(*admitted.node, /*wrote=*/true, admitted.guarantee,
+                [this, key, effects] { note_reply(key, effects); });
   return true;
 }
 

@@ -31,6 +31,10 @@ class StreamClients {
 
   /// A request about the key. True when it wrote something.
   bool request(const Admitted& admitted, const std::string& key);
+  /// The same in a tick of a standalone store, which the caller makes durable.
+  void request_standalone(Tick& tick, const std::string& key) {
+    note_reply(key, execute(tick, key));
+  }
   /// The first violation in words. Commits nothing.
   std::string check(SimNode& owner, const std::string& key, bool may_have_lost);
 
@@ -48,11 +52,14 @@ class StreamClients {
   };
   /// What a request's reply tells.
   struct Effects {
+    std::string group;
     std::vector<TaggedId> added;
     std::vector<TaggedId> acknowledged;
     std::vector<std::string> messages;
   };
 
+  Effects execute(Tick& tick, const std::string& key);
+  void note_reply(const std::string& key, const Effects& effects);
   void add(Tick& tick, const std::string& key, Effects* effects);
   void consume(Stream& stream, const std::string& name, Known& known, Effects* effects);
   void delete_acknowledged(Stream& stream, Known& known);

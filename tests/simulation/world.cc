@@ -47,6 +47,7 @@ World::World(const SimulationOptions& options)
     settings_.backlog_bytes *= 8;
     settings_.row_cache_bytes = size_t{16} << 20;  // only a cached row changes in place
   }
+  if (options.was_standalone) settings_.part_limits.elements = 8;
   if (options.patches) settings_.min_patch_saving = 1;
   if (options.long_writes) {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;

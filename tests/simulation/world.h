@@ -36,17 +36,18 @@ enum class WorldFault : uint8_t {
 struct SimulationOptions {
   uint64_t seed = 1;
   TimeMs trouble_ms = 15'000;
-  bool trace = false;          // prints what happens
-  std::string trace_key = {};  // and what the nodes have of this key
-  bool moves = false;          // slots move all the time; else in every fifth run
-  bool disks = false;          // writes and syncs fail; else in every fifth run
-  bool long_writes = false;    // some clients write through spools
-  bool long_rows = false;      // the rows of hashes are long enough to change in place
-  bool patches = false;        // the log has patches of short rows too, and keys change shape
-  bool few_primaries = false;  // one or two, whose shards elect by themselves
-  bool strict = false;         // every shard has three nodes or more, and is strict
-  bool set = false;            // a replica set that forms by its seeds
-  bool witness = false;        // the last of its three members is one
+  bool trace = false;           // prints what happens
+  std::string trace_key = {};   // and what the nodes have of this key
+  bool moves = false;           // slots move all the time; else in every fifth run
+  bool disks = false;           // writes and syncs fail; else in every fifth run
+  bool long_writes = false;     // some clients write through spools
+  bool long_rows = false;       // the rows of hashes are long enough to change in place
+  bool patches = false;         // the log has patches of short rows too, and keys change shape
+  bool few_primaries = false;   // one or two, whose shards elect by themselves
+  bool strict = false;          // every shard has three nodes or more, and is strict
+  bool set = false;             // a replica set that forms by its seeds
+  bool witness = false;         // the last of its three members is one
+  bool was_standalone = false;  // its first member has values from before the set
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
   WorldFault world_fault = WorldFault::kNone;
