@@ -123,26 +123,23 @@ void Stream::add(std::span<const NewEntry> entries) {
 // It counts before it writes: a read of a long row behind a write copies it (storage/keyspace/overlay.h).
 uint64_t Stream::add_and_trim(std::span<const NewEntry> entries, const StreamTrim& trim) {
   constexpr uint64_t kMaxRemovedAtOnce = 128;  // a longer trim may have a quicker way
-  const bool keeps_new = trim.max_length >= entries.size() && trim.min_id <= entries.front().id;
-  const bool by_nodes = trim.is_approximate && trim.references == StreamReferences::kKeep;
-  const RankRange all = entry_ranks();
-  const uint64_t recent = trim.min_id == EntryId{} ? all.size() : length({trim.min_id});
-  const uint64_t kept = keeps_new ? std::min(recent, trim.max_length - entries.size()) : 0;
-  const uint64_t count = std::min(all.size() - kept, trim.limit);
-  stage_entries(entries);
-  if (keeps_new && (count == 0 || (by_nodes && count < trim.min_step))) {
-    write();
-    return 0;
+  std::optional<uint64_t> count;
+  if (trim.max_length >= entries.size() && trim.min_id <= entries.front().id) {
+    StreamTrim of_old = trim;
+    of_old.max_length -= entries.size();
+    count = count_to_trim(of_old);
+    // The new entries may lie in the last node.
+    if (trim.is_approximate && count != 0U && count == length()) count.reset();
   }
-  if (keeps_new && !trim.is_approximate && trim.references == StreamReferences::kKeep &&
-      count <= kMaxRemovedAtOnce) {
-    stage_removal(all.part(0, count));
-    stage_removed_entries(count, {});
-    write();
-    return count;
+  stage_entries(entries);
+  const bool is_at_once =
+      count && *count <= (trim.references == StreamReferences::kKeep ? kMaxRemovedAtOnce : 0);
+  if (is_at_once && *count != 0) {
+    stage_removal(entry_ranks().part(0, *count));
+    stage_removed_entries(*count, {});
   }
   write();
-  return this->trim(trim);
+  return is_at_once ? *count : this->trim(trim);
 }
 
 // The greatest number of the oldest entries, up to `count`, that fills whole nodes.
@@ -207,7 +204,8 @@ std::vector<RankRange> Stream::references_to(RankRange ranks) const {
   return found;
 }
 
-uint64_t Stream::trim(const StreamTrim& trim) {
+// The entries that the trim removes. Of those, kAcknowledged may find fewer.
+uint64_t Stream::count_to_trim(const StreamTrim& trim) const {
   const bool by_nodes = trim.is_approximate && trim.references == StreamReferences::kKeep;
   // Most XADDs trim nothing. The number of all elements shows that without a look into the index.
   const uint64_t step = by_nodes && trim.max_length != 0 ? std::max<uint64_t>(trim.min_step, 1) : 1;
@@ -215,15 +213,20 @@ uint64_t Stream::trim(const StreamTrim& trim) {
   if (trim.min_id == EntryId{} && excess < step) return 0;
   const RankRange all = entry_ranks();
   const uint64_t recent = trim.min_id == EntryId{} ? all.size() : length({trim.min_id});
-  uint64_t count =
+  const uint64_t count =
       std::min(all.size() - std::min({all.size(), recent, trim.max_length}), trim.limit);
-  if (by_nodes && (count < all.size() || trim.expects_entry))
-    count = whole_nodes(all, count, trim.min_step);
+  const bool ends_at_node = by_nodes && (count < all.size() || trim.expects_entry);
+  return ends_at_node ? whole_nodes(all, count, trim.min_step) : count;
+}
+
+uint64_t Stream::trim(const StreamTrim& trim) {
+  uint64_t count = count_to_trim(trim);
   if (count == 0) return 0;
+  const RankRange all = entry_ranks();
   std::vector<RankRange> removed;
   if (trim.references == StreamReferences::kAcknowledged) {
-    removed =
-        unreferenced(trim.min_id == EntryId{} ? all : all.part(0, all.size() - recent), count);
+    const uint64_t recent = trim.min_id == EntryId{} ? 0 : length({trim.min_id});
+    removed = unreferenced(all.part(0, all.size() - recent), count);
     count = 0;
     for (const RankRange ranks : removed) count += ranks.size();
     if (count == 0) return 0;

@@ -151,6 +151,7 @@ class Stream final : public StreamReader {
   /// Newer than all that is in the stream.
   Version now() const;
   std::optional<ConsumerTimes> times(const StreamConsumer& consumer) const;
+  uint64_t count_to_trim(const StreamTrim& trim) const;
   uint64_t whole_nodes(RankRange all, uint64_t count, uint64_t min_step) const;
   std::vector<RankRange> unreferenced(RankRange ranks, uint64_t count) const;
   std::vector<RankRange> references_to(RankRange ranks) const;
