@@ -32,7 +32,7 @@ void warm_bit(std::string_view offset, Tick& tick) {
 const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr) return nullptr;
-  // Each stream in a cluster has an index. Most lists have none, so for a read it isn't worth naming.
+  // Each stream in parts has an index. Most lists have none, so for a read it isn't worth naming.
   const bool writes = (spec->flags & kWrite) != 0;
   const bool is_stream = spec->group == "stream";
   const bool has_index = is_stream || (writes && spec->group == "list");

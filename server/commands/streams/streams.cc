@@ -79,7 +79,7 @@ class TrimOptions {
            references_.value_or(StreamReferences::kKeep) == StreamReferences::kKeep;
   }
 
-  /// The trim with all its options; there must be one. `added` are the fields of the entry that XADD adds.
+  /// The trim with all its options. `added` are the fields of the entry that XADD adds.
   StreamTrim complete_trim(std::span<const std::string_view> added = {}) const {
     constexpr uint64_t kDefaultLimit = 100 * StreamNodes::kMaxEntries;
     StreamTrim trim = trim_.value_or(StreamTrim{});

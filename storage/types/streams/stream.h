@@ -107,8 +107,8 @@ class Stream final : public StreamReader {
   std::optional<uint64_t> remove_consumer(const StreamConsumer& consumer);
 
   /// Hands out entries that the group hasn't got, late ones first, and returns how many. `count`, not 0, as in walk().
-  /// If there are any, a consumer that exists counts as seen, unless the tick spools. Then a
-  /// touch_consumer() that would change nothing reads nothing either.
+  /// If there are any, a consumer that exists counts as seen, unless the tick spools.
+  /// touch_consumer() then need not read that consumer again.
   uint64_t deliver(const StreamConsumer& consumer, uint64_t count, bool needs_ack,
                    const EntryVisitor& visit);
   /// The same with those that are pending at the consumer.
