@@ -190,7 +190,7 @@ class InACluster(AclCase):
         self.wait_agreed()
         stranger, added = Cluster(self, 2).nodes
         self.cluster.meet(stranger, first)
-        wait_until(lambda: "cluster-secret" in stranger.server.log_tail(), 60, "it is refused")
+        stranger.server.await_log("cluster-secret")
         self.refuses(first, ["CLUSTER", "SECRET", "other"], "knows no others")
         self.cluster.wait_ok()
         code, text, error = cli("cluster", "add", node(added.server), "-p", first.port, "--yes")

@@ -79,7 +79,7 @@ class Administration(E2ETest):
         client.call("SET", "k", "hello")
         self.assertIn("encoding:embstr serializedlength:6 ", client.text("DEBUG", "OBJECT", "k"))
         client.text("DEBUG", "LOG", "a mark")
-        wait_until(lambda: "DEBUG LOG: a mark" in server.log_tail(), WAIT_S, "it is logged")
+        server.await_log("DEBUG LOG: a mark")
 
 
 if __name__ == "__main__":

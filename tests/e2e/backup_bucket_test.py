@@ -67,7 +67,7 @@ class InABucket(BackupCase):
         listing = self.tool("backup", "list", self.folder)
         self.assertRegex(listing, r"event 1\.1 .* flush of 16 databases")
         self.assertNotIn("gap", listing)
-        self.assertRegex(members.primary().server.log_tail(), "The flush of 16 databases was at")
+        members.primary().server.await_log("The flush of 16 databases was at")
         for option, time_ms in ((at(killed - 5), killed - 5), (at(killed + 100), killed + 100),
                                 (at(second), second), ("--before=last", second)):
             run(copy, "FLUSHALL")

@@ -304,7 +304,7 @@ class SingleNode(BackupCase):
         events = wait_until(lambda: self.listed()[0]["events"], SETTLE_TIMEOUT_S, "it is noticed")
         self.assertEqual([(one["event"], one["text"]) for one in events],
                          [("1.1", "deletion of 2,000 keys")])
-        self.assertIn("mass deletion has removed 2000 keys", self.source.log_tail())
+        self.source.await_log("mass deletion has removed 2000 keys")
         self.restore(self.source, "--before", "1.1", "--missing")
         self.assertEqual(self.client.integer("DBSIZE"), 3000)
 

@@ -104,7 +104,7 @@ class Upkeep(E2ETest):
         self.assertEqual(copy.id(), replica.id())
         wait_until(lambda: copy.fields("CLUSTER", "INFO").get("cluster_fail_reason")
                    == "duplicate-node-id", SETTLE_TIMEOUT_S, "the copy yields")
-        self.assertIn("The folder is a copy", server.log_tail())
+        server.await_log("The folder is a copy")
         cluster.wait_ok()
         wait_until(replica.is_linked, SETTLE_TIMEOUT_S, "the first one goes on")
         copy.text("CLUSTER", "RESET", "HARD")
@@ -126,7 +126,7 @@ class Upkeep(E2ETest):
         wait_until(lambda: "use CLUSTER MEET to add it again" in refusal(), SETTLE_TIMEOUT_S,
                    "INFO says why")
         self.assertFalse(replica.is_linked())
-        self.assertIn(refusal(), replica.server.log_tail())
+        replica.server.await_log(refusal())
         cluster.meet(primary, replica)
         wait_until(replica.is_linked, SETTLE_TIMEOUT_S, "it follows again")
         self.assertEqual(refusal(), "")

@@ -144,7 +144,7 @@ class Files(MovingCase):
         node = self.start_server(directory=self.folder)
         self.addCleanup(node.kill)  # before its folder is removed
         for name in ("dump.rdb", "appendonly.aof", "appendonlydir"):
-            self.assertIn(f"syntropy import {self.folder}/{name} -p {node.port}", node.log_tail())
+            node.await_log(f"syntropy import {self.folder}/{name} -p {node.port}")
         self.connect(node).text("SET", "k", "v")
         self.assertEqual(node.restart().log_tail().count("syntropy import"), 3)
 
@@ -223,7 +223,7 @@ class WithRedis(MovingCase):
         self.assertEqual(info["redis_failed_copies"], "2")
         self.assertEqual(self.info(source, "stats")["sync_full"], "2")
         self.assertIn("above the 1048576", info["redis_error"])
-        self.assertIn("the copy has failed 2 times", node.log_tail())
+        node.await_log("the copy has failed 2 times")
         client.text("FLUSHALL")
         self.follow(node, source)
         self.assertEqual(self.info(node)["redis_failed_copies"], "0")

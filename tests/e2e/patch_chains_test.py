@@ -106,7 +106,7 @@ class PatchChains(E2ETest):
         self.assertEqual(client.integer("WAIT", 1, 20_000), 1)
         client.text("SAVE")  # a write-back
         wait_until(lambda: not os.path.exists(damaged), SETTLE_TIMEOUT_S, "the file is replaced")
-        self.assertIn("is replaced", primary.server.log_tail())
+        primary.server.await_log("is replaced")
         primary.kill()
         primary.start()
         wait_until(lambda: primary.is_ok() and replica.is_linked(), SETTLE_TIMEOUT_S, "it serves")

@@ -76,7 +76,7 @@ class Shard(E2ETest):
         self.replica.start()
         wait_until(lambda: not os.path.exists(damaged), SETTLE_TIMEOUT_S, "the file is replaced")
         self.wait_equal()
-        self.assertIn("compares its rows", self.replica.server.log_tail())
+        self.replica.server.await_log("compares its rows")
         self.assertGreater(missed_patches(self.replica), 0)
         self.assertEqual(self.replica.keys(), len(keys))
         code, report, error = cli("verify", address(self.replica.server))

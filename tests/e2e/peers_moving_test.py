@@ -175,7 +175,7 @@ class MovingOut(MovingCase):
         expected = read_contents(node.port)
         self.assertTrue(expected[0, b"large hash"]["field expiry"])
         if name == "redis-7.0":
-            self.assertIn("get these fields without their expiry", node.log_tail())
+            node.await_log("get these fields without their expiry")
             for held in expected.values():
                 if isinstance(held, dict):
                     held["field expiry"] = {}
@@ -212,7 +212,7 @@ class MovingOut(MovingCase):
         info = self.wait_for_field(node, "redis_failing_replica0")
         self.assertIn(f"port={old.port},failed_copies=2,retry_in_seconds=",
                       info["redis_failing_replica0"])
-        self.assertIn("has failed to load 2 dumps in a row", node.log_tail())
+        node.await_log("has failed to load 2 dumps in a row")
 
 
 if __name__ == "__main__":

@@ -46,7 +46,7 @@ class Busy(E2ETest):
                 ["SET", "k", "before"], ["MULTI"], ["SET", "k", "queued"],
                 ["EVAL", "redis.call('SET', 'k', 'half') redis.log(3, 'wrote') " + SPIN, 0],
                 ["EXEC"])
-            wait_until(lambda: "wrote" in server.log_tail(), 60, "the script has written")
+            server.await_log("wrote")
             self.assert_error(other, ["SCRIPT", "KILL"], "UNKILLABLE")
             if not by_signal:
                 other.send("SHUTDOWN", "NOSAVE")

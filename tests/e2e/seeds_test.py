@@ -102,7 +102,7 @@ class Declared(E2ETest):
 
 class BadInput(E2ETest):
     def assert_reported(self, node, words):
-        wait_until(lambda: words in node.server.log_tail(), 30, f"the log says: {words}")
+        node.server.await_log(words)
         wait_until(lambda: words in cli("status", "-p", node.port)[1], 30, f"status says: {words}")
 
     def test_strangers_are_reported_and_no_data_is_merged_or_dropped(self):

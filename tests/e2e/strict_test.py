@@ -78,7 +78,7 @@ class Failover(StrictTest):
                    SETTLE_TIMEOUT_S, "both are suspected")
         self.assertEqual(survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), OK)
         self.assertEqual(self.first_answer([survivor], "GET", "b"), ("$", b"before"))
-        self.assertIn("without a majority", survivor.server.log_tail())
+        survivor.server.await_log("without a majority")
 
 
 class Mode(StrictTest):

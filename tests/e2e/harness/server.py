@@ -19,6 +19,7 @@ START_TIMEOUT_S = 60
 STOP_TIMEOUT_S = 60
 COVERAGE_EXIT_S = 3
 LOG_TAIL_BYTES = 6000
+LOG_TIMEOUT_S = 60
 AS_REDIS_7_0 = ("--redis-compatibility", "7.0")  # for a server that is compared with Debian's Redis
 SANITIZER = os.environ.get("SYNTROPY_E2E_SANITIZER", "")  # makes the server several times as slow
 POWER_LIBRARY = "SYNTROPY_E2E_POWER_CUT"  # the variable that names what is preloaded (power_cut.c)
@@ -241,6 +242,10 @@ class Server:
                 return log.read().decode("utf-8", "replace")
         except FileNotFoundError:
             return "(no log)"
+
+    def await_log(self, text):
+        """Until the end of the log has `text`. A line may come later than the event that it reports."""
+        wait_until(lambda: text in self.log_tail(), LOG_TIMEOUT_S, f"the log says: {text}")
 
     def resident_bytes(self):
         """VmRSS of the process."""
