@@ -287,7 +287,8 @@ void TickStore::write_block(RowPlace& at, RowRef block) {
   constexpr RowKind kNone = RowKind::kTombstone;
   const RowKind had = at.row ? kind_of_parts(at.row->value()).value_or(kNone) : kNone;
   const RowKind has = kind_of_parts(block->leading_bytes()).value_or(kNone);
-  if (at.row) note_replaced(at.row_key, at.row->value());
+  if (shared_.interest.in_fills != 0 && at.row && is_stream_in_row(at.row->value()))
+    note_filled(decode_row_key(at.row_key)->key);  // if it is gone, its groups stop waiting
   set_row(at, std::move(block));
   if (had != kNone) follow_head(*this, at.row_key, had);
   if (has != kNone && has != had) follow_head(*this, at.row_key, has);
@@ -310,11 +311,6 @@ void TickStore::set_row(RowPlace& at, RowRef block) {
 void TickStore::note_filled(std::string_view row_key, std::string_view row) {
   if (shared_.interest.in_fills == 0 || !is_ordered(decode_row(row)->kind)) return;
   note_filled(decode_row_key(row_key)->key);
-}
-
-void TickStore::note_replaced(std::string_view row_key, std::string_view row) {
-  if (shared_.interest.in_fills != 0 && is_stream_in_row(row))
-    note_filled(decode_row_key(row_key)->key);
 }
 
 void TickStore::note_filled(std::string_view key) {

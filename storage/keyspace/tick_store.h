@@ -105,9 +105,6 @@ class TickStore {
 
   /// Tells clients that wait for the key to look at it (KeyChanges::filled).
   void note_filled(std::string_view key);
-  /// The same if this encoded row, which is replaced or has expired, is a stream in one row. The clients
-  /// of its groups wait no longer when it is gone.
-  void note_replaced(std::string_view row_key, std::string_view row);
 
  private:
   bool may_count(const RowView& row, uint16_t physical_db, std::string_view row_key) const;

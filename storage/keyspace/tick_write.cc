@@ -247,14 +247,18 @@ uint64_t Tick::drain_expired(uint64_t limit) {
   if (!collected.ok()) rows_.fail(collected);
   const uint64_t drained = expiry_.drained().size() - before;
   if (drained != 0) rows_.note_uncommitted();
-  if ((shared_.parts.any || shared_.interest.in_fills != 0) && !shared_.has_copies()) {
+  const std::span<const DueKey> expired = std::span(expiry_.drained()).subspan(before);
+  if (shared_.interest.in_fills != 0) {
+    // Any of them may be a stream, whose groups' clients wait no longer.
+    for (const DueKey& due : expired) store_.note_filled(decode_row_key(due.row_key)->key);
+  }
+  if (shared_.parts.any && !shared_.has_copies()) {
     // Compaction may take these rows from now on, so their parts must learn that they are dead.
     const TickRows::UseDisk disk(rows_);
-    for (const DueKey& due : std::span(expiry_.drained()).subspan(before)) {
+    for (const DueKey& due : expired) {
       const RowPlace at = rows_.find(due.db, due.row_key);
-      if (!at.row) continue;
-      store_.note_replaced(due.row_key, at.row->value());
-      if (const auto kind = kind_of_parts(at.row->value())) follow_head(store_, due.row_key, *kind);
+      const std::optional<RowKind> kind = at.row ? kind_of_parts(at.row->value()) : std::nullopt;
+      if (kind) follow_head(store_, due.row_key, *kind);
     }
   }
   return drained + drain_parts(store_, limit - drained);

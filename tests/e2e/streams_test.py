@@ -20,7 +20,26 @@ def ids(reply):
     return [entry[0] for entry in reply[0][1]]
 
 
-class Alone(WaitingCase):
+class StreamCase(WaitingCase):
+    def check_that_consumers_stop_waiting(self, server, *more_commands):
+        """When the group or the key goes. Readers without a group wait on."""
+        client = self.connect(server)
+        commands = ("XGROUP DESTROY s g", "DEL s", "SET s v", "FLUSHALL", "RENAME s {s}t",
+                    "PEXPIRE s 1", "PEXPIRE s 200", *more_commands)
+        short, long = "x", "x" * 100_000
+        for value, command in itertools.product((short, long), commands):
+            client.call("XADD", "s", "*", "a", value)
+            run(client, "XGROUP SETID s g $")
+            consumer, reader = self.waiters(server, GROUP_READ, "XREAD BLOCK 99000 STREAMS s $")
+            run(client, command)
+            self.assertRegex(plain(consumer.read()),
+                             "^WRONGTYPE " if command == "SET s v" else "^NOGROUP ", command)
+            for again in ("DEL s", "XADD s * a b", "XGROUP CREATE s g $"):
+                run(client, again)
+            self.assertEqual(len(ids(plain(reader.read()))), 1)
+
+
+class Alone(StreamCase):
     def setUp(self):
         self.server = self.start_server("--io-threads", 2)
         self.client = self.connect(self.server)
@@ -40,20 +59,7 @@ class Alone(WaitingCase):
         self.assertIsNone(run(self.client, "XREAD BLOCK 1 STREAMS s $"))
 
     def test_a_consumer_stops_waiting_when_its_group_or_key_goes(self):
-        commands = ("XGROUP DESTROY s g", "DEL s", "SET s v", "FLUSHALL", "SWAPDB 0 1",
-                    "RENAME s t", "PEXPIRE s 1", "PEXPIRE s 200")
-        in_one_row, in_parts = "x", "x" * 100_000
-        for value, command in itertools.product((in_one_row, in_parts), commands):
-            self.client.call("XADD", "s", "*", "a", value)
-            run(self.client, "XGROUP SETID s g $")
-            consumer, reader = self.waiters(self.server, GROUP_READ,
-                                            "XREAD BLOCK 99000 STREAMS s $")
-            run(self.client, command)
-            self.assertRegex(plain(consumer.read()),
-                             "^WRONGTYPE " if command == "SET s v" else "^NOGROUP ", command)
-            for again in ("DEL s", "XADD s * a b", "XGROUP CREATE s g $"):
-                run(self.client, again)
-            self.assertEqual(len(ids(plain(reader.read()))), 1)
+        self.check_that_consumers_stop_waiting(self.server, "SWAPDB 0 1")
 
     def test_a_script_may_read_but_not_wait(self):
         script = ["EVAL", "return redis.call('XREAD', unpack(ARGV))", 0]
@@ -83,7 +89,12 @@ class Alone(WaitingCase):
         self.assertEqual(code, 0, text + error)
 
 
-class InACluster(WaitingCase):
+class InACluster(StreamCase):
+    def test_a_consumer_stops_waiting_when_its_group_or_key_goes(self):
+        primary = Cluster(self, 2, 20_000).create(1).nodes[0]
+        run(primary, "XGROUP CREATE s g $ MKSTREAM")
+        self.check_that_consumers_stop_waiting(primary.server)
+
     def test_replicas_serve_readers_and_a_former_primary_brings_late_entries(self):
         cluster = Cluster(self, 6).create(3)
         old = cluster.owner_of_slot(int(run(cluster[0], "CLUSTER KEYSLOT s")))

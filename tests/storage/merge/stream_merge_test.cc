@@ -255,17 +255,20 @@ TEST(StreamInOneRow, AnEntryThatComesAheadOfItsHeadIsLateThoughAClientWritesFirs
 }
 
 TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
-  for (const bool expires : {false, true}) {
-    StreamSide side(1, {}, /*replicated=*/false);
-    side.add(1, "entry");
-    side.with_tick([&](Tick& tick) { tick.set_expiry(0, "s", side.clock().wall_ms() + 100); });
-    ASSERT_TRUE(side.is_one_row());
-    side.keyspace().shared().interest.in_fills = 1;
-    if (expires) side.clock().advance_ms(60'000);
-    side.with_tick([&](Tick& tick) {
-      EXPECT_TRUE(expires ? tick.drain_expired(10) == 1 : tick.erase(0, "s"));
-      EXPECT_THAT(tick.key_changes().filled, ElementsAre("s"));
-    });
+  for (const bool has_copies : {false, true}) {
+    for (const bool expires : {false, true}) {
+      StreamSide side(1, {}, /*replicated=*/false);
+      side.add(1, "entry");
+      side.with_tick([&](Tick& tick) { tick.set_expiry(0, "s", side.clock().wall_ms() + 100); });
+      if (has_copies) side.join_cluster();
+      ASSERT_TRUE(side.is_one_row());
+      side.keyspace().shared().interest.in_fills = 1;
+      if (expires) side.clock().advance_ms(60'000);
+      side.with_tick([&](Tick& tick) {
+        EXPECT_TRUE(expires ? tick.drain_expired(10) == 1 : tick.erase(0, "s"));
+        EXPECT_THAT(tick.key_changes().filled, ElementsAre("s"));
+      });
+    }
   }
 }
 
