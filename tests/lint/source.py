@@ -1,14 +1,18 @@
 """The little C++ that the lint has to understand: blanking comments, and where functions are."""
 
+import functools
 import re
 
 TOKEN = re.compile(
     r'//[^\n]*|/\*.*?\*/|R"(?P<tag>[^\s()\\]{0,16})\(.*?\)(?P=tag)"'
     r'|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])*\'',
     re.DOTALL)
+# To functions(), all from a word up to the next of these signs counts as one character.
+PIECE = re.compile(r"[{};]|\s+|[^{};\n]+")
 SCOPE = re.compile(r"\b(namespace|class|struct|union|enum|extern)\b")
 
 
+@functools.lru_cache(maxsize=1)  # each check of a file asks
 def blank(text):
     """`text` with comments, literals and preprocessor lines emptied; every line stays in place."""
     text = TOKEN.sub(lambda match: "\n" * match.group().count("\n"), text)
@@ -31,9 +35,9 @@ def functions(text):
     stack = []  # what each open brace is: "scope", "other", or the first line of a function
     start = line = 1
     head = ""
-    for position, char in enumerate(text):
-        if char == "\n":
-            line += 1
+    for piece in PIECE.finditer(text):
+        position, char = piece.start(), piece.group()
+        line += char.count("\n")
         if char == "{":
             in_scope = all(block == "scope" for block in stack)
             if in_scope and is_function(head):

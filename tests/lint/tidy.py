@@ -10,6 +10,7 @@ together, so it has a run of its own.
 """
 
 import concurrent.futures
+import functools
 import hashlib
 import json
 import math
@@ -39,6 +40,8 @@ CONSTANT = re.compile(r"^(?:inline )?const(?:expr)? [^(=\[{;\n]*\b(k[A-Z]\w*)", 
 ANALYZER = ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")
 # The analyzer follows no path in an included file, unless the including file has this name.
 ANALYZED_LUMP = "UnifiedSource.cc"
+# With huge pages for its memory, clang-tidy takes less time.
+HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}
 
 
 def flags(build):
@@ -60,6 +63,16 @@ def flags(build):
     return [word for option in found for word in option]
 
 
+@functools.cache
+def included(text):
+    return INCLUDE.findall(text)
+
+
+@functools.cache
+def types_and_constants(text):
+    return TYPE.findall(text) + CONSTANT.findall(text)
+
+
 def own_includes(path, top, seen):
     """Adds the path and the headers of ours that it needs to `seen`: path -> text."""
     if path in seen:
@@ -69,7 +82,7 @@ def own_includes(path, top, seen):
             seen[path] = file.read()
     except FileNotFoundError:  # a generated one
         seen[path] = ""
-    for header in INCLUDE.findall(seen[path]):
+    for header in included(seen[path]):
         if header.startswith("syntropy/"):
             header = posixpath.join("server/public", header)
         own_includes(header, top, seen)
@@ -86,8 +99,7 @@ def definitions_seen(path, top):
     """name -> the file that defines it, for the types and constants of ours that the file sees."""
     needed = {}
     own_includes(path, top, needed)
-    return {name: file for file, text in needed.items()
-            for name in TYPE.findall(text) + CONSTANT.findall(text)}
+    return {name: file for file, text in needed.items() for name in types_and_constants(text)}
 
 
 def lump_size(files, cores):
@@ -172,7 +184,8 @@ class Tidy:
                  f"--config-file={self.top}/.clang-tidy",
                  f"--checks={self.checks}", "--header-filter=.*",
                  f"--line-filter={only}", lump, "--", *self.options, *ANALYZER],
-                cwd=self.top, capture_output=True, text=True, check=False)
+                cwd=self.top, env={**HUGE_PAGES, **os.environ}, capture_output=True, text=True,
+                check=False)
         if done.returncode == 0 and not done.stdout.strip():
             return ""
         return done.stdout.strip() or done.stderr.strip()

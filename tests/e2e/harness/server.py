@@ -14,7 +14,12 @@ import subprocess
 import tempfile
 import time
 
+from harness.quick import IS_QUICK
+
 POLL_INTERVAL_S = 0.005
+# Of the wait so far. A quick run polls less, to save processor time; benchmarks need exact times.
+POLL_SHARE = 0.05 if IS_QUICK else 0
+MAX_POLL_INTERVAL_S = 0.05
 START_TIMEOUT_S = 60
 STOP_TIMEOUT_S = 60
 COVERAGE_EXIT_S = 3
@@ -31,14 +36,15 @@ class ServerFailure(AssertionError):
 
 def wait_until(condition, timeout_s, what):
     """Polls `condition` until it is true; its value. Raises ServerFailure after `timeout_s`."""
-    deadline = time.monotonic() + timeout_s
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > deadline:
+        waited_s = time.monotonic() - began
+        if waited_s > timeout_s:
             raise ServerFailure(f"not within {timeout_s} s: {what}")
-        time.sleep(POLL_INTERVAL_S)
+        time.sleep(min(max(POLL_INTERVAL_S, waited_s * POLL_SHARE), MAX_POLL_INTERVAL_S))
 
 
 def free_port():
