@@ -21,7 +21,8 @@ enum Flag : uint8_t {
   kSpread = 64,
 };
 constexpr uint8_t kAllFlags = 2 * kSpread - 1;
-constexpr size_t kFlagsAt = 2 * sizeof(uint32_t);
+constexpr size_t kCountAt = sizeof(uint32_t);
+constexpr size_t kFlagsAt = kCountAt + sizeof(uint32_t);
 
 bool has_flag(const RowView& row, Flag flag) {
   return row.payload.size() > kFlagsAt && (static_cast<uint8_t>(row.payload[kFlagsAt]) & flag) != 0;
@@ -283,6 +284,10 @@ bool is_element_of(RowKind collection, const RowView& element) {
 }
 
 bool is_spread(const RowView& row) { return is_collection(row.kind) && has_flag(row, kSpread); }
+
+bool has_elements_in_row(const RowView& row) {
+  return row.payload.size() >= kFlagsAt && load_le<uint32_t>(row.payload.data() + kCountAt) != 0;
+}
 
 bool has_expiring_elements(const RowView& row) { return has_flag(row, kMayExpire); }
 

@@ -64,6 +64,9 @@ bool is_element_of(RowKind collection, const RowView& element);
 /// Whether the row is a collection whose elements are parts.
 bool is_spread(const RowView& row);
 
+/// Whether CollectionView::count of a row that is_collection() is above 0. Needs only its head.
+bool has_elements_in_row(const RowView& row);
+
 /// CollectionView::may_expire of a row that is_collection().
 bool has_expiring_elements(const RowView& row);
 

@@ -51,7 +51,7 @@ inline bool has_parts(const RowView& row) {
 /// The kind of an encoded row, if it is a head.
 inline std::optional<RowKind> kind_of_parts(std::string_view row) {
   // Strings and counters, which most writes are, needn't be decoded.
-  if (row.size() < 2 || !may_have_parts(static_cast<RowKind>(row[1] & 0x7F))) return std::nullopt;
+  if (!may_have_parts(peek_kind(row))) return std::nullopt;
   const Result<RowView> head = decode_row(row);
   return head.ok() && has_parts(*head) ? std::optional(head->kind) : std::nullopt;
 }

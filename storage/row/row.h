@@ -85,6 +85,13 @@ bool ends_in_subkey(std::string_view row_key);
   return row;
 }
 
+/// The kind of an encoded row, without the cost of decoding it. It checks nothing. A damaged row, and a
+/// string whose expiry has a version, may give a number that names no kind.
+inline RowKind peek_kind(std::string_view row) {
+  return row.size() < 2 ? RowKind::kTombstone
+                        : static_cast<RowKind>(row[1] & ~row_detail::kHasExpiry);
+}
+
 /// How long the encoded row is.
 inline size_t encoded_bytes(const RowView& row) {
   return row_detail::kHeaderBytes + (row.expires_at_ms == 0 ? 0 : sizeof(uint64_t)) +

@@ -1,5 +1,7 @@
 #include "storage/row/stream_elements.h"
 
+#include "storage/row/collection.h"
+
 namespace syntropy {
 namespace {
 
@@ -226,11 +228,9 @@ bool is_stream_element(std::string_view name, const RowView& row) {
 }
 
 bool is_stream_in_row(std::string_view row) {
-  constexpr size_t kCountAt = sizeof(uint32_t);  // in the payload (collection.h)
-  if (row.size() < 2 || static_cast<RowKind>(row[1] & 0x7F) != RowKind::kStream) return false;
+  if (peek_kind(row) != RowKind::kStream) return false;
   const Result<RowView> first = decode_row(row);
-  return first.ok() && first->payload.size() >= kCountAt + sizeof(uint32_t) &&
-         load_le<uint32_t>(first->payload.data() + kCountAt) != 0;
+  return first.ok() && has_elements_in_row(*first);
 }
 
 FormatLevel stream_element_level(std::string_view name, const RowView& row) {

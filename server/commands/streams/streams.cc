@@ -56,18 +56,18 @@ class TrimOptions {
 
   /// Adds the entry, and trims the stream.
   void add_and_trim(Stream& stream, EntryId id, std::span<const std::string_view> fields) {
-    const Stream::NewEntry entry{id, fields};
     uint64_t removed = 0;
     if (!trim_) {
-      stream.add({&entry, 1});
+      stream.add(id, fields);
     } else if (call_.tick.spool() == nullptr) {
+      const Stream::NewEntry entry{id, fields};
       removed = stream.add_and_trim({&entry, 1}, complete_trim(fields));
     } else {  // a spool isn't read back
       StreamTrim first = complete_trim(fields);
       first.expects_entry = true;
       if (first.max_length != UINT64_MAX) --first.max_length;
       removed = stream.trim(first);
-      stream.add({&entry, 1});
+      stream.add(id, fields);
     }
     notify(call_, kStreamEvent, "xadd");
     if (removed != 0) notify(call_, kStreamEvent, "xtrim");

@@ -60,6 +60,10 @@ void Stream::write() {
   if (staged_.empty()) return;
   std::vector<ElementChange> changes = staged_changes();
   if (!tick_.is_too_long()) tick_.change_elements(db_, key_, RowKind::kStream, changes);
+  note_written();
+}
+
+void Stream::note_written() {
   staged_.clear();
   elements_.reset();
   touched_.reset();
@@ -74,9 +78,7 @@ void Stream::spool_staged() {
 
 void Stream::write_without(std::span<const RankRange> ranks) {
   remove_ranks(tick_, {db_, key_, RowKind::kStream}, elements(), ranks, staged_changes());
-  staged_.clear();
-  elements_.reset();
-  touched_.reset();
+  note_written();
 }
 
 // The meta element keeps a stream alive that has no entries.

@@ -169,6 +169,8 @@ class Stream final : public StreamReader {
   std::vector<ElementChange> staged_changes() const;
   /// Writes what is staged.
   void write();
+  /// After every write: nothing is staged, and what was read is outdated.
+  void note_written();
   /// In a tick that spools, hands what is staged to the spool if that is much. Readers stay valid.
   void spool_staged();
   /// As write(), and removes the elements at these ranks, which ascend.

@@ -122,8 +122,7 @@ std::optional<uint64_t> Stream::remove_consumer(const StreamConsumer& consumer) 
   if (pending == 0 && !has_consumer(consumer)) return std::nullopt;
   writer.remove(consumer_name(consumer.group, consumer.name));
   writer.finish();
-  elements_.reset();
-  touched_.reset();
+  note_written();
   return pending;
 }
 
