@@ -66,7 +66,8 @@ syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/gho
                                    keyspace/cache_sets_test.cc keyspace/row_fetch_test.cc
                                    upkeep/part_sweeper_test.cc keyspace/keyspace_lock_test.cc
                                    keyspace/dead_space_test.cc upkeep/cache_warmer_test.cc
-              LINK memory_engine syntropy_upkeep)
+                                   keyspace/derived_events_test.cc
+              LINK memory_engine syntropy_types syntropy_upkeep)
 syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc keyspace/page_read_ahead_test.cc types/costs_test.cc
               LINK memory_engine syntropy_types)
 syntropy_test(in_place_tests SOURCES keyspace/in_place_model_test.cc keyspace/in_place_test.cc

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <tuple>
 
@@ -42,8 +43,10 @@ bool was_written(const RowView& before, const RowView& after) {
   return false;
 }
 
-std::map<std::string_view, RowView> elements_of(const RowView& row) {
-  std::map<std::string_view, RowView> elements;
+using Elements = std::map<std::string_view, RowView>;  // by name
+
+Elements elements_of(const RowView& row) {
+  Elements elements;
   const Result<CollectionView> view = parse_collection(row);
   ElementReader reader(view.ok() ? view->elements : std::string_view());
   for (ElementView element; reader.next(&element);) elements[element.name] = element.row();
@@ -138,7 +141,24 @@ class Deriver {
 
   void look_at_birth(const Overlay::Entry& entry) {
     if (has_expired(entry)) add_expiry(row_of(entry.base));
-    if (named_.empty() && !existed(entry) && exists(entry)) add(kNewKeyEvent, "new");
+    if (!named_.empty()) return;
+    if (!existed(entry) && exists(entry)) add(kNewKeyEvent, "new");
+    if (existed(entry) && !entry.removed())
+      note_spreading(row_of(entry.base), row_of(entry.current));
+  }
+
+  // The elements of a row that is spread get new parts, but they are no news.
+  void note_spreading(const RowView& before, const RowView& after) {
+    if (before.kind == after.kind && is_spread(after) && !is_spread(before))
+      spread_[{key_.db, key_.key, after.kind}] = elements_of(before);
+  }
+
+  // Takes the element of the part at hand out of `spread_`. nullopt: it isn't there.
+  std::optional<RowView> take_spread_element() {
+    const auto row = spread_.find({key_.db, key_.key, owner_of(key_).kind});
+    if (row == spread_.end()) return std::nullopt;
+    const Elements::node_type element = row->second.extract(name_of(key_));
+    return element ? std::optional(element.mapped()) : std::nullopt;
   }
 
   void look_at_part(const Overlay::Entry& entry) {
@@ -147,8 +167,9 @@ class Deriver {
     if (entry.removed() && before.expires_at_ms == 0) return;  // its head tells, unless it was dead
     changed_.insert(key_.key);
     if (replaces_due_field(before, entry.current->key())) add(kHashEvent, "hexpired");
-    if (named_.empty() && !entry.removed())
-      compare_elements(owner_of(key_).kind, name_of(key_), before, row_of(entry.current));
+    if (!named_.empty() || entry.removed()) return;
+    compare_elements(owner_of(key_).kind, name_of(key_), take_spread_element().value_or(before),
+                     row_of(entry.current));
   }
 
   void look_at_key(const Overlay::Entry& entry) {
@@ -175,9 +196,12 @@ class Deriver {
   }
 
   void compare_collections(const RowView& before, const RowView& after) {
-    if (is_spread(after)) return;
-    std::map<std::string_view, RowView> old;
-    if (before.kind == after.kind) old = elements_of(before);
+    Elements old;
+    if (is_spread(after)) {
+      old = std::move(spread_[{key_.db, key_.key, after.kind}]);  // those that have got no part
+    } else if (before.kind == after.kind) {
+      old = elements_of(before);
+    }
     for (const auto& [name, row] : elements_of(after))
       compare_elements(after.kind, name, std::exchange(old[name], {}), row);
     for (const auto& [name, row] : old) compare_elements(after.kind, name, row, {});
@@ -201,6 +225,8 @@ class Deriver {
   std::vector<KeyEvent> of_fields_;  // the sets below point into its keys
   std::set<std::string_view> changed_;
   std::set<std::tuple<uint16_t, std::string_view, std::string_view>> told_;
+  // Of the rows that the commit spreads, by physical database, key and kind: what they had before.
+  std::map<std::tuple<uint16_t, std::string_view, RowKind>, Elements> spread_;
   RowKeyView key_;  // of the row at hand
   uint16_t db_ = 0;
 };
