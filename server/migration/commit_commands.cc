@@ -21,6 +21,7 @@ namespace {
 
 // nullopt: it is absent, a tombstone, or as old as `floor`.
 std::optional<RowView> row_above(std::string_view encoded, Version floor = {}) {
+  if (encoded.empty()) return std::nullopt;  // saves making an error
   const Result<RowView> row = decode_row(encoded);
   if (!row.ok() || row->kind == RowKind::kTombstone || row->version <= floor) return std::nullopt;
   return *row;
@@ -105,27 +106,12 @@ class KeyCommands {
     return without_unchanged(std::move(changes));
   }
 
-  // Of a collection in one row. Both rows have their elements in the order of the names.
+  // Of a collection in one row.
   ChangedElements changed_elements(std::string_view old_elements) const {
     ChangedElements changes;
-    ElementReader old_reader(old_elements);
-    ElementView old;
-    bool has_old = old_reader.next(&old);
-    const auto pass_old = [&](bool has_changed) {
-      if (has_changed) changes[old.name].before = row_above(old.value);
-      has_old = old_reader.next(&old);
-    };
-    ElementView now;
-    for (ElementReader reader(parse_collection(row_)->elements); reader.next(&now);) {
-      while (has_old && old.name < now.name) pass_old(/*has_changed=*/true);
-      const bool is_same = has_old && old.name == now.name && old.value == now.value;
-      if (is_same) {
-        pass_old(/*has_changed=*/false);
-      } else {
-        changes[now.name].after = row_above(now.value);
-      }
-    }
-    while (has_old) pass_old(/*has_changed=*/true);
+    for (const auto& [name, before, after] :
+         differing_elements(old_elements, parse_collection(row_)->elements))
+      changes[name] = {row_above(before), row_above(after)};
     return without_unchanged(std::move(changes));
   }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "storage/base/coding.h"
-#include "storage/base/equal_bytes.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {
@@ -49,17 +48,7 @@ class SuccessorCheck {
 
  private:
   void skip_equal_elements() {
-    const size_t equal = equal_prefix(olds_.rest(), news_.rest());
-    const char* const end = olds_.rest().data() + equal;
-    const size_t before = olds_.rest().size();
-    ElementReader ahead = olds_;
-    size_t left = before;
-    for (ElementView element; ahead.next(&element) && ahead.rest().data() <= end;) {
-      last_name_ = element.name;
-      left = ahead.rest().size();
-    }
-    olds_ = ElementReader(olds_.rest().substr(before - left));
-    news_ = ElementReader(news_.rest().substr(before - left));
+    if (const auto name = olds_.skip_equal(&news_)) last_name_ = name;
   }
 
   // Takes the element with the lowest name from the row or rows that have it.

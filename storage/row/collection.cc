@@ -4,6 +4,7 @@
 #include <cassert>
 
 #include "storage/base/compare_short.h"
+#include "storage/base/equal_bytes.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
 #include "storage/row/score.h"
@@ -133,6 +134,42 @@ std::optional<std::string_view> ElementReader::find(std::string_view name) {
   if (ElementView element; next(&element) && equal_short(element.name, name)) return element.value;
   rest_ = place;
   return std::nullopt;
+}
+
+std::optional<std::string_view> ElementReader::skip_equal(ElementReader* other) {
+  ElementReader equal(rest_.substr(0, equal_prefix(rest_, other->rest_)));
+  const size_t equal_bytes = equal.rest_.size();
+  std::optional<std::string_view> last_name;
+  for (ElementView element; equal.next(&element);) last_name = element.name;
+  rest_.remove_prefix(equal_bytes - equal.rest_.size());
+  other->rest_.remove_prefix(equal_bytes - equal.rest_.size());
+  return last_name;
+}
+
+std::vector<ElementPair> differing_elements(std::string_view before, std::string_view after) {
+  std::vector<ElementPair> differences;
+  ElementReader olds(before);
+  ElementReader news(after);
+  while (true) {
+    olds.skip_equal(&news);
+    ElementView old_element, new_element;
+    ElementReader behind_old = olds;
+    ElementReader behind_new = news;
+    const bool has_old = behind_old.next(&old_element);
+    const bool has_new = behind_new.next(&new_element);
+    if (!has_old && !has_new) return differences;
+    const int order = !has_new ? -1 : !has_old ? 1 : old_element.name.compare(new_element.name);
+    ElementPair& difference = differences.emplace_back();
+    difference.name = order < 0 ? old_element.name : new_element.name;
+    if (order <= 0) {
+      difference.before = old_element.value;
+      olds = behind_old;
+    }
+    if (order >= 0) {
+      difference.after = new_element.value;
+      news = behind_new;
+    }
+  }
 }
 
 void CollectionHead::see(Version version) {

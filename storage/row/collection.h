@@ -122,6 +122,9 @@ class ElementReader {
   /// Passes over the elements up to `name`, and returns the encoded row of that one. nullopt: there
   /// is none, and next() gives the first element above it.
   std::optional<std::string_view> find(std::string_view name);
+  /// Passes over the next elements here and in `other`, as long as they are the same bytes. Returns the
+  /// name of the last one; nullopt: there is none. Only this reader's collection must be checked.
+  std::optional<std::string_view> skip_equal(ElementReader* other);
   /// Asks the processor for the elements ahead, all at once: for who will pass over most of them.
   void prefetch() const {
     constexpr size_t kMaxBytes = size_t{16} << 10;  // more would push each other out
@@ -159,6 +162,16 @@ class ElementReader {
   std::string_view rest_;
   Lengths lengths_;
 };
+
+/// An element in two rows of a collection: its encoded rows. An empty one: that row doesn't have it.
+struct ElementPair {
+  std::string_view name;
+  std::string_view before;
+  std::string_view after;
+};
+
+/// The elements in which two checked collections differ, in the order of their names. It points into them.
+std::vector<ElementPair> differing_elements(std::string_view before, std::string_view after);
 
 /// A decoded payload; `elements` points into the row.
 struct CollectionView {

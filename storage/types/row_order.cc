@@ -91,10 +91,15 @@ uint64_t RowOrder::rank(std::string_view key) const {
     return index.place_of_new(name);
   uint64_t below = 0;
   ElementReader reader(elements_);
+  if (!has_scores_) {
+    for (ElementView element; reader.next(&element) && compare_short(element.name, name) < 0;)
+      below += element.is_tombstone() ? 0 : 1;
+    return below;
+  }
   reader.prefetch();
   for (ElementView element; reader.next(&element);) {
     if (element.is_tombstone()) continue;
-    const uint64_t its_score = has_scores_ ? score_number(element) : 0;
+    const uint64_t its_score = score_number(element);
     below += its_score < score;
     if (its_score == score) below += compare_short(element.name, name) < 0;
   }

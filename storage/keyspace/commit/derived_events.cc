@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <tuple>
+#include <vector>
 
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/large/parts.h"
@@ -15,11 +16,13 @@ namespace syntropy {
 namespace {
 
 // A row that isn't there is a tombstone.
-RowView row_of(const RowRef& block) {
-  if (!block) return {};
-  const Result<RowView> row = decode_row(block->value());
+RowView row_of(std::string_view encoded) {
+  if (encoded.empty()) return {};
+  const Result<RowView> row = decode_row(encoded);
   return row.ok() ? *row : RowView{};
 }
+
+RowView row_of(const RowRef& block) { return block ? row_of(block->value()) : RowView{}; }
 
 bool is_dead(const RowView& row) { return row.kind == RowKind::kTombstone; }
 
@@ -43,12 +46,17 @@ bool was_written(const RowView& before, const RowView& after) {
   return false;
 }
 
+// Encoded. A damaged collection has none.
+std::string_view elements_in(const RowView& row) {
+  const Result<CollectionView> view = parse_collection(row);
+  return view.ok() ? view->elements : std::string_view();
+}
+
 using Elements = std::map<std::string_view, RowView>;  // by name
 
 Elements elements_of(const RowView& row) {
   Elements elements;
-  const Result<CollectionView> view = parse_collection(row);
-  ElementReader reader(view.ok() ? view->elements : std::string_view());
+  ElementReader reader(elements_in(row));
   for (ElementView element; reader.next(&element);) elements[element.name] = element.row();
   return elements;
 }
@@ -196,15 +204,18 @@ class Deriver {
   }
 
   void compare_collections(const RowView& before, const RowView& after) {
-    Elements old;
     if (is_spread(after)) {
-      old = std::move(spread_[{key_.db, key_.key, after.kind}]);  // those that have got no part
-    } else if (before.kind == after.kind) {
-      old = elements_of(before);
+      // What is left has got no part.
+      for (const auto& [name, row] : spread_[{key_.db, key_.key, after.kind}])
+        compare_elements(after.kind, name, row, {});
+      return;
     }
-    for (const auto& [name, row] : elements_of(after))
-      compare_elements(after.kind, name, std::exchange(old[name], {}), row);
-    for (const auto& [name, row] : old) compare_elements(after.kind, name, row, {});
+    std::vector<ElementPair> differences = differing_elements(
+        before.kind == after.kind ? elements_in(before) : std::string_view(), elements_in(after));
+    const auto stays = [](const ElementPair& one) { return !one.after.empty(); };
+    std::stable_partition(differences.begin(), differences.end(), stays);  // removals come last
+    for (const ElementPair& one : differences)
+      compare_elements(after.kind, one.name, row_of(one.before), row_of(one.after));
   }
 
   void compare_elements(RowKind kind, std::string_view name, const RowView& before,

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <map>
 #include <set>
 #include <string>
@@ -295,6 +296,35 @@ TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
       ++now.version.stamp;
       row = expire_collection(*decode_row(row), now.version, 3 * kNowMs, now.has_copies);
     }
+  }
+}
+
+TEST(Collection, DifferingElementsAreThoseThatAComparisonOfAllFinds) {
+  using Differences = std::vector<std::array<std::string_view, 3>>;
+  SeededRandom random(1);
+  std::string before = edit({}, {put("", "first")}, terms(1));
+  for (HlcStamp stamp = 2; stamp < 2000; ++stamp) {
+    std::string after = before;
+    for (uint64_t edits = random.below(4); edits > 0; --edits) {
+      const std::string name = std::to_string(random.below(60));
+      const std::string value(random.below(300), 'v');
+      after = edit(after, {random.below(3) == 0 ? removal(name) : put(name, value)},
+                   terms(4 * stamp - edits, 1, /*has_copies=*/stamp % 2 == 0));
+    }
+    const std::string_view olds = parse_collection(*decode_row(before))->elements;
+    const std::string_view news = parse_collection(*decode_row(after))->elements;
+    std::map<std::string_view, std::array<std::string_view, 2>> all;
+    ElementView element;
+    for (ElementReader reader(olds); reader.next(&element);) all[element.name][0] = element.value;
+    for (ElementReader reader(news); reader.next(&element);) all[element.name][1] = element.value;
+    Differences expected, found;
+    for (const auto& [name, rows] : all) {
+      if (rows[0] != rows[1]) expected.push_back({name, rows[0], rows[1]});
+    }
+    for (const ElementPair& one : differing_elements(olds, news))
+      found.push_back({one.name, one.before, one.after});
+    ASSERT_EQ(found, expected) << stamp;
+    before = after;
   }
 }
 
