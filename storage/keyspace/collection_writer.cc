@@ -189,9 +189,17 @@ Version CollectionWriter::renew_head() {
   return terms_.version;
 }
 
+// The head gets a new version, which says when it was spread. With the old one, a node that has only
+// the row would seem to have purged the parts (RowPurger::purge_part()).
 void CollectionWriter::spread_row() {
-  const RowRef stored = at_.row;
-  spread(*decode_row(stored->value()));
+  const CollectionView view = *parse_collection(*decode_row(at_.row->value()));
+  CollectionBuilder builder(view.elements.size());
+  ElementReader reader(view.elements);
+  for (ElementView element; reader.next(&element);)
+    builder.add(element.name, element.value, element.row());
+  std::string row;
+  builder.finish(owner_.kind, terms_.version, view.head, &row);
+  spread(*decode_row(row));
 }
 
 void CollectionWriter::spread(RowView row) {

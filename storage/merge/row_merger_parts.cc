@@ -90,12 +90,14 @@ bool RowMerger::spread_own_stream(const RowKeyView& key, std::string_view incomi
   return true;
 }
 
-// Stores another node's collection in one row as if that node had sent a head and parts.
+// Stores another node's collection in one row as a head and parts. The head gets a new version, as in
+// CollectionWriter::spread_row().
 void RowMerger::store_spread(const RowKeyView& key, RowPlace& at, const RowView& row) {
   CollectionHead head = parse_collection(row)->head;
-  head.spread = row.version.stamp;
+  head.spread = store_.stamp_above(std::max(row.version.stamp, store_.next_version(at).stamp));
+  const Version version{head.spread, shared_.versions.writer()};
   std::string first;
-  CollectionBuilder().finish(row.kind, row.version, std::move(head), &first);
+  CollectionBuilder().finish(row.kind, version, std::move(head), &first);
   store_.write_encoded(at, first);
   merge_elements(key, row, *decode_row(first), first, 0);
 }

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "storage/merge/log_applier.h"
+#include "storage/merge/row_purger.h"
 #include "storage/types/streams/stream.h"
 #include "storage/types/streams/stream_import.h"
 #include "tests/storage/merge/merging_node.h"
@@ -269,6 +270,25 @@ TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
         EXPECT_THAT(tick.key_changes().filled, ElementsAre("s"));
       });
     }
+  }
+}
+
+TEST(StreamInOneRow, ItsPartsStayThoughANodeThatHasOnlyTheRowLacksThem) {
+  for (const StreamOrigin origin : {StreamOrigin::kOneRow, StreamOrigin::kTwoRows}) {
+    StreamSides sides(origin);
+    sides.a.add(1, "entry");
+    sides.a.join_cluster();
+    sides.b.join_cluster();
+    const Rows one_row = sides.a.rows();
+    const HlcStamp purged = decode_row(one_row.begin()->second)->version.stamp + 1;
+    sides.b.clock().advance_ms(1000);
+    sides.b.merge({one_row, {}});
+    const Rows spread = sides.b.rows();
+    ASSERT_GT(spread.size(), 1U);
+    sides.b.run([&](Tick& tick) {
+      for (const auto& [key, row] : spread)
+        EXPECT_FALSE(*RowPurger(tick).purge_row(key, purged, RowPurger::LiveRow::kRemoveForeign));
+    });
   }
 }
 
