@@ -7,7 +7,7 @@ TOKEN = re.compile(
     r'//[^\n]*|/\*.*?\*/|R"(?P<tag>[^\s()\\]{0,16})\(.*?\)(?P=tag)"'
     r'|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])*\'',
     re.DOTALL)
-# To functions(), all from a word up to the next of these signs counts as one character.
+# One step of functions(): a brace or semicolon, white space, or the other text up to the line's end.
 PIECE = re.compile(r"[{};]|\s+|[^{};\n]+")
 SCOPE = re.compile(r"\b(namespace|class|struct|union|enum|extern)\b")
 
