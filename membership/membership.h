@@ -129,6 +129,9 @@ class Membership final : private Roster, private ElectionView {
 
   /// This node stood still for `span`, up to a day, and `now` doesn't show it (FailureDetector).
   void lose_time(TimeMs span, TimeMs now);
+  /// The owner calls this before tick() while it sends nothing. Such a node can't ask who has taken
+  /// the slots that were given up, so they linger until it can.
+  void note_mute(TimeMs now) { ownership_.prolong_lingering(now + options_.linger_ms); }
   /// The node's host refuses connections to it.
   void unreachable(const NodeId& node, TimeMs now);
   /// Another node answers at its address.

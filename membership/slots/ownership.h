@@ -113,6 +113,8 @@ class Ownership {
   /// given in an epoch that we have heard of, for one may have been.
   /// On a replica, the slots that it thereby gives up linger with its primary till `until`.
   void restore_claim(const SlotsFact& fact, TimeMs until = 0);
+  /// SlotMap::prolong_lingering().
+  void prolong_lingering(TimeMs until) { map_.prolong_lingering(until); }
   /// Whether the member has lately given up some of its slots, and kept others.
   bool is_shedding(const NodeId& member) const { return shedding_.contains(member); }
   /// The member is forgotten: no slot moves to or from it any more.

@@ -332,6 +332,12 @@ void SlotMap::linger(const SlotRanges& slots, const NodeId& last_owner, TimeMs u
   sort_hints();
 }
 
+void SlotMap::prolong_lingering(TimeMs until) {
+  for (Hint& hint : hints_) {
+    if (hint.lingers) hint.until = std::max(hint.until, until);
+  }
+}
+
 void SlotMap::sort_hints() {
   std::sort(hints_.begin(), hints_.end(),
             [](const Hint& a, const Hint& b) { return a.slot < b.slot; });

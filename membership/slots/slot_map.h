@@ -105,6 +105,8 @@ class SlotMap {
   void hint(const SlotRanges& slots, const NodeId& owner, TimeMs until);
   /// As a hint, for those of them of which nobody is the owner, nor is hinted to be.
   void linger(const SlotRanges& slots, const NodeId& last_owner, TimeMs until);
+  /// What lingers stays at least till `until`.
+  void prolong_lingering(TimeMs until);
   void drop_hints(const SlotRanges& slots);
   /// Drops the hints whose time has come; says whether there were any.
   bool expire_hints(TimeMs now);

@@ -303,6 +303,7 @@ void ClusterNode::on_alarm(TimeMs now) {
     const uint64_t generation = fence_.generation();
     replication_.hold(generation, [this, generation] { fence_.hold_fenced(generation); });
   }
+  if (unstored_) membership_->note_mute(now);
   if (membership_->next_deadline() <= now) membership_->tick(now);
   if (replication_.next_deadline() <= now) replication_.tick(now);
   if (mover_.next_deadline() <= now) mover_.tick(now);

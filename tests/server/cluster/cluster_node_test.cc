@@ -142,6 +142,29 @@ TEST_F(ClusterNodeTest, NothingLeavesWhileItsStateCannotBeStored) {
   EXPECT_EQ(remembered(node(1)).ownership.migrating.size(), 1u);
 }
 
+TEST_F(ClusterNodeTest, SlotThatWasGivenUpLingersWhileTheNodeCannotAskWhoHasIt) {
+  form(3, 3);
+  SimNode& mute = node(1);
+  const TimeMs linger_ms = MembershipOptions().linger_ms;
+  const auto keep_mute = [&](TimeMs ms) {
+    for (TimeMs at = 0; at < ms; at += 100) {
+      fail_disk(mute);
+      run(100);
+    }
+  };
+  ASSERT_TRUE(node(0).membership().del_slots({{0, 0}}, node(0).now()).ok());
+  node(0).cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return !mute.membership().slots().complete(); }, 1000));
+  fail_disk(mute);
+  ASSERT_TRUE(mute.membership().set_slot_migrating(6000, node(0).id(), mute.now()).ok());
+  mute.cluster().obey_membership();
+  keep_mute(2 * linger_ms);
+  EXPECT_EQ(mute.membership().slots().owner(0), node(0).id());
+  EXPECT_FALSE(node(2).membership().slots().owner(0));
+  mute.disk().mend();
+  EXPECT_TRUE(run_until([&] { return !mute.membership().slots().owner(0); }, 3 * linger_ms));
+}
+
 TEST_F(ClusterNodeTest, RowsThatWereToGoBeforeItFollowedGoAfterARestartToo) {
   form(2, 2);
   nodes_.push_back(std::make_unique<SimNode>(2, network_, settings_, 3, watch_));
