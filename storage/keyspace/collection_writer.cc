@@ -189,20 +189,15 @@ Version CollectionWriter::renew_head() {
   return terms_.version;
 }
 
-// The head gets a new version, which says when it was spread. With the old one, a node that has only
-// the row would seem to have purged the parts (RowPurger::purge_part()).
-void CollectionWriter::spread_row() {
-  const CollectionView view = *parse_collection(*decode_row(at_.row->value()));
-  CollectionBuilder builder(view.elements.size());
-  ElementReader reader(view.elements);
-  for (ElementView element; reader.next(&element);)
-    builder.add(element.name, element.value, element.row());
-  std::string row;
-  builder.finish(owner_.kind, terms_.version, view.head, &row);
-  spread(*decode_row(row));
+void CollectionWriter::spread_row(Version version) {
+  const RowRef stored = at_.row;
+  const RowView row = *decode_row(stored->value());
+  assert(version > row.version);
+  spread(row, version);
 }
 
-void CollectionWriter::spread(RowView row) {
+// The head's version is the greater of the row's and `min_version`.
+void CollectionWriter::spread(RowView row, Version min_version) {
   std::string renewed;
   const Version dead = Parts(store_, owner_).summary().floor;
   if (dead > cleared_of(row)) {
@@ -215,9 +210,10 @@ void CollectionWriter::spread(RowView row) {
   }
   CollectionView view = *parse_collection(row);
   if (view.may_expire) rewind_part_expiry(store_);
-  view.head.spread = row.version.stamp;
+  const Version version = std::max(row.version, min_version);
+  view.head.spread = version.stamp;
   std::string head;
-  CollectionBuilder().finish(row.kind, row.version, view.head, &head);
+  CollectionBuilder().finish(row.kind, version, view.head, &head);
   store_.write_encoded(at_, head);
   Parts parts(store_, owner_);
   parts.follow_head();

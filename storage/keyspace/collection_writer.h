@@ -24,8 +24,9 @@ class CollectionWriter {
   /// Tick::put_elements(). False, and nothing is written, if no element is alive.
   bool replace(std::span<ElementChange> elements, uint64_t expires_at_ms);
 
-  /// Spreads the checked collection that lies in the place's row. Its elements keep their versions.
-  void spread_row();
+  /// Spreads the checked collection that lies in the place's row. Its elements keep their versions. The
+  /// head gets `version`, which is above the row's, and says when the collection was spread.
+  void spread_row(Version version);
 
   // For a spool. They write only the head, and return the version that its elements are to have.
   /// Begins a spread collection without elements, whatever was at the key.
@@ -37,7 +38,7 @@ class CollectionWriter {
   std::optional<RowView> continued_row();
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
   void splice(Splices splices, size_t bytes, uint32_t count, const ElementIndex& index);
-  void spread(RowView row);
+  void spread(RowView row, Version min_version = {});
 
   TickStore& store_;
   RowPlace& at_;

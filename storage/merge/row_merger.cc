@@ -201,7 +201,7 @@ Result<bool> RowMerger::join_stored(const RowKeyView& key, std::string_view row_
   bool changed = !stored || merged != stored->value();
   if (changed) {
     follow_clocks_of(row);
-    if (row.kind == RowKind::kStream && decides() && is_stream_in_row(merged)) {
+    if (row.kind == RowKind::kStream && decides() && needs_spreading(at, merged)) {
       store_spread(key, at, *decode_row(merged));
       return true;
     }

@@ -78,7 +78,9 @@ class RowMerger {
   bool merge_elements(const RowKeyView& key, const RowView& small, const RowView& spread,
                       std::string_view merged, HlcStamp purged);
   bool spread_own_stream(const RowKeyView& key, std::string_view incoming);
+  bool needs_spreading(const RowPlace& at, std::string_view merged);
   void store_spread(const RowKeyView& key, RowPlace& at, const RowView& row);
+  Version spreading_version(const RowPlace& at, const RowView& row);
   void recount_flushed_parts(uint16_t physical_db);
 
   TickStore& store_;

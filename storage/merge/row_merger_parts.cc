@@ -23,6 +23,13 @@ struct MergedElement {
   RowView theirs;
 };
 
+// When the checked row's collection was spread, as a version that is not above the row's. Zero if the
+// row is no head.
+Version spreading_of(const RowView& row) {
+  return is_spread(row) ? Version{parse_collection(row)->head.spread, row.version.writer}
+                        : Version{};
+}
+
 }  // namespace
 
 // A first row or a part.
@@ -74,6 +81,7 @@ bool RowMerger::merge_elements(const RowKeyView& key, const RowView& small, cons
 
 // The rules of a stream's merge are for parts. So a stream in one row is spread before another node's
 // row of that stream is merged, unless that is the same row. `key` is of the `incoming` row.
+// If that node has spread the stream since, the merge only repeats that, and is no write of its own.
 bool RowMerger::spread_own_stream(const RowKeyView& key, std::string_view incoming) {
   // The store has never had a stream in one row.
   if (shared_.formats.held() < FormatLevel::kPatches) return false;
@@ -86,16 +94,33 @@ bool RowMerger::spread_own_stream(const RowKeyView& key, std::string_view incomi
     rows_.fail_at(key.key, sound);
     return false;
   }
-  CollectionWriter(store_, first, key.key, RowKind::kStream).spread_row();
+  const Version theirs = spreading_of(*decode_row(incoming));
+  CollectionWriter(store_, first, key.key, RowKind::kStream)
+      .spread_row(theirs > own.version ? theirs : spreading_version(first, own));
   return true;
 }
 
-// Stores another node's collection in one row as a head and parts. The head gets a new version, as in
-// CollectionWriter::spread_row().
+// Whether `merged` is a stream in one row that can't be stored as it is. Without parts here, the rules
+// of a stream's merge have nothing to apply to.
+bool RowMerger::needs_spreading(const RowPlace& at, std::string_view merged) {
+  return is_stream_in_row(merged) && (!shared_.formats.allows(FormatLevel::kPatches) ||
+                                      store_.part_summary(at.row_key, RowKind::kStream).rows != 0);
+}
+
+// A merge that spreads `row` by itself counts as a write. With the row's version in the head, a node
+// that has only the row would seem to have purged the parts (RowPurger::purge_part()).
+Version RowMerger::spreading_version(const RowPlace& at, const RowView& row) {
+  const Version next = store_.next_version(at);
+  return next.stamp > row.version.stamp
+             ? next
+             : Version{store_.stamp_above(row.version.stamp), next.writer};
+}
+
+// Stores another node's collection in one row as a head and parts.
 void RowMerger::store_spread(const RowKeyView& key, RowPlace& at, const RowView& row) {
+  const Version version = spreading_version(at, row);
   CollectionHead head = parse_collection(row)->head;
-  head.spread = store_.stamp_above(std::max(row.version.stamp, store_.next_version(at).stamp));
-  const Version version{head.spread, shared_.versions.writer()};
+  head.spread = version.stamp;
   std::string first;
   CollectionBuilder().finish(row.kind, version, std::move(head), &first);
   store_.write_encoded(at, first);

@@ -7,7 +7,7 @@
 //      XREADGROUP hands out late entries first.
 //   3. An acknowledgement wins over a newer delivery, unless the group was set anew in between, or XCLAIM forced it.
 //
-// The rules are for parts. So RowMerger spreads a stream in one row, its own or the other node's.
+// The rules are for parts. So RowMerger spreads a stream in one row that meets other rows of that stream.
 //
 // Rows come in any order, so each rule is applied by whichever of its rows comes last. It is done at once,
 // because the tombstones that show acknowledgements are purged later. What is written has the version of

@@ -279,6 +279,8 @@ TEST(StreamInOneRow, ItsPartsStayThoughANodeThatHasOnlyTheRowLacksThem) {
     sides.a.add(1, "entry");
     sides.a.join_cluster();
     sides.b.join_cluster();
+    if (origin == StreamOrigin::kOneRow)
+      sides.b.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
     const Rows one_row = sides.a.rows();
     const HlcStamp purged = decode_row(one_row.begin()->second)->version.stamp + 1;
     sides.b.clock().advance_ms(1000);
@@ -289,6 +291,46 @@ TEST(StreamInOneRow, ItsPartsStayThoughANodeThatHasOnlyTheRowLacksThem) {
       for (const auto& [key, row] : spread)
         EXPECT_FALSE(*RowPurger(tick).purge_row(key, purged, RowPurger::LiveRow::kRemoveForeign));
     });
+  }
+}
+
+TEST(StreamInOneRow, ANodeThatHasNothingOfItStoresTheRowAsItIs) {
+  StreamSides sides(StreamOrigin::kOneRow);
+  sides.a.add(1, "entry");
+  sides.b.merge({sides.a.rows(), {}});
+  EXPECT_TRUE(sides.b.rows() == sides.a.rows());
+}
+
+TEST(StreamInOneRow, ItsEntriesAreLateForAGroupThatHasComeAheadOfItsHead) {
+  StreamSides sides(StreamOrigin::kOneRow);
+  sides.a.add(1, "late");
+  StreamSide third(300);
+  third.clock().advance_ms(1000);
+  third.with([](Stream& stream) { stream.set_group("g", {}, 0); });
+  third.add(5, "read");
+  third.read();
+  Rows parts = third.rows();
+  parts.erase(row_key(0, "s"));
+  sides.b.merge({parts, {}});
+  sides.b.merge({sides.a.rows(), {}});
+  sides.b.merge({third.rows(), {}});
+  EXPECT_THAT(sides.b.read(), ElementsAre("late"));
+}
+
+TEST(StreamInOneRow, AnOverwriteOnItsWayWinsThoughTheStreamIsMergedLater) {
+  for (const bool is_changed_first : {false, true}) {
+    StreamSides sides(StreamOrigin::kOneRow);
+    sides.a.add(1, "entry");
+    sides.a.join_cluster();
+    const Rows one_row = sides.a.rows();
+    if (is_changed_first) sides.a.add(2, "spreads it");
+    const Rows changed = sides.a.rows();
+    sides.a.with_tick([](Tick& tick) { tick.put(0, "s", RowKind::kString, "new", 0); });
+    sides.b.clock().advance_ms(60'000);
+    sides.b.merge({one_row, {}});
+    sides.b.merge({changed, {}});
+    sides.heal();
+    EXPECT_EQ(decode_row(sides.b.rows().at(row_key(0, "s")))->payload, "new");
   }
 }
 
