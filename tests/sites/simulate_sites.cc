@@ -2,6 +2,7 @@
 //
 //   simulate_sites --seeds 2000 [--from 1] [--keep-going]
 //   simulate_sites --seed 17 [--key s0]     one seed, with a trace of what happens, and of that key's rows
+//   simulate_sites ... --was-standalone     the founder has values from its time as a standalone store
 //
 // Ends with 1 after a violation, whose seed it prints.
 #include <fmt/format.h>
@@ -26,8 +27,10 @@ struct SiteRuns {
 bool parse_runs(std::span<char*> words, SiteRuns* runs) {
   for (size_t i = 0; i < words.size(); ++i) {
     const std::string word = words[i];
-    runs->keeps_going = runs->keeps_going || word == "--keep-going";
-    if (word == "--keep-going") continue;
+    if (word == "--keep-going" || word == "--was-standalone") {
+      (word == "--keep-going" ? runs->keeps_going : runs->first.was_standalone) = true;
+      continue;
+    }
     if (++i == words.size()) return false;
     const auto number = static_cast<uint64_t>(parse_integer(words[i]).value_or(0));
     if (word == "--key") {
@@ -84,8 +87,8 @@ int main(int count, char** words) {
   syntropy::testing::SiteRuns runs;
   if (parse_runs(std::span(words, static_cast<size_t>(count)).subspan(1), &runs))
     return run_seeds(runs);
-  fmt::print(
-      stderr,
-      "usage: simulate_sites [--seed N [--key KEY] | --seeds N [--from N] [--keep-going]]\n");
+  fmt::print(stderr,
+             "usage: simulate_sites [--seed N [--key KEY] | --seeds N [--from N] [--keep-going]]"
+             " [--was-standalone]\n");
   return 2;
 }

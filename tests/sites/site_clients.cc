@@ -49,6 +49,18 @@ void SiteFigures::add(const SiteFigures& other) {
     this->*count += other.*count;
 }
 
+void SiteClients::write_standalone(LinkedNode& node) {
+  constexpr size_t kWritesPerKey = 10;
+  node.sim().live_standalone([&](Tick& tick) {
+    for (size_t i = 0; i < kWritesPerKey * site_keys().size(); ++i) {
+      const std::string& key = site_keys()[world_.random().below(site_keys().size())];
+      if (use_of(key) == KeyUse::kLongSet) continue;
+      if (std::optional<CellWrite> made = values_.write(tick, key, node))
+        note(node, std::move(*made)).is_durable = true;
+    }
+  });
+}
+
 void SiteClients::fill(SimSite& founder) {
   for (uint64_t left = world_.random().below(60); left > 0; --left) {
     const std::string& key = site_keys()[world_.random().below(site_keys().size())];

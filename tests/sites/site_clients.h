@@ -43,6 +43,9 @@ class SiteClients {
   /// Both outlive this.
   SiteClients(SiteWorld& world, SiteFigures& figures) : world_(world), figures_(figures) {}
 
+  /// Before the node first starts. Its rows are those that only a standalone store makes: without
+  /// tombstones or causal context, wide ones, and streams in one row.
+  void write_standalone(LinkedNode& node);
   /// Writes at a site that is not linked yet.
   void fill(SimSite& founder);
   /// They go on while the world is troubled.

@@ -52,10 +52,11 @@ void SiteSimulation::set_up() {
                              site->nodes.size(), site->settings.strict ? ", strict" : "",
                              site->hub != nullptr ? ", edge of " + site->hub->name : ""));
   }
+  SimSite& founder = *world_.sites().front();
+  if (world_.options().was_standalone) clients_.write_standalone(*founder.nodes.front());
   operator_.start_sites();
   if (!world_.violation().empty()) return;
   if (!world_.options().trace_key.empty()) trace_rows();
-  SimSite& founder = *world_.sites().front();
   clients_.fill(founder);
   operator_.found(founder);
   const auto is_idle = [this] { return operator_.is_idle(); };

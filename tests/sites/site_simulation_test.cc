@@ -22,5 +22,14 @@ TEST(SiteSimulationTest, NothingIsLostNothingComesBackAndAllSitesEndEqual) {
     EXPECT_GT(count, 0U);
 }
 
+TEST(SiteSimulationTest, SoItIsIfTheFounderWasStandalone) {
+  constexpr uint64_t kSeeds = 5;
+  spdlog::set_level(spdlog::level::off);
+  for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    ASSERT_EQ(SiteSimulation({.seed = seed, .was_standalone = true}).run(), "")
+        << "replay: simulate_sites --was-standalone --seed " << seed;
+  }
+}
+
 }  // namespace
 }  // namespace syntropy::testing

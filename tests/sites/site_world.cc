@@ -129,6 +129,7 @@ SiteWorld::SiteWorld(const SiteSimulationOptions& options)
   for (size_t i = 0; i < cores; ++i) {
     auto [shards, copies] = kShapes[random_.below(std::size(kShapes))];
     if (nodes_.size() + shards * copies > kMaxCoreNodes) shards = copies = 1;
+    if (i == 0 && options_.was_standalone) shards = 1;
     add_site(std::string(1, static_cast<char>('a' + i)), shards, copies);
   }
   for (uint64_t i = 0, edges = random_.below(3); i < edges; ++i) {
