@@ -9,6 +9,14 @@
 namespace syntropy {
 namespace {
 
+// A queue that moves to the middle of its block has at least one spare byte for so many of its own.
+constexpr size_t kBytesPerSpare = 16;
+
+// Whether the splices are those of a queue: they leave most of the value in one stretch.
+bool changes_only_ends(size_t value_bytes, Splices splices) {
+  return longest_stretch(value_bytes, splices) >= value_bytes - value_bytes / 8;
+}
+
 template <size_t kStep>
 size_t swap_in_steps(char* a, char* b, size_t from, size_t end) {
   for (std::array<char, kStep> held; end - from >= kStep; from += kStep) {
@@ -39,12 +47,25 @@ RowBlock* RowBlock::make_in(size_t footprint, size_t front_bytes, uint64_t hash,
   return block;
 }
 
-RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
-                            size_t memo_room) {
+// A block that is too small to slide gets no spare bytes.
+RowRef RowBlock::make_roomy(uint64_t hash, std::string_view key, size_t value_bytes,
+                            size_t memo_room, size_t spare_bytes) {
   assert(memo_room <= kMaxMemoBytes);
   const size_t front = front_bytes_of(value_bytes, memo_room);
-  const size_t footprint = footprint_of(front + key.size() + value_bytes);
-  return RowRef::adopt(make_in(footprint, front, hash, key, value_bytes));
+  size_t footprint = footprint_of(front + key.size() + value_bytes);
+  const bool slides = front != 0 && footprint >= kMinSlidingFootprint;
+  if (slides) footprint = footprint_of(front + key.size() + value_bytes + spare_bytes);
+  RowBlock* const block = make_in(footprint, front, hash, key, value_bytes);
+  if (slides) {
+    block->annex().size_class = class_of_footprint(footprint);
+    block->set(kSlides, true);
+  }
+  return RowRef::adopt(block);
+}
+
+RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
+                            size_t memo_room) {
+  return make_roomy(hash, key, value_bytes, memo_room, 0);
 }
 
 RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view value,
@@ -55,7 +76,8 @@ RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view valu
 }
 
 RowRef RowBlock::make_spliced(Splices splices, NewMemo memo) const {
-  RowRef row = make_draft(hash_, key(), spliced_bytes(value_bytes_, splices), memo.room);
+  const size_t bytes = spliced_bytes(value_bytes_, splices);
+  RowRef row = make_roomy(hash_, key(), bytes, memo.room, spare_wanted(splices, bytes));
   write_spliced(value(), splices, {row->draft(), row->value_bytes()});
   row->set_memo(memo.bytes);
   return row;
@@ -176,10 +198,38 @@ void RowBlock::set_value_bytes(size_t value_bytes, std::optional<RowDigest> dige
   annex().scans.store(0, std::memory_order_relaxed);
 }
 
+// Only a queue that has reached an end of this block wants any. A value that just grows has no gap.
+size_t RowBlock::spare_wanted(Splices splices, size_t new_bytes) const {
+  if (!has(kSlides)) return 0;
+  const ptrdiff_t new_gap = static_cast<ptrdiff_t>(gap()) + cheapest_slide(value_bytes_, splices);
+  if (new_gap == 0 || (new_gap > 0 && static_cast<size_t>(new_gap) + new_bytes <= value_room()))
+    return 0;
+  return changes_only_ends(value_bytes_, splices) ? new_bytes / kBytesPerSpare : 0;
+}
+
+// A value that shrinks keeps its block for a while. Otherwise, one whose size swings around the border
+// of two classes would be copied by each change.
+bool RowBlock::has_room_for(const RowBlock& other) const {
+  const size_t needed = other.value_bytes_ + spare_wanted(other.splices(), other.value_bytes_);
+  return needed <= value_room() && value_room() - needed <= footprint() / 3;
+}
+
+// Between two moves to the middle, a queue grows at one end by half of its spare bytes at least.
+size_t RowBlock::moved_bytes(size_t value_bytes, Splices splices) {
+  if (value_bytes < kMinSlidingFootprint || !changes_only_ends(value_bytes, splices))
+    return value_bytes / 2;
+  size_t moved = value_bytes - longest_stretch(value_bytes, splices);
+  for (const Splice& splice : splices) {
+    const size_t growth = splice.added.size() - std::min(splice.added.size(), splice.dropped);
+    moved += 2 * kBytesPerSpare * growth;
+  }
+  return std::min(moved, value_bytes / 2);
+}
+
 // A value that has no room on one side goes to the middle, where it has some on both.
 size_t RowBlock::gap_after(Splices splices, size_t new_bytes) const {
-  if (!has_annex() || footprint() < kMinSlidingFootprint) return 0;
-  const size_t spare = footprint() - front_bytes() - sizeof(RowBlock) - key_bytes_ - new_bytes;
+  if (!has(kSlides)) return 0;
+  const size_t spare = value_room() - new_bytes;
   const auto most = static_cast<ptrdiff_t>(std::min<size_t>(spare, UINT16_MAX));
   const ptrdiff_t wanted = static_cast<ptrdiff_t>(gap()) + cheapest_slide(value_bytes_, splices);
   return static_cast<size_t>(wanted >= 0 && wanted <= most ? wanted : most / 2);

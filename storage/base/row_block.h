@@ -18,7 +18,9 @@
 //   memo | Annex | RowBlock | key | gap | value | spare bytes
 //
 // A new block has no gap. A change in place may slide a long value within the block, so that a push or a
-// pop at the front of a list moves only the bytes before it.
+// pop at the front of a list moves only the bytes before it. When such a value reaches an end of its
+// block, it moves to the middle. It gets a larger block if that would leave it little room. So the cost
+// of a queue follows its elements, and not its length.
 //
 // Thread safety: a committed block may be read, and its references copied, from any thread. Functions
 // that need more say so.
@@ -107,7 +109,8 @@ class RowBlock {
   }
   /// What it takes of the heap: allocators round sizes up.
   size_t footprint() const {
-    return is_partial() ? partial().footprint
+    if (is_partial()) return partial().footprint;
+    return has(kSlides) ? footprint_of_class(annex().size_class)
                         : footprint_of(front_bytes() + key_bytes_ + value_bytes_);
   }
   /// The part of the footprint that lies before the block's address.
@@ -180,10 +183,13 @@ class RowBlock {
   uint32_t log_number() const { return log_number_; }
   void set_log_place(uint64_t sequence, uint32_t number) const;
 
-  /// Whether `other` needs as much memory as this block, so that this block can take its value.
+  /// Whether `other` needs about as much memory as this block, so that this block can take its value.
+  /// If `other` is partial, this is its spliced_block().
   bool fits(const RowBlock& other) const {
-    return front_bytes() == front_bytes_of(other.value_bytes_, other.memo_room()) &&
-           footprint() == footprint_of(front_bytes() + key_bytes_ + other.value_bytes_);
+    if (front_bytes() != front_bytes_of(other.value_bytes_, other.memo_room())) return false;
+    if (!has(kSlides))
+      return footprint() == footprint_of(front_bytes() + key_bytes_ + other.value_bytes_);
+    return other.is_partial() ? has_room_for(other) : footprint() == other.footprint();
   }
   /// Whether the row cache hides the block, and only that cache, one tick and maybe the engine hold it.
   /// The caller knows whether the engine does, and keeps the engine's readers away.
@@ -194,6 +200,9 @@ class RowBlock {
   /// Takes the value of `other`, which fits and which nobody else holds. Unless `other` is partial, it
   /// gets this block's old value. This block must be private, or have only the caller's reference.
   void take_value_of(const RowBlock& other) const;
+  /// About how many bytes a block moves or copies for splices that shift some of its `value_bytes`.
+  /// It is the mean of many such changes, and errs on the high side for those of a queue.
+  static size_t moved_bytes(size_t value_bytes, Splices splices);
 
  private:
   friend class RowRef;
@@ -206,6 +215,7 @@ class RowBlock {
     kHasTag = 8,
     kGhost = 16,
     kHasGap = 32,  // changes only with the value
+    kSlides = 64,  // the block has an annex and kMinSlidingFootprint; never changes
   };
   struct alignas(kAlignment) Annex {
     RowDigest digest;  // with kHasDigest
@@ -214,6 +224,7 @@ class RowBlock {
     std::atomic<uint16_t> memo_bytes{0};  // with kMemoGrows while a thread appends
     uint16_t gap = 0;                     // with kHasGap
     std::atomic<uint8_t> scans{0};
+    uint8_t size_class = 0;  // of the footprint, with kSlides
   };
   static constexpr size_t kMemoGrows = 0x8000;
   static constexpr size_t kMemoSizeMask = kMemoGrows - 1;
@@ -245,6 +256,16 @@ class RowBlock {
     const size_t bytes = sizeof(RowBlock) + other_bytes;
     return round_up(bytes, std::max<size_t>(16, std::bit_floor(bytes - 1) / 4));
   }
+  // There are four classes from one power of two to the next.
+  static constexpr size_t footprint_of_class(size_t size_class) {
+    return (4 + size_class % 4) << (size_class / 4);
+  }
+  static constexpr uint8_t class_of_footprint(size_t footprint) {
+    const size_t shift = std::bit_width(footprint) - 3;
+    return static_cast<uint8_t>(4 * shift + (footprint >> shift) - 4);
+  }
+  static RowRef make_roomy(uint64_t hash, std::string_view key, size_t value_bytes,
+                           size_t memo_room, size_t spare_bytes);
   static constexpr size_t partial_offset(size_t key_bytes) {
     return round_up(sizeof(RowBlock) + key_bytes + kLeadingBytes, alignof(Partial));
   }
@@ -261,6 +282,9 @@ class RowBlock {
   bool has_annex() const { return value_bytes_ >= kMinAnnexedBytes && !is_partial(); }
   Annex& annex() const { return *reinterpret_cast<Annex*>(at(0) - sizeof(Annex)); }
   size_t gap() const { return has(kHasGap) ? annex().gap : 0; }
+  size_t value_room() const { return footprint() - front_bytes() - sizeof(RowBlock) - key_bytes_; }
+  size_t spare_wanted(Splices splices, size_t new_bytes) const;
+  bool has_room_for(const RowBlock& other) const;
   size_t gap_after(Splices splices, size_t new_bytes) const;
   void splice_value(Splices splices, size_t new_gap) const;
   void set_memo(std::string_view memo) const;

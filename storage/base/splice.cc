@@ -64,6 +64,13 @@ void splice_in_place(char* value, size_t bytes, Splices splices, ptrdiff_t slide
   if (shift > 0) move_stretch(0, shift);
 }
 
+size_t longest_stretch(size_t bytes, Splices splices) {
+  size_t longest = 0;
+  for (size_t i = 0; i <= splices.size(); ++i)
+    longest = std::max(longest, stretch_before(i, bytes, splices).bytes);
+  return longest;
+}
+
 ptrdiff_t cheapest_slide(size_t bytes, Splices splices) {
   size_t longest = stretch_before(0, bytes, splices).bytes;
   ptrdiff_t cheapest = 0;

@@ -41,7 +41,9 @@ void write_spliced(std::string_view before, Splices splices, std::span<char> roo
 /// it, and holds no added bytes. A byte that stays is moved only if its address changes.
 void splice_in_place(char* value, size_t bytes, Splices splices, ptrdiff_t slide = 0);
 
-/// The slide with which splice_in_place() doesn't move the longest stretch that stays.
+/// The bytes of the longest stretch that stays.
+size_t longest_stretch(size_t bytes, Splices splices);
+/// The slide with which splice_in_place() doesn't move that stretch.
 ptrdiff_t cheapest_slide(size_t bytes, Splices splices);
 
 }  // namespace syntropy

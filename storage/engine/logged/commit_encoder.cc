@@ -94,11 +94,12 @@ void CommitEncoder::encode_chain(const DirtyChange& change) {
 
 void CommitEncoder::encode_patch(uint32_t number, const RowRef& before, const RowRef& after,
                                  PriorValue prior) {
-  const PatchSearch search = patch_search_for(prior);
-  const bool moves = after->is_partial()
-                         ? commit_.splice(number, before->value(), after->splices())
-                         : commit_.replace(number, before->value(), after->value(), search);
-  if (moves) replay_work_ += after->value_bytes() / 2;
+  if (after->is_partial()) {
+    if (commit_.splice(number, before->value(), after->splices()))
+      replay_work_ += RowBlock::moved_bytes(before->value_bytes(), after->splices());
+  } else if (commit_.replace(number, before->value(), after->value(), patch_search_for(prior))) {
+    replay_work_ += after->value_bytes() / 2;
+  }
 }
 
 CommitBuilder& CommitEncoder::encode_whole(std::span<const DirtyEntry* const> entries) {

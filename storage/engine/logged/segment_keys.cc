@@ -35,7 +35,7 @@ bool splice_value(RowRef* row, Splices splices) {
   if (!fits_value(splices, block.value_bytes())) return false;
   const size_t bytes = spliced_bytes(block.value_bytes(), splices);
   if (bytes > UINT32_MAX) return false;
-  if (bytes == block.value_bytes()) {
+  if (bytes == block.value_bytes() && cheapest_slide(bytes, splices) == 0) {
     splice_in_place(block.draft(), bytes, splices);
   } else if (const RowRef partial = block.make_partial(splices); block.fits(*partial.get())) {
     block.take_value_of(*partial.get());

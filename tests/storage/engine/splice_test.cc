@@ -77,21 +77,66 @@ TEST(Splice, LongBlockTakesChangesAtAnyPlace) {
   EXPECT_GT(slid, 300);
 }
 
-TEST(Splice, QueueInALongBlockSeldomMovesItsMiddle) {
+struct QueueCost {
+  size_t moved = 0;      // bytes of the changes that have moved the middle of the value
+  size_t estimated = 0;  // by RowBlock::moved_bytes()
+};
+
+// A push and a pop take turns, 200 times.
+QueueCost cost_of_queue(size_t value_bytes, bool pushes_at_front, bool pops_at_front) {
+  constexpr size_t kHeadBytes = 10;
   const std::string element(100, 'e');
-  for (const bool adds_at_front : {false, true}) {
-    const RowRef block = RowBlock::make(1, "key", std::string(25'000, 'v'));
-    int moves = 0;
-    for (int i = 0; i < 1000; ++i) {
-      const size_t last = block->value_bytes() - element.size();
-      const Splice splices[] = {
-          adds_at_front ? Splice{10, 0, element} : Splice{10, element.size()},
-          adds_at_front ? Splice{last, element.size()} : Splice{block->value_bytes(), 0, element}};
-      const char* const unmoved = block->value().data() + (adds_at_front ? -100 : 100);
-      block->take_value_of(*block->make_partial(splices).get());
-      moves += block->value().data() != unmoved ? 1 : 0;
+  RowRef block = RowBlock::make(1, "key", std::string(value_bytes, 'v'));
+  QueueCost cost;
+  for (int i = 0; i < 400; ++i) {
+    const size_t bytes = block->value_bytes();
+    const bool pushes = i % 2 == 0;
+    const bool is_at_front = pushes ? pushes_at_front : pops_at_front;
+    const size_t dropped = pushes ? 0 : element.size();
+    const Splice splice{is_at_front ? kHeadBytes : bytes - dropped, dropped,
+                        pushes ? std::string_view(element) : ""};
+    const auto far_end = [&] {
+      return is_at_front ? block->value().end() : block->value().begin();
+    };
+    const char* const unmoved = far_end();
+    const RowRef partial = block->make_partial({&splice, 1});
+    if (block->fits(*partial.get())) {
+      block->take_value_of(*partial.get());
+    } else {
+      block = partial->make_whole();
     }
-    EXPECT_LT(moves, 100);
+    cost.moved += far_end() != unmoved ? bytes : 0;
+    cost.estimated += RowBlock::moved_bytes(bytes, {&splice, 1});
+  }
+  return cost;
+}
+
+// The sizes include those at which a block has no spare bytes of its own accord.
+TEST(Splice, QueueOrStackOfAnySizeMovesNoMoreThanIsEstimated) {
+  for (size_t bytes = 20'000; bytes < 25'000 && !HasFailure(); bytes += 37) {
+    for (const int ends : {0, 1, 2, 3}) {
+      const QueueCost cost = cost_of_queue(bytes, ends % 2 == 0, ends / 2 == 0);
+      EXPECT_LE(cost.moved, cost.estimated + 2 * bytes) << bytes << " bytes, ends " << ends;
+      EXPECT_LT(cost.estimated, 400 * bytes / 10);
+    }
+  }
+}
+
+TEST(Splice, BlockOfAValueThatOnlyGrowsOrHasShrunkTakesNoMoreThanItMust) {
+  RowRef block = RowBlock::make(1, "key", std::string(9000, 'v'));
+  const auto apply = [&](const Splice& splice) {
+    const RowRef partial = block->make_partial({&splice, 1});
+    block->fits(*partial.get()) ? block->take_value_of(*partial.get())
+                                : void(block = partial->make_whole());
+  };
+  const auto least = [&] { return RowBlock::make(1, "key", block->value())->footprint(); };
+  for (int i = 0; i < 300; ++i) {
+    apply({block->value_bytes(), 0, "one hundred bytes would be a more usual element"});
+    ASSERT_EQ(block->footprint(), least());
+  }
+  while (block->value_bytes() > 100) {
+    apply({0, 100});
+    ASSERT_LE(block->footprint(), least() * 3 / 2);
   }
 }
 

@@ -274,6 +274,33 @@ TEST_F(WideRowsTest, ListIsADequeThroughKills) {
   EXPECT_FALSE(is_in_parts("list"));
 }
 
+// Each new segment would log the whole row, and have it written back.
+TEST_F(WideRowsTest, LongQueueFillsNoSegmentAndIsReplayed) {
+  constexpr uint64_t kLength = 450;
+  constexpr uint64_t kPushes = 100'000;
+  restart(uint64_t{64} << 20);
+  const auto value_of = [](uint64_t number) {
+    return std::to_string(number) + std::string(90, 'v');
+  };
+  const uint64_t segment = disk_.log().list()->back();
+  for (uint64_t i = 0; i < kPushes; ++i) {
+    const std::string value = value_of(i);
+    const std::string_view pushed = value;
+    run([&](Tick& tick) { List(tick, 0, "queue").push(ListEnd::kRight, {&pushed, 1}); });
+    if (i >= kLength) run([](Tick& tick) { (void)List(tick, 0, "queue").pop(1, false); });
+  }
+  EXPECT_EQ(disk_.log().list()->back(), segment);
+  restart();
+  EXPECT_FALSE(is_in_parts("queue"));
+  run([&](Tick& tick) {
+    const List queue(tick, 0, "queue");
+    const auto elements = queue.copy(queue.all());
+    ASSERT_EQ(elements.size(), kLength);
+    for (uint64_t i = 0; i < kLength; ++i)
+      ASSERT_EQ(elements[i].value, value_of(kPushes - kLength + i));
+  });
+}
+
 // Scores are few, so that names often decide.
 class SortedSetModel {
  public:
