@@ -88,10 +88,12 @@ struct PartLimits {
   size_t replicated_elements = 128;
   size_t replicated_ordered_elements = 32;
   size_t replicated_ordered_bytes = size_t{2} << 10;
-  /// A standalone store may keep a collection of any kind in a *wide row*, up to these limits of an
-  /// ElementIndex. storage/keyspace/large/spreading_rule.h says when.
+  /// A standalone store may keep a collection of any kind in a *wide row*, up to these limits.
+  /// storage/keyspace/large/spreading_rule.h says when. An ElementIndex must cover them.
   size_t wide_elements = 1024;
-  size_t wide_bytes = UINT16_MAX;
+  size_t wide_bytes = size_t{64} << 10;
+  /// A stream's elements have the longest names, and it loses most by its parts.
+  size_t wide_stream_bytes = size_t{128} << 10;
   /// A longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.

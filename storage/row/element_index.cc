@@ -16,37 +16,48 @@ char fingerprint_of(std::string_view name) {
   return static_cast<char>(XXH3_64bits(name.data(), name.size()));
 }
 
+}  // namespace
+
 // Writes an index of `count` elements, from the first one on.
-class IndexWriter {
+class ElementIndex::Writer {
  public:
-  IndexWriter(uint32_t count, ElementIndex::Buffer* out) : index_(out->data()), count_(count) {}
+  Writer(uint32_t count, Buffer* out) : index_(out->data()), count_(count) {}
 
   /// Adds encoded elements, which begin at `offset` among all.
   void add(std::string_view elements, size_t offset) {
     ElementReader reader(elements);
-    size_t begin = 0;
+    size_t begin = offset;
     for (ElementView element; reader.next(&element); ++written_) {
       assert(written_ < count_);
       index_[written_] = fingerprint_of(element.name);
-      store_le<uint16_t>(next_offset(), static_cast<uint16_t>(offset + begin));
-      begin = elements.size() - reader.rest().size();
+      store_le<uint16_t>(next_offset(), static_cast<uint16_t>(begin));
+      near_ += begin < kNearBytes ? 1 : 0;
+      begin = offset + elements.size() - reader.rest().size();
     }
   }
 
-  /// Adds entries of another index, whose elements have moved by `shift`, modulo 2^16.
-  void copy(std::string_view fingerprints, const char* offsets, uint16_t shift) {
-    assert(written_ + fingerprints.size() <= count_);
-    fingerprints.copy(index_ + written_, fingerprints.size());
+  /// Adds the elements of `old` from `first` on, before `end`. `shift` as in walk_edit().
+  void copy(const ElementIndex& old, uint32_t first, uint32_t end, size_t shift) {
+    const size_t count = end - first;
+    assert(written_ + count <= count_);
+    std::copy_n(old.index_ + first, count, index_ + written_);
+    const char* const offsets = old.offset_bytes(first);
     char* const moved = next_offset();
-    for (size_t at = 0; at < fingerprints.size() * sizeof(uint16_t); at += sizeof(uint16_t))
+    for (size_t at = 0; at < count * sizeof(uint16_t); at += sizeof(uint16_t))
       store_le<uint16_t>(moved + at,
                          static_cast<uint16_t>(load_le<uint16_t>(offsets + at) + shift));
-    written_ += fingerprints.size();
+    written_ += count;
+    if (count == 0 || old.offset(end - 1) + shift < kNearBytes) {
+      near_ += count;
+    } else if (old.offset(first) + shift < kNearBytes) {
+      near_ += old.number_at(kNearBytes - shift, first) - first;
+    }
   }
 
   std::string_view finish() const {
     assert(written_ == count_);
-    return {index_, count_ * ElementIndex::kBytesPerElement};
+    store_le<uint16_t>(next_offset(), static_cast<uint16_t>(near_));
+    return {index_, bytes_for(count_)};
   }
 
  private:
@@ -55,14 +66,13 @@ class IndexWriter {
   char* const index_;
   const size_t count_;
   size_t written_ = 0;
+  size_t near_ = 0;
 };
-
-}  // namespace
 
 std::string_view ElementIndex::build(std::string_view elements, uint32_t count, Buffer* out) {
   assert(suits(elements.size(), count));
   ElementReader(elements).prefetch();
-  IndexWriter writer(count, out);
+  Writer writer(count, out);
   writer.add(elements, 0);
   return writer.finish();
 }
@@ -113,7 +123,7 @@ uint32_t ElementIndex::search(std::string_view name) const {
       [&](uint32_t number) { return compare_short(at(number).name, name) < 0; });
 }
 
-// The number of the element at the offset `begin`, which is `from` or a later one; or count().
+// The number of the first element from `from` on whose offset is not below `begin`; or count().
 uint32_t ElementIndex::number_at(size_t begin, uint32_t from) const {
   for (uint32_t end = count_; from < end;) {
     const uint32_t middle = from + (end - from) / 2;
@@ -145,16 +155,13 @@ std::string_view ElementIndex::after(Splices splices, uint32_t count, Buffer* ou
     return keeps_layout(splice.offset - head_bytes, splice);
   };
   if (std::all_of(of_elements.begin(), of_elements.end(), keeps))
-    return {index_, count_ * kBytesPerElement};
+    return {index_, bytes_for(count_)};
   if (!suits(spliced_bytes(head_bytes + elements_.size(), of_elements) - head_bytes, count))
     return {};
-  IndexWriter writer(count, out);
+  Writer writer(count, out);
   walk_edit(
       splices,
-      [&](uint32_t first, uint32_t end, size_t shift) {
-        writer.copy({index_ + first, end - first}, offset_bytes(first),
-                    static_cast<uint16_t>(shift));
-      },
+      [&](uint32_t first, uint32_t end, size_t shift) { writer.copy(*this, first, end, shift); },
       [&](std::string_view elements, size_t begin) { writer.add(elements, begin); });
   return writer.finish();
 }

@@ -1,7 +1,9 @@
 // ElementIndex: where each element of a collection's row begins, and one byte of the hash of its name.
 // A search reads the index and about one element. A walk through the row would mostly wait for memory.
 //
-//   index := fingerprint:u8*count offset:u16*count        in the order of the row      (little-endian)
+//   index := fingerprint:u8*count offset:u16*count near:u16      in the order of the row      (little-endian)
+//
+// An offset has 17 bits, of which the lower 16 are kept. The first `near` offsets are below 2^16.
 //
 // An index is derived, and never stored or sent. The row's block keeps it (storage/keyspace/memo/row_memo.h).
 // An edit makes the new row's index from the old one, without reading the other elements.
@@ -23,12 +25,17 @@ class ElementIndex {
  public:
   // Of a row's elements. A shorter row is walked quickly enough.
   static constexpr size_t kMinBytes = 2048;
-  static constexpr size_t kMaxBytes = UINT16_MAX;
+  static constexpr size_t kMaxBytes = size_t{128} << 10;
   static constexpr uint32_t kMinElements = 16;
   static constexpr uint32_t kMaxElements = 1024;
   static constexpr size_t kBytesPerElement = 3;
-  using Buffer = std::array<char, kMaxElements * kBytesPerElement>;
+  static constexpr size_t kNearBytes = size_t{1} << 16;
+  using Buffer = std::array<char, kMaxElements * kBytesPerElement + sizeof(uint16_t)>;
 
+  /// The size of an index of `count` elements.
+  static constexpr size_t bytes_for(size_t count) {
+    return count * kBytesPerElement + sizeof(uint16_t);
+  }
   /// Whether `count` elements, tombstones included, of so many bytes get an index.
   static bool suits(size_t bytes, uint32_t count) {
     return bytes >= kMinBytes && bytes <= kMaxBytes && count >= kMinElements &&
@@ -43,7 +50,9 @@ class ElementIndex {
   ElementIndex(std::string_view elements, std::string_view index)
       : elements_(elements),
         index_(index.data()),
-        count_(static_cast<uint32_t>(index.size() / kBytesPerElement)) {}
+        count_(static_cast<uint32_t>(index.size() / kBytesPerElement)),
+        // Only a long row pays for this read.
+        near_(elements.size() > kNearBytes ? load_le<uint16_t>(offset_bytes(count_)) : count_) {}
 
   explicit operator bool() const { return count_ != 0; }
   uint32_t count() const { return count_; }
@@ -57,7 +66,8 @@ class ElementIndex {
   uint32_t place_of_new(std::string_view name) const;
   /// Where an element begins among the elements. For count(), that is their end.
   size_t offset(uint32_t number) const {
-    return number == count_ ? elements_.size() : load_le<uint16_t>(offset_bytes(number));
+    if (number == count_) return elements_.size();
+    return load_le<uint16_t>(offset_bytes(number)) + (number < near_ ? 0 : kNearBytes);
   }
   ElementView at(uint32_t number) const;
   /// Asks the processor for all of an element.
@@ -74,6 +84,8 @@ class ElementIndex {
   void walk_edit(Splices splices, Kept kept, Added added) const;
 
  private:
+  class Writer;
+
   const char* offset_bytes(uint32_t number) const {
     return index_ + count_ + number * sizeof(uint16_t);
   }
@@ -84,6 +96,7 @@ class ElementIndex {
   std::string_view elements_;
   const char* index_ = nullptr;
   uint32_t count_ = 0;
+  uint32_t near_ = 0;
 };
 
 template <typename Kept, typename Added>

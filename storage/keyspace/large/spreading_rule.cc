@@ -17,7 +17,9 @@ bool fits_narrow_row(const SharedState& shared, const CollectionShape& shape) {
 // Only a cached row changes in place, and nodes with copies would hash all of the row for each change.
 bool fits_wide_row(const SharedState& shared, const CollectionShape& shape) {
   const PartLimits& limits = shared.part_limits;
-  return shape.elements <= limits.wide_elements && shape.bytes <= limits.wide_bytes &&
+  const size_t max_bytes =
+      shape.kind == RowKind::kStream ? limits.wide_stream_bytes : limits.wide_bytes;
+  return shape.elements <= limits.wide_elements && shape.bytes <= max_bytes &&
          !shared.has_copies() && 2 * shape.bytes <= shared.cache.max_row_bytes();
 }
 

@@ -22,8 +22,8 @@ namespace syntropy {
 /// The room for a collection of `count` elements, whose row has `row_bytes`.
 inline size_t memo_room_of_collection(RowKind kind, size_t row_bytes, uint32_t count) {
   if (!ElementIndex::suits(row_bytes, count)) return 0;
-  return count *
-         (ElementIndex::kBytesPerElement + (has_scores(kind) ? ScoreRanks::kBytesPerMember : 0));
+  return ElementIndex::bytes_for(count) +
+         (has_scores(kind) ? count * ScoreRanks::kBytesPerMember : 0);
 }
 
 /// The same for the row of `block` after a change. A block can be changed in place only while its room
@@ -55,7 +55,7 @@ inline RowRef make_block(uint64_t hash, std::string_view key, std::string_view v
 /// None if the block is null or has no room, if the row doesn't suit, or while another thread builds it.
 inline ElementIndex kept_index(const RowBlock* block, std::string_view elements, uint32_t count) {
   if (block == nullptr || !ElementIndex::suits(elements.size(), count)) return {};
-  const size_t bytes = count * ElementIndex::kBytesPerElement;
+  const size_t bytes = ElementIndex::bytes_for(count);
   if (block->memo().empty() && bytes <= block->memo_room()) {
     ElementIndex::Buffer buffer;
     block->extend_memo(0, ElementIndex::build(elements, count, &buffer));

@@ -85,7 +85,7 @@ struct Renumbering {
 
 std::optional<ScoreRanks> ScoreRanks::kept(const RowBlock* block, std::string_view elements,
                                            uint32_t count) {
-  const size_t index_bytes = count * ElementIndex::kBytesPerElement;
+  const size_t index_bytes = ElementIndex::bytes_for(count);
   if (block == nullptr || block->memo_room() < index_bytes + count * kBytesPerMember)
     return std::nullopt;
   const bool has_ranks = block->memo().size() > index_bytes;
@@ -101,8 +101,7 @@ std::optional<ScoreRanks> ScoreRanks::kept(const RowBlock* block, std::string_vi
 }
 
 std::optional<ScoreRanks> ScoreRanks::in_memo(const RowBlock& block, const ElementIndex& index) {
-  const std::string_view numbers =
-      block.memo().substr(index.count() * ElementIndex::kBytesPerElement);
+  const std::string_view numbers = block.memo().substr(ElementIndex::bytes_for(index.count()));
   if (numbers.empty()) return std::nullopt;
   return ScoreRanks(index, numbers);
 }

@@ -29,8 +29,8 @@ class ScoreRanks {
   /// An edit that adds or changes more members drops the ranks.
   static constexpr size_t kMaxAddedMembers = 64;
   /// With room for one more element than a row can have.
-  using MemoBuffer = std::array<char, (ElementIndex::kMaxElements + 1) *
-                                          (ElementIndex::kBytesPerElement + kBytesPerMember)>;
+  using MemoBuffer = std::array<char, sizeof(ElementIndex::Buffer) +
+                                          (ElementIndex::kMaxElements + 1) * kBytesPerMember>;
 
   /// The ranks of the `count` elements of the checked sorted set in `block`, which must outlive the
   /// result. nullopt: the block is null or keeps none, and the caller scans the row.

@@ -125,8 +125,7 @@ TEST_F(InPlaceTest, RowOfASnapshotGetsAnIndex) {
   const std::unique_ptr<Tick> reader = store_->begin_long_read();
   write([](Tick& tick) { put_field(tick, "hash", "7", "new"); });
   EXPECT_TRUE(CollectionReader(*reader, 0, "hash", RowKind::kHash).find("7"));
-  EXPECT_EQ(reader->store().rows().located().row->memo().size(),
-            50 * ElementIndex::kBytesPerElement);
+  EXPECT_EQ(reader->store().rows().located().row->memo().size(), ElementIndex::bytes_for(50));
 }
 
 TEST_F(InPlaceTest, RowKeepsItsIndexWhileItGrowsAndGetsOneAfterARead) {

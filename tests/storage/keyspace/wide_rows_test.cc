@@ -19,6 +19,7 @@
 #include "storage/types/hash.h"
 #include "storage/types/list.h"
 #include "storage/types/sorted_set.h"
+#include "storage/types/streams/stream.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_disk.h"
 
@@ -301,6 +302,33 @@ TEST_F(WideRowsTest, LongQueueFillsNoSegmentAndIsReplayed) {
   });
 }
 
+TEST_F(WideRowsTest, CappedStreamStaysOneRowBeyondTheLimitOfOtherTypes) {
+  constexpr uint64_t kLength = 800;
+  const auto add = [&](uint64_t ms, size_t value_bytes) {
+    run([&](Tick& tick) {
+      Stream stream(tick, 0, "stream");
+      stream.add({ms, 0}, {{"field", std::string(value_bytes, 'v')}});
+      (void)stream.trim({.max_length = kLength});
+    });
+  };
+  for (uint64_t ms = 1; ms <= 3000 && !HasFailure(); ++ms) {
+    add(ms, 100);
+    if (ms % 700 == 0) restart();
+    // Each read begins with a search, in either half of the row.
+    const uint64_t first = ms - random_.below(std::min(ms, kLength));
+    run([&](Tick& tick) {
+      uint64_t next = first;
+      StreamReader(tick, 0, "stream")
+          .walk({.first = {first, 0}}, 3, false,
+                [&](TaggedId entry, std::string_view) { EXPECT_EQ(entry.id.ms, next++); });
+      EXPECT_EQ(next, std::min(first + 3, ms + 1));
+    });
+  }
+  EXPECT_FALSE(is_in_parts("stream"));
+  add(3001, 20'000);
+  EXPECT_TRUE(is_in_parts("stream"));
+}
+
 // Scores are few, so that names often decide.
 class SortedSetModel {
  public:
@@ -363,7 +391,7 @@ TEST_F(WideRowsTest, SortedSetKeepsItsOrderThroughEditsAndKills) {
     const uint64_t size = SortedSet(tick, 0, "ranking").size();
     EXPECT_GT(size, 500U);
     EXPECT_EQ(tick.store().rows().located().row->memo().size(),
-              size * (ElementIndex::kBytesPerElement + ScoreRanks::kBytesPerMember));
+              ElementIndex::bytes_for(size) + size * ScoreRanks::kBytesPerMember);
   });
 }
 

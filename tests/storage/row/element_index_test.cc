@@ -106,9 +106,31 @@ TEST(ElementIndex, FollowsRandomEditsAndChangesNoRow) {
   EXPECT_GT(carried, 2000U);
 }
 
+// Elements come and go at any place, and a few of them are longer than an offset's 16 bits can say.
+TEST(ElementIndex, FollowsElementsAcrossTheMiddleOfALongRow) {
+  SeededRandom random(2);
+  const std::string text(ElementIndex::kNearBytes + 1000, 'v');
+  IndexedHash hash(/*has_copies=*/false);
+  constexpr uint64_t kNames = 50;
+  for (uint64_t step = 0; step < testing::soak_rounds(1000) && !HasFailure(); ++step) {
+    std::vector<std::string> names(step == 0 ? kNames : 1 + random.below(3));
+    std::vector<ElementChange> changes;
+    for (std::string& name : names) {
+      name = std::to_string(random.below(kNames));
+      const size_t bytes = random.one_in(100) ? text.size() : random.below(3500);
+      const bool removes = step != 0 && random.one_in(4);
+      changes.push_back({name, removes ? ElementChange::What::kRemove : ElementChange::What::kPut,
+                         std::string_view(text).substr(0, bytes)});
+    }
+    hash.edit(changes);
+    for (int i = 0; i < 8; ++i) hash.check_search(std::to_string(random.below(kNames)));
+  }
+  EXPECT_GT(hash.carried(), 300U);
+}
+
 TEST(ElementIndex, EndsWhereTheRowOutgrowsIt) {
   // The first row comes to have too many elements, and the second one too many bytes.
-  for (const size_t value_bytes : {0, 100}) {
+  for (const size_t value_bytes : {0, 150}) {
     const std::string value(value_bytes, 'v');
     IndexedHash hash(/*has_copies=*/false);
     for (uint32_t i = 0; i < ElementIndex::kMaxElements + 9 && !HasFailure(); ++i) {

@@ -260,7 +260,7 @@ TEST(RowOrder, GivesWhatASortOfTheWholeRowGives) {
       ASSERT_EQ(order.find(key.second).has_value(),
                 std::ranges::count(keys, key.second, &OrderKeys::value_type::second) != 0);
     }
-    ranked += block->memo().size() > view.count * ElementIndex::kBytesPerElement;
+    ranked += block->memo().size() > ElementIndex::bytes_for(view.count);
   }
   EXPECT_GT(ranked, 30);
 }
