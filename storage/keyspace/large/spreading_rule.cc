@@ -14,13 +14,20 @@ bool fits_narrow_row(const SharedState& shared, const CollectionShape& shape) {
                                      shared.sends_whole_rows());
 }
 
+// Listeners of events and of whole commands get a copy of the row with each change. For the longest
+// streams that would take longer than to change parts.
+size_t max_wide_bytes(const SharedState& shared, RowKind kind) {
+  const bool is_copied = shared.interest.in_events != 0 || shared.interest.in_whole_commands != 0;
+  return kind == RowKind::kStream && !is_copied ? shared.part_limits.wide_stream_bytes
+                                                : shared.part_limits.wide_bytes;
+}
+
 // Only a cached row changes in place, and nodes with copies would hash all of the row for each change.
 bool fits_wide_row(const SharedState& shared, const CollectionShape& shape) {
   const PartLimits& limits = shared.part_limits;
-  const size_t max_bytes =
-      shape.kind == RowKind::kStream ? limits.wide_stream_bytes : limits.wide_bytes;
-  return shape.elements <= limits.wide_elements && shape.bytes <= max_bytes &&
-         !shared.has_copies() && 2 * shape.bytes <= shared.cache.max_row_bytes();
+  return shape.elements <= limits.wide_elements &&
+         shape.bytes <= max_wide_bytes(shared, shape.kind) && !shared.has_copies() &&
+         2 * shape.bytes <= shared.cache.max_row_bytes();
 }
 
 bool is_wide(const SharedState& shared, const RowPlace& at, const RowView& present) {

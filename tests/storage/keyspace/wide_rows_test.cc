@@ -329,6 +329,23 @@ TEST_F(WideRowsTest, CappedStreamStaysOneRowBeyondTheLimitOfOtherTypes) {
   EXPECT_TRUE(is_in_parts("stream"));
 }
 
+TEST_F(WideRowsTest, NextChangeSpreadsSuchAStreamIfAListenerWouldCopyIt) {
+  KeyInterest& interest = keyspace_->interest();
+  for (std::atomic<uint32_t>* const listeners :
+       {&interest.in_events, &interest.in_whole_commands}) {
+    const std::string key = std::to_string(random_.next());
+    const auto add = [&](uint64_t ms) {
+      run([&](Tick& tick) { Stream(tick, 0, key).add({ms, 0}, {{"f", std::string(1000, 'v')}}); });
+    };
+    for (uint64_t ms = 1; ms <= 100; ++ms) add(ms);
+    EXPECT_FALSE(is_in_parts(key));
+    *listeners = 1;
+    add(101);
+    *listeners = 0;
+    EXPECT_TRUE(is_in_parts(key));
+  }
+}
+
 // Scores are few, so that names often decide.
 class SortedSetModel {
  public:
