@@ -95,6 +95,8 @@ bool RowMerger::spread_own_stream(const RowKeyView& key, std::string_view incomi
     return false;
   }
   const Version theirs = spreading_of(*decode_row(incoming));
+  // The new head may be the incoming one byte for byte, and then its merge follows no clock.
+  shared_.versions.follow(theirs.stamp);
   CollectionWriter(store_, first, key.key, RowKind::kStream)
       .spread_row(theirs > own.version ? theirs : spreading_version(first, own));
   return true;

@@ -334,6 +334,19 @@ TEST(StreamInOneRow, AnOverwriteOnItsWayWinsThoughTheStreamIsMergedLater) {
   }
 }
 
+TEST(StreamInOneRow, TheClockFollowsASpreadingThatTheMergeRepeats) {
+  StreamSides sides(StreamOrigin::kOneRow);
+  sides.a.add(1, "entry");
+  sides.a.join_cluster();
+  sides.b.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
+  sides.b.clock().advance_ms(60'000);
+  sides.b.merge({sides.a.rows(), {}});
+  const std::string key = row_key(0, "s");
+  const std::string head = sides.b.rows().at(key);
+  sides.a.merge({{{key, head}}, {}});
+  EXPECT_GE(sides.a.keyspace().shared().versions.highest(), decode_row(head)->version.stamp);
+}
+
 TEST(StreamInOneRow, AnOlderNodeGetsNoSuchRow) {
   StreamSides sides(StreamOrigin::kOneRow);
   sides.a.add(1, "entry");
