@@ -96,9 +96,9 @@ class LinkedNode final : private SimNode::Tenant {
 struct SiteSimulationOptions {
   uint64_t seed = 1;
   TimeMs trouble_ms = 4000;
-  bool was_standalone =
-      false;           // the founder is one shard, with values from its time as a standalone store
-  bool trace = false;  // prints what happens
+  /// The founder is one shard, with values from its time as a standalone store.
+  bool was_standalone = false;
+  bool trace = false;          // prints what happens
   std::string trace_key = {};  // and each write of this key, and each change of its rows
 };
 

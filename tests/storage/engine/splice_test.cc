@@ -77,6 +77,24 @@ TEST(Splice, LongBlockTakesChangesAtAnyPlace) {
   EXPECT_GT(slid, 300);
 }
 
+TEST(Splice, QueueInALongBlockSeldomMovesItsMiddle) {
+  const std::string element(100, 'e');
+  for (const bool adds_at_front : {false, true}) {
+    const RowRef block = RowBlock::make(1, "key", std::string(25'000, 'v'));
+    int moves = 0;
+    for (int i = 0; i < 1000; ++i) {
+      const size_t last = block->value_bytes() - element.size();
+      const Splice splices[] = {
+          adds_at_front ? Splice{10, 0, element} : Splice{10, element.size()},
+          adds_at_front ? Splice{last, element.size()} : Splice{block->value_bytes(), 0, element}};
+      const char* const unmoved = block->value().data() + (adds_at_front ? -100 : 100);
+      block->take_value_of(*block->make_partial(splices).get());
+      moves += block->value().data() != unmoved ? 1 : 0;
+    }
+    EXPECT_LT(moves, 100);
+  }
+}
+
 struct QueueCost {
   size_t moved = 0;      // bytes of the changes that have moved the middle of the value
   size_t estimated = 0;  // by RowBlock::moved_bytes()
