@@ -6,8 +6,6 @@
 
 #include "server/commands/table.h"
 #include "storage/row/counter.h"
-#include "storage/row/long_string.h"
-#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -22,30 +20,32 @@ constexpr size_t kMaxAhead = 256;
 // Requests, and arguments of one request, that warm() takes on.
 constexpr size_t kMaxWarm = 64;
 
-void warm_bit(std::string_view offset, Tick& tick) {
-  const auto bit = static_cast<uint64_t>(parse_integer(offset).value_or(0));
-  tick.warm_summary(RowKind::kLongString);
-  tick.warm_part(RowKind::kLongString, piece_name(bit / 8 / kPieceBytes));
+ElementHint hint_of(const CommandSpec& spec, std::span<const std::string_view> args) {
+  using What = ElementHint::What;
+  const std::string_view behind_key = args.size() > 2 ? args[2] : std::string_view();
+  switch (spec.prefetch) {
+    case Prefetch::kKey:
+      break;
+    case Prefetch::kFirstNamed:
+      return {What::kNamed, behind_key};
+    case Prefetch::kLastNamed:
+      return {What::kNamed, args.back()};
+    case Prefetch::kFront:
+      return {What::kFirst};
+    case Prefetch::kEnds:
+      return {What::kEnds};
+    case Prefetch::kBitAtOffset:
+      return {What::kByte, {}, static_cast<uint64_t>(parse_integer(behind_key).value_or(0)) / 8};
+  }
+  return {};
 }
 
 // Returns the request's command, or null if there is none.
 const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr) return nullptr;
-  // Each stream in parts has an index. Most lists have none, so for a read it isn't worth naming.
-  const bool writes = (spec->flags & kWrite) != 0;
-  const bool is_stream = spec->group == "stream";
-  const bool has_index = is_stream || (writes && spec->group == "list");
-  for_each_key(*spec, args, [&](std::string_view key) {
-    const size_t rows = tick.warmed();
-    tick.warm(db, key);
-    if (!has_index || tick.warmed() == rows) return;
-    tick.warm_index(is_stream ? RowKind::kStream : RowKind::kList);
-    if (is_stream && writes) tick.warm_part(RowKind::kStream, kStreamMetaName);
-  });
-  if (!arity_allows(*spec, args.size())) return spec;
-  if ((spec->flags & kEndsInMember) != 0) tick.warm_part(RowKind::kSortedSet, args.back());
-  if (spec->name == "setbit" || spec->name == "getbit") warm_bit(args[2], tick);
+  const ElementHint hint = hint_of(*spec, args);
+  for_each_key(*spec, args, [&](std::string_view key) { tick.warm(db, key, hint); });
   return spec;
 }
 

@@ -72,7 +72,6 @@ enum CommandFlag : uint32_t {
   kWorker = 1u << 25,      // may take long or touch the disk: runs on a worker thread
   kNoRows = 1u << 26,      // touches no rows: may have effects outside the tick
   kAsksLoop = 1u << 27,    // waits for the cluster's loop: kWorker as well, and not in transactions
-  kEndsInMember = 1u << 29,  // its last argument is a member of a sorted set, worth prefetching
   kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
   /// If it is long, it runs on a snapshot, and its writes go to a spool (server/dispatch/spool_runner.h).
   /// Its handler names all keys that its writes depend on, changes one collection, and never reads what
@@ -109,12 +108,24 @@ enum class ReplyJoin : uint8_t {
   kScan,     // the cursor leads from one node to the next
 };
 
+/// What a request is likely to use of its key's value, so that this memory is fetched ahead. A wrong
+/// choice costs only time.
+enum class Prefetch : uint8_t {
+  kKey,          // only the beginning of the key's first row
+  kFirstNamed,   // the element whose name follows the key
+  kLastNamed,    // the element that the last argument names
+  kFront,        // the first element of a list or stream
+  kEnds,         // its first and its last element
+  kBitAtOffset,  // the bit whose offset follows the key
+};
+
 struct CommandSpec {
   std::string_view name;  // lower case; of a subcommand its own name only, such as "list"
   int arity;              // Redis' convention: counts the name; negative: at least
   uint32_t flags;
   KeySpec keys = {};
   CommandHandler handler = nullptr;  // null for a container of subcommands
+  Prefetch prefetch = Prefetch::kKey;
 
   // Documentation, for COMMAND DOCS. `syntax` lists the arguments in Redis' notation, such as
   // "key value [NX|XX] [GET] [EX seconds|PX milliseconds|KEEPTTL]"; COMMAND DOCS parses it.

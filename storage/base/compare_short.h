@@ -1,7 +1,9 @@
-// Comparing names in loops.
+// Comparing and copying names in loops.
 #pragma once
 
 #include <algorithm>
+#include <cstring>
+#include <string>
 #include <string_view>
 
 #include "storage/base/coding.h"
@@ -49,6 +51,15 @@ inline bool equal_short(std::string_view a, std::string_view b) {
     if (differ(at)) return false;
   }
   return !differ(a.size() - kWord);
+}
+
+/// `*to = text`, for texts that often have one size. Then std::string's own checks cost more than the copy.
+inline void assign_short(std::string* to, std::string_view text) {
+  if (to->size() != text.size() || text.empty()) {
+    to->assign(text);
+  } else {
+    std::memmove(to->data(), text.data(), text.size());
+  }
 }
 
 }  // namespace syntropy

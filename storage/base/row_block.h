@@ -107,6 +107,17 @@ class RowBlock {
     const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
     for (size_t at = 64; at < end; at += 64) prefetch_line(first + at);
   }
+  /// Asks the processor for what a push or a pop uses of a value of at least kMinPartialBytes: its first
+  /// lines and, if `both`, the lines around its end.
+  void prefetch_ends(bool both) const {
+    constexpr size_t kEndBytes = 3 * kCacheLineBytes;
+    const char* const first = draft();
+    for (size_t at = 0; at <= kEndBytes; at += kCacheLineBytes) prefetch_line(first + at);
+    if (!both) return;
+    const size_t end = std::min(value_bytes_ + kEndBytes, value_room() - gap());
+    for (size_t at = value_bytes_ - kEndBytes; at < end; at += kCacheLineBytes)
+      prefetch_line(first + at);
+  }
   /// What it takes of the heap: allocators round sizes up.
   size_t footprint() const {
     if (is_partial()) return partial().footprint;

@@ -30,6 +30,7 @@ syntropy_library(
           cache/key_uses.cc
           cache/row_cache.cc
           cache/row_fetch.cc
+    cache/row_prefetcher.cc
           cache/uncached_keys.cc
           commit/commit_listener.cc
           commit/commit_view.cc

@@ -47,10 +47,8 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
       return 0;
     }
     if (is_spread(*present)) return change_parts(*present, changes);
-    if (present->payload.size() >= ElementIndex::kMinBytes) {
-      const CollectionView view = *parse_collection(*present);
-      index = kept_index(at_.row.get(), view.elements, view.count);
-    }
+    if (present->payload.size() >= ElementIndex::kMinBytes)
+      index = kept_index(at_.row.get(), encoded_elements(*present), element_count(*present));
     const HlcStamp flushed = store_.databases().flush_stamp(at_.db);
     if (flushed != 0) terms_.cleared = all_up_to(flushed);
   } else {

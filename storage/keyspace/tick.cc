@@ -197,36 +197,9 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
   return counts_.of(databases_.physical(db));
 }
 
-void Tick::warm(uint16_t db, std::string_view key) {
-  if (!turn_to_first_row_key(databases_.physical(db), key, &warmed_key_) && !warm_.empty()) return;
-  warm_.push_back(XXH3_64bits(warmed_key_.data(), warmed_key_.size()));
-}
-
-void Tick::warm_part(RowKind kind, std::string_view name) {
-  assert(!warm_.empty());
-  if (!shared_.parts.any) return;
-  set_part_row_key(warmed_key_, kind, name, &buffer_);
-  warm_.push_back(XXH3_64bits(buffer_.data(), buffer_.size()));
-}
-
-void Tick::warm_summary(RowKind kind) {
-  assert(!warm_.empty());
-  if (!shared_.parts.any) return;
-  set_part_record_key(kPartSummaryPrefix, warmed_key_, kind, &buffer_);
-  warm_.push_back(XXH3_64bits(buffer_.data(), buffer_.size()));
-}
-
-void Tick::warm_index(RowKind kind) {
-  if (!shared_.parts.any) return;
-  warm_summary(kind);
-  const std::string root = order_node_key(warmed_key_, kind);
-  warm_.push_back(XXH3_64bits(root.data(), root.size()));
-}
-
-void Tick::prefetch() {
-  shared_.cache.prefetch(warm_);
-  for (const uint64_t hash : warm_) shared_.uses->prefetch(hash);
-  warm_.clear();
+void Tick::warm(uint16_t db, std::string_view key, const ElementHint& hint) {
+  const std::optional<uint64_t> hash = store_.prefetcher().add(databases_.physical(db), key, hint);
+  if (hash) shared_.uses->prefetch(*hash);
 }
 
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {

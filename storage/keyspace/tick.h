@@ -90,17 +90,11 @@ class Tick {
   /// has been fenced off meanwhile (ReplicationLog::fence()). UINT64_MAX: it doesn't matter.
   void set_routing_generation(uint64_t generation) { commit_.set_routing_generation(generation); }
 
-  /// Single rows that commands will soon look up: warm() notes them, prefetch() has the row cache
-  /// fetch what it holds of them into the processor's caches.
-  void warm(uint16_t db, std::string_view key);
-  /// A part of the key that warm() was given last.
-  void warm_part(RowKind kind, std::string_view name);
-  /// The summary of that key, which has parts...
-  void warm_summary(RowKind kind);
-  /// ...and also the root of its order index. These three do nothing in a store without parts.
-  void warm_index(RowKind kind);
-  size_t warmed() const { return warm_.size(); }
-  void prefetch();
+  /// Keys that commands will soon look up, in their order: warm() notes them, and prefetch() fetches what
+  /// the row cache holds of them into the processor's caches (storage/keyspace/cache/row_prefetcher.h).
+  void warm(uint16_t db, std::string_view key, const ElementHint& hint = {});
+  size_t warmed() { return store_.prefetcher().size(); }
+  void prefetch() { store_.prefetcher().run(); }
 
   /// Of several that run as one (EXEC) the next: what get() gave until now is no longer valid.
   void next_in_command() { rows_.unpin(); }
@@ -365,8 +359,6 @@ class Tick {
 
   // The current command.
   Savepoint command_began_;
-  std::vector<uint64_t> warm_;
-  std::string warmed_key_;  // a first row's
   std::string buffer_;  // within one function
   Lookups lookups_;
   bool touching_ = false;

@@ -48,11 +48,16 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
   return RowRef();
 }
 
-RowPlace& TickRows::locate(uint16_t physical_db, std::string_view row_key,
+RowPlace& TickRows::locate(uint16_t physical_db, std::string_view row_key) {
+  if (located_.known && equal_short(located_.row_key, row_key)) return located_;
+  return locate(physical_db, XXH3_64bits(row_key.data(), row_key.size()), row_key);
+}
+
+RowPlace& TickRows::locate(uint16_t physical_db, uint64_t hash, std::string_view row_key,
                            const BlindWrite* write) {
   if (located_.known && equal_short(located_.row_key, row_key)) return located_;
-  located_.row_key = row_key;
-  located_.hash = XXH3_64bits(row_key.data(), row_key.size());
+  assign_short(&located_.row_key, row_key);
+  located_.hash = hash;
   located_.db = physical_db;
   look_up(located_, write);
   return located_;

@@ -46,9 +46,11 @@ class TickRows {
   void follow_log() { follows_log_ = true; }
 
   /// Finds a row. A command reads a key and then writes it, so the last place is remembered. The
-  /// reference is valid until the next call. With `write` the row may be a ghost, and the caller
-  /// must write the place or forget it.
-  RowPlace& locate(uint16_t physical_db, std::string_view row_key,
+  /// reference is valid until the next call.
+  RowPlace& locate(uint16_t physical_db, std::string_view row_key);
+  /// locate() for a caller that has the row key's hash. With `write` the row may be a ghost, and the
+  /// caller must write the place or forget it.
+  RowPlace& locate(uint16_t physical_db, uint64_t hash, std::string_view row_key,
                    const BlindWrite* write = nullptr);
   RowPlace& located() { return located_; }
   void forget_located() {

@@ -40,13 +40,25 @@ void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::
 
 // A command names its key several times.
 const std::string& TickStore::first_row_key(uint16_t physical_db, std::string_view key) {
-  turn_to_first_row_key(physical_db, key, &row_key_);
+  if (!is_first_row_key(row_key_, physical_db, key)) turn_to_key(physical_db, key);
   return row_key_;
+}
+
+void TickStore::turn_to_key(uint16_t physical_db, std::string_view key) {
+  if (const auto prefetched = prefetcher_.take(physical_db, key)) {
+    assign_short(&row_key_, prefetched->row_key);
+    row_key_hash_ = prefetched->hash;
+    return;
+  }
+  row_key_.resize(first_row_key_bytes(key));
+  write_first_row_key(row_key_.data(), physical_db, key);
+  row_key_hash_ = XXH3_64bits(row_key_.data(), row_key_.size());
 }
 
 RowPlace& TickStore::locate(uint16_t db, std::string_view key) {
   const uint16_t physical_db = databases_.physical(db);
-  return rows_.locate(physical_db, first_row_key(physical_db, key));
+  const std::string& row_key = first_row_key(physical_db, key);
+  return rows_.locate(physical_db, row_key_hash_, row_key);
 }
 
 // The sizes that eviction keeps are exact, and a ghost's size is not.
@@ -57,14 +69,13 @@ bool TickStore::uses_ghosts() const {
 RowPlace& TickStore::locate_replaced(uint16_t db, std::string_view key) {
   const uint16_t physical_db = databases_.physical(db);
   const BlindWrite write{databases_.flush_stamp(physical_db), shared_.versions.last()};
-  return rows_.locate(physical_db, first_row_key(physical_db, key),
-                      uses_ghosts() ? &write : nullptr);
+  const std::string& row_key = first_row_key(physical_db, key);
+  return rows_.locate(physical_db, row_key_hash_, row_key, uses_ghosts() ? &write : nullptr);
 }
 
 bool TickStore::has_ghost(uint16_t db, std::string_view key) {
   const std::string& row_key = first_row_key(databases_.physical(db), key);
-  return uses_ghosts() &&
-         shared_.cache.has_ghost(XXH3_64bits(row_key.data(), row_key.size()), row_key);
+  return uses_ghosts() && shared_.cache.has_ghost(row_key_hash_, row_key);
 }
 
 Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/keyspace/cache/row_prefetcher.h"
 #include "storage/keyspace/shared_state.h"
 #include "storage/keyspace/tick_databases.h"
 #include "storage/keyspace/tick_expiry.h"
@@ -28,12 +29,14 @@ class TickStore {
       : shared_(shared),
         rows_(shared.engine, shared.cache),
         databases_(shared.databases),
-        expiry_(shared, rows_) {}
+        expiry_(shared, rows_),
+        prefetcher_(shared.cache) {}
 
   SharedState& shared() const { return shared_; }
   TickRows& rows() { return rows_; }
   TickDatabases& databases() { return databases_; }
   TickExpiry& expiry() { return expiry_; }
+  RowPrefetcher& prefetcher() { return prefetcher_; }
   KeyChanges& changes() { return changes_; }
 
   /// The first row of a key in a client's database. Valid as TickRows::locate() says.
@@ -108,6 +111,7 @@ class TickStore {
 
  private:
   bool may_count(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
+  void turn_to_key(uint16_t physical_db, std::string_view key);
   bool uses_ghosts() const;
   void turn_to_summary(std::string_view head_row_key, RowKind kind);
   PartSummary decode_summary(const RowRef& record);
@@ -121,6 +125,7 @@ class TickStore {
   TickRows rows_;
   TickDatabases databases_;
   TickExpiry expiry_;
+  RowPrefetcher prefetcher_;
   KeyChanges changes_;
   bool takes_foreign_rows_ = false;
   // A command asks for one summary several times.
@@ -130,7 +135,9 @@ class TickStore {
     uint64_t hash = 0;  // of `key`
     PartSummary summary;
   } last_;
-  std::string row_key_;  // a buffer
+  // What first_row_key() has given last.
+  std::string row_key_;
+  uint64_t row_key_hash_ = 0;
 };
 
 }  // namespace syntropy

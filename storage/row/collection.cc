@@ -12,22 +12,9 @@
 namespace syntropy {
 namespace {
 
-enum Flag : uint8_t {
-  kCleared = 1,
-  kExpiry = 2,
-  kPurged = 4,
-  kSeen = 8,
-  kSeenItself = 16,
-  kMayExpire = 32,
-  kSpread = 64,
-};
-constexpr uint8_t kAllFlags = 2 * kSpread - 1;
-constexpr size_t kCountAt = sizeof(uint32_t);
-constexpr size_t kFlagsAt = kCountAt + sizeof(uint32_t);
+using namespace collection_detail;
 
-bool has_flag(const RowView& row, Flag flag) {
-  return row.payload.size() > kFlagsAt && (static_cast<uint8_t>(row.payload[kFlagsAt]) & flag) != 0;
-}
+constexpr uint8_t kAllFlags = 2 * kSpread - 1;
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("collection: ") + what);
@@ -288,12 +275,7 @@ Status check_collection(const RowView& row) {
   return {};
 }
 
-bool has_living_element(const RowView& row, HlcStamp flushed) {
-  if (is_spread(row)) return true;
-  if (row.payload.size() < sizeof(uint32_t) || load_le<uint32_t>(row.payload.data()) == 0) {
-    return false;
-  }
-  if (!has_older_elements(row, flushed)) return true;
+bool collection_detail::outlives_flush(const RowView& row, HlcStamp flushed) {
   const Result<CollectionView> view = parse_collection(row);
   if (!view.ok()) return true;
   ElementReader reader(view->elements);
@@ -320,13 +302,17 @@ bool is_element_of(RowKind collection, const RowView& element) {
          !element.has_expiry_version() && (!has_scores(collection) || is_score(element.payload));
 }
 
-bool is_spread(const RowView& row) { return is_collection(row.kind) && has_flag(row, kSpread); }
-
-bool has_elements_in_row(const RowView& row) {
-  return row.payload.size() >= kFlagsAt && load_le<uint32_t>(row.payload.data() + kCountAt) != 0;
+std::string_view encoded_elements(const RowView& row) {
+  const auto flags = static_cast<uint8_t>(row.payload[kFlagsAt]);
+  const auto bytes_if = [flags](uint8_t flag, size_t bytes) { return (flags & flag) != 0 ? bytes : 0; };
+  ByteReader reader(row.payload.substr(kFlagsAt + 1 + bytes_if(kCleared, sizeof(Version)) +
+                                       bytes_if(kExpiry, sizeof(Version) + sizeof(uint64_t)) +
+                                       bytes_if(kPurged, sizeof(HlcStamp)) +
+                                       bytes_if(kSpread, sizeof(HlcStamp))));
+  uint32_t seen = 0;
+  if ((flags & kSeen) != 0) reader.read_varint32(&seen);
+  return reader.rest().substr(seen * sizeof(Version));
 }
-
-bool has_expiring_elements(const RowView& row) { return has_flag(row, kMayExpire); }
 
 Version cleared_of(const RowView& row) {
   Version cleared;
@@ -335,10 +321,6 @@ Version cleared_of(const RowView& row) {
     read_version(&reader, &cleared);
   }
   return cleared;
-}
-
-bool has_older_elements(const RowView& row, HlcStamp flushed) {
-  return flushed != 0 && cleared_of(row) < all_up_to(flushed);
 }
 
 uint64_t key_expiry(const RowView& row) {

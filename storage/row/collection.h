@@ -53,6 +53,31 @@
 
 namespace syntropy {
 
+namespace collection_detail {
+
+enum Flag : uint8_t {
+  kCleared = 1,
+  kExpiry = 2,
+  kPurged = 4,
+  kSeen = 8,
+  kSeenItself = 16,
+  kMayExpire = 32,
+  kSpread = 64,
+};
+inline constexpr size_t kCountAt = sizeof(uint32_t);
+inline constexpr size_t kFlagsAt = kCountAt + sizeof(uint32_t);
+
+inline bool has_flag(const RowView& row, Flag flag) {
+  return row.payload.size() > kFlagsAt && (static_cast<uint8_t>(row.payload[kFlagsAt]) & flag) != 0;
+}
+inline uint32_t number_at(const RowView& row, size_t at) {
+  return row.payload.size() < at + sizeof(uint32_t) ? 0 : load_le<uint32_t>(&row.payload[at]);
+}
+/// has_living_element(), by a walk through the elements.
+bool outlives_flush(const RowView& row, HlcStamp flushed);
+
+}  // namespace collection_detail
+
 /// Whether an element may be of that kind.
 constexpr bool is_element(RowKind kind) {
   return kind == RowKind::kTombstone || kind == RowKind::kString || is_counter(kind);
@@ -62,13 +87,25 @@ constexpr bool is_element(RowKind kind) {
 bool is_element_of(RowKind collection, const RowView& element);
 
 /// Whether the row is a collection whose elements are parts.
-bool is_spread(const RowView& row);
+inline bool is_spread(const RowView& row) {
+  return is_collection(row.kind) && collection_detail::has_flag(row, collection_detail::kSpread);
+}
 
-/// Whether CollectionView::count of a row that is_collection() is above 0. Needs only its head.
-bool has_elements_in_row(const RowView& row);
+/// CollectionView::living of a row that is_collection(). Needs only its head.
+inline uint32_t living_count(const RowView& row) { return collection_detail::number_at(row, 0); }
+
+/// CollectionView::count of a row that is_collection(). Needs only its head.
+inline uint32_t element_count(const RowView& row) {
+  return collection_detail::number_at(row, collection_detail::kCountAt);
+}
 
 /// CollectionView::may_expire of a row that is_collection().
-bool has_expiring_elements(const RowView& row);
+inline bool has_expiring_elements(const RowView& row) {
+  return collection_detail::has_flag(row, collection_detail::kMayExpire);
+}
+
+/// CollectionView::elements of a checked collection. Decodes and allocates nothing.
+std::string_view encoded_elements(const RowView& row);
 
 /// CollectionHead::cleared of a row that is_collection().
 Version cleared_of(const RowView& row);
@@ -192,12 +229,18 @@ Status check_collection(const RowView& row);
 Result<RowView> check_element(const RowView& row, const CollectionHead& head,
                               const ElementView& element);
 
-/// Whether the collection has an element that is no tombstone and newer than the flush of its
-/// database with that stamp. Expiry apart. True of a spread one: only its parts can tell.
-bool has_living_element(const RowView& row, HlcStamp flushed);
+/// Whether the collection may have elements that the flush of its database with that stamp has killed.
+inline bool has_older_elements(const RowView& row, HlcStamp flushed) {
+  return flushed != 0 && cleared_of(row) < all_up_to(flushed);
+}
 
-/// Whether the collection may have elements that such a flush has killed.
-bool has_older_elements(const RowView& row, HlcStamp flushed);
+/// Whether the collection has an element that is no tombstone and newer than such a flush. Expiry
+/// apart. True of a spread one: only its parts can tell.
+inline bool has_living_element(const RowView& row, HlcStamp flushed) {
+  if (is_spread(row)) return true;
+  return living_count(row) != 0 &&
+         (!has_older_elements(row, flushed) || collection_detail::outlives_flush(row, flushed));
+}
 
 /// When the key of the row expires by itself; 0: never. That isn't always when the row dies.
 uint64_t key_expiry(const RowView& row);

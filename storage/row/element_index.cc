@@ -1,5 +1,6 @@
 #include "storage/row/element_index.h"
 
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include <algorithm>
@@ -88,6 +89,19 @@ void ElementIndex::prefetch(uint32_t number) const {
   const std::string_view element = elements_.substr(begin, offset(number + 1) - begin);
   ElementReader(element).prefetch();
   prefetch_line(&element.back());
+}
+
+void ElementIndex::prefetch(std::string_view name) const {
+  constexpr size_t kMaxElementBytes = 4 * kCacheLineBytes;  // other commands need the cache too
+  const std::string_view fingerprints(index_, count_);
+  const char wanted = fingerprint_of(name);
+  for (size_t match = fingerprints.find(wanted); match < count_;
+       match = fingerprints.find(wanted, match + 1)) {
+    const size_t begin = offset(static_cast<uint32_t>(match));
+    const size_t end = std::min(offset(static_cast<uint32_t>(match) + 1), begin + kMaxElementBytes);
+    for (size_t at = begin; at < end; at += kCacheLineBytes) prefetch_line(&elements_[at]);
+    prefetch_line(&elements_[end - 1]);
+  }
 }
 
 std::optional<uint32_t> ElementIndex::find(std::string_view name) const {

@@ -72,6 +72,8 @@ class ElementIndex {
   ElementView at(uint32_t number) const;
   /// Asks the processor for all of an element.
   void prefetch(uint32_t number) const;
+  /// Asks the processor for the elements that find() would read. Reads only the index.
+  void prefetch(std::string_view name) const;
 
   /// The index of the row after an edit: the bytes of this one, or new ones in `out`. Empty: the new row
   /// doesn't suit. The splices are those of a RowTaker (collection_edit.h), and leave `count` elements.

@@ -27,6 +27,8 @@ namespace syntropy {
 /// With its key and header, a piece fits into 4 KiB of memory. Part of the disk format.
 inline constexpr size_t kPieceBytes = 3840;
 inline constexpr size_t kPieceNameBytes = 5;
+/// What the row of a piece has before the string's bytes.
+inline constexpr size_t kPieceHeaderBytes = row_detail::kHeaderBytes + sizeof(Version);
 /// No string is longer.
 inline constexpr uint64_t kMostStringBytes = uint64_t{1} << 32;
 

@@ -7,13 +7,12 @@
 #include <cassert>
 
 #include "storage/base/coding.h"
-#include "storage/base/compare_short.h"
 #include "storage/base/slot.h"
 
 namespace syntropy {
 namespace {
 
-constexpr size_t kPositionBytes = 2 + 2 + 4;
+using row_detail::kPositionBytes;
 
 uint32_t part_hash(uint32_t key_hash, std::string_view subkey) {
   // Pieces that differ in their last byte are neighbours, and lie side by side for who reads on.
@@ -26,9 +25,7 @@ uint32_t position_hash(std::string_view key, std::string_view subkey) {
 }
 
 void store_position(char* to, uint16_t slot, uint16_t db, uint32_t hash) {
-  store_be<uint16_t>(to, slot);
-  store_be<uint16_t>(to + 2, db);
-  store_be<uint32_t>(to + 4, hash);
+  store_be<uint64_t>(to, uint64_t{slot} << 48 | uint64_t{db} << 32 | hash);
 }
 
 size_t part_row_key_bytes(std::string_view first_row_key, std::string_view name) {
@@ -168,20 +165,13 @@ void set_part_row_key(std::string_view first_row_key, RowKind kind, std::string_
   write_part_row_key(row_key->data(), first_row_key, kind, name);
 }
 
-bool turn_to_first_row_key(uint16_t db, std::string_view key, std::string* row_key) {
+void write_first_row_key(char* to, uint16_t db, std::string_view key) {
   assert(key.size() <= UINT32_MAX);
-  const size_t key_at = kPositionBytes + varint_size(key.size());
-  if (row_key->size() != key_at + key.size()) {
-    row_key->resize(key_at + key.size());
-  } else if (load_be<uint16_t>(row_key->data() + 2) == db &&
-             equal_short({row_key->data() + key_at, key.size()}, key)) {
-    return false;
-  }
-  store_position(row_key->data(), slot_of(key), db, row_hash(key));
-  ByteWriter writer(row_key->data() + kPositionBytes);
+  // The key comes first. The caller hashes the row key next, and bytes just written are slow to read.
+  ByteWriter writer(to + kPositionBytes);
   writer.write_varint(key.size());
   writer.write_bytes(key);
-  return true;
+  store_position(to, slot_of(key), db, row_hash(key));
 }
 
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out) {

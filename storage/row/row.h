@@ -23,6 +23,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/base/compare_short.h"
 #include "storage/base/status.h"
 #include "storage/row/kinds.h"
 #include "storage/row/version.h"
@@ -52,6 +53,7 @@ namespace row_detail {
 inline constexpr uint8_t kHasExpiry = 0x80;
 inline constexpr uint8_t kHasExpiryVersion = 0x40;
 inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an expiry
+inline constexpr size_t kPositionBytes = 2 + 2 + 4;               // of a row key
 
 [[gnu::cold]] Result<RowView> bad_row(const char* what);
 [[gnu::cold]] Result<RowView> bad_format(char format);
@@ -127,9 +129,17 @@ std::string part_row_key(std::string_view first_row_key, RowKind kind, std::stri
 void set_part_row_key(std::string_view first_row_key, RowKind kind, std::string_view name,
                       std::string* row_key);
 
-/// Makes `*row_key`, which is empty or that of a first row, that of this key, and uses its memory again.
-/// False: it was so already, and nothing was hashed.
-bool turn_to_first_row_key(uint16_t db, std::string_view key, std::string* row_key);
+/// How long the row key of a key's first row is.
+inline size_t first_row_key_bytes(std::string_view key) {
+  return row_detail::kPositionBytes + varint_size(key.size()) + key.size();
+}
+/// Writes that row key. `to` has room for first_row_key_bytes().
+void write_first_row_key(char* to, uint16_t db, std::string_view key);
+/// Whether `row_key`, which is empty or that of a first row, is that of this key. Hashes nothing.
+inline bool is_first_row_key(std::string_view row_key, uint16_t db, std::string_view key) {
+  return row_key.size() == first_row_key_bytes(key) && load_be<uint16_t>(row_key.data() + 2) == db &&
+         equal_short({row_key.data() + row_key.size() - key.size(), key.size()}, key);
+}
 
 /// Appends the bytes at which (slot, db, hash) begins: not above any row key of that position.
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out);

@@ -230,7 +230,7 @@ bool is_stream_element(std::string_view name, const RowView& row) {
 bool is_stream_in_row(std::string_view row) {
   if (peek_kind(row) != RowKind::kStream) return false;
   const Result<RowView> first = decode_row(row);
-  return first.ok() && has_elements_in_row(*first);
+  return first.ok() && element_count(*first) != 0;
 }
 
 FormatLevel stream_element_level(std::string_view name, const RowView& row) {

@@ -136,9 +136,10 @@ bool georadius_keys(std::span<const std::string_view> args, std::vector<size_t>*
 constexpr CommandSpec kGeoCommands[] = {
     {.name = "geoadd",
      .arity = -5,
-     .flags = kWrite | kDenyOom | kEndsInMember,
+     .flags = kWrite | kDenyOom,
      .keys = {1, 1, 1, "RW update"},
      .handler = geoadd_command,
+     .prefetch = Prefetch::kLastNamed,
      .since = "3.2.0",
      .summary = "Adds members with their coordinates.",
      .complexity = "O(log N) for each member.",

@@ -6,6 +6,7 @@
 #include <array>
 #include <cassert>
 
+#include "storage/base/compare_short.h"
 #include "storage/engine/bulk_work.h"
 #include "storage/engine/recent_evictions.h"
 #include "storage/keyspace/cache/cache_sets.h"
@@ -62,9 +63,7 @@ struct alignas(64) RowCache::Shard {
   Way* find(uint64_t hash, std::string_view key, const RowRef& copy = RowRef()) {
     if (Way* const way = copy ? find_block(hash, copy) : nullptr) return way;
     for (Way& way : sets.set_of(hash).ways) {
-      if (way.may_hold(hash) && way.block()->hash() == hash && way.block()->key() == key) {
-        return &way;
-      }
+      if (way.may_hold(hash) && equal_short(way.block()->key(), key)) return &way;
     }
     return nullptr;
   }
@@ -257,6 +256,15 @@ RowRef RowCache::peek_shown(uint64_t hash, std::string_view key) {
   return way != nullptr ? way->block()->share_if_shown() : RowRef();
 }
 
+RowRef RowCache::peek_shown(uint64_t hash) {
+  Shard& shard = shard_of(hash);
+  const std::lock_guard lock(shard.mutex);
+  for (const Way& way : shard.sets.set_of(hash).ways) {
+    if (way.may_hold(hash) && way.block()->hash() == hash) return way.block()->share_if_shown();
+  }
+  return {};
+}
+
 void RowCache::begin_empty() {
   for (size_t i = 0; i < kShards; ++i) {
     Shard& shard = shards_[i];
@@ -276,6 +284,8 @@ void RowCache::prefetch(std::span<const uint64_t> hashes) {
   for (const uint64_t hash : hashes) shard_of(hash).sets.prefetch(hash);
   for (const uint64_t hash : hashes) shard_of(hash).prefetch_row(hash);
 }
+
+void RowCache::prefetch_block(uint64_t hash) { shard_of(hash).prefetch_row(hash); }
 
 void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
   const Shard& shard = shard_of(hash);

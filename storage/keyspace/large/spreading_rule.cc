@@ -31,8 +31,7 @@ bool fits_wide_row(const SharedState& shared, const CollectionShape& shape) {
 }
 
 bool is_wide(const SharedState& shared, const RowPlace& at, const RowView& present) {
-  return !fits_narrow_row(shared,
-                          {present.kind, parse_collection(present)->count, at.row->value_bytes()});
+  return !fits_narrow_row(shared, {present.kind, element_count(present), at.row->value_bytes()});
 }
 
 // Whether the wide row is still cheaper to change than parts would be.
