@@ -62,11 +62,7 @@ struct ShortName {
 class NameIndex {
  public:
   const CommandSpec* find(std::string_view name) const {
-    if (name.size() > kMaxShortName) {
-      if (long_names_.empty()) return nullptr;
-      const auto it = long_names_.find(to_lower(name));
-      return it == long_names_.end() ? nullptr : it->second;
-    }
+    if (name.size() > kMaxShortName) return find_long(name);
     const ShortName wanted(name);
     for (uint64_t at = wanted.hash();; ++at) {
       const Entry& entry = entries_[at % entries_.size()];
@@ -90,6 +86,12 @@ class NameIndex {
   }
 
  private:
+  [[gnu::noinline]] const CommandSpec* find_long(std::string_view name) const {
+    if (long_names_.empty()) return nullptr;
+    const auto it = long_names_.find(to_lower(name));
+    return it == long_names_.end() ? nullptr : it->second;
+  }
+
   struct Entry {
     ShortName name{std::string_view()};
     const CommandSpec* spec = nullptr;
@@ -261,14 +263,17 @@ class Table {
   std::vector<const CommandSpec*> by_name_;
 };
 
-Table& table() {
+// Not inlined, or find_command() would hold all the code that builds the table.
+[[gnu::noinline]] Table& table() {
   static Table the_table;
   return the_table;
 }
 
 }  // namespace
 
-const CommandSpec* find_command(std::string_view name) { return table().index().find(name); }
+[[gnu::flatten]] const CommandSpec* find_command(std::string_view name) {
+  return table().index().find(name);
+}
 
 const CommandSpec* find_subcommand(const CommandSpec& container, std::string_view name) {
   for (const CommandSpec& spec : container.subcommands) {

@@ -109,14 +109,6 @@ bool has_changed(const std::vector<WatchedKey>& watched, Tick& tick) {
   });
 }
 
-// As the client has sent it: "*3\r\n$3\r\nSET\r\n" and so on.
-size_t request_bytes(std::span<const std::string_view> args) {
-  const auto digits = [](size_t number) { return std::to_string(number).size(); };
-  size_t bytes = 3 + digits(args.size());
-  for (const std::string_view arg : args) bytes += 5 + digits(arg.size()) + arg.size();
-  return bytes;
-}
-
 }  // namespace
 
 Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,

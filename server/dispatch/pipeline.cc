@@ -178,9 +178,14 @@ void Pipeline::look_ahead(uint16_t db, uint64_t now_ms, Tick& tick) const {
 }
 
 bool Pipeline::offers_series() {
-  if (alone_ == 0) return !following_.empty();
-  --alone_;
-  return false;
+  if (alone_ != 0) {
+    --alone_;
+    return false;
+  }
+  // The next request of a series has the same bytes up to the end of its key.
+  const size_t same_bytes = request_bytes(args_, 2);
+  return rest_.starts_with('*') ? following_.starts_with(rest_.substr(0, same_bytes))
+                                : !following_.empty();
 }
 
 void Pipeline::join(size_t requests, size_t bytes) {
@@ -191,6 +196,18 @@ void Pipeline::join(size_t requests, size_t bytes) {
 
 size_t Pipeline::spare_bytes() const {
   return input_.capacity() - kept().size() + args_.capacity() * sizeof(std::string_view);
+}
+
+size_t request_bytes(std::span<const std::string_view> args, size_t first) {
+  const auto header_bytes = [](size_t number) {
+    size_t bytes = sizeof("$0\r\n") - 1;
+    for (; number > 9; number /= 10) ++bytes;
+    return bytes;
+  };
+  size_t bytes = header_bytes(args.size());
+  for (const std::string_view arg : args.first(std::min(first, args.size())))
+    bytes += header_bytes(arg.size()) + arg.size() + 2;
+  return bytes;
 }
 
 void look_up_keys(const CommandSpec& spec, std::span<const std::string_view> args, uint16_t db,

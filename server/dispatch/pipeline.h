@@ -105,6 +105,9 @@ class Pipeline {
   std::string_view following_;  // behind the request at hand
 };
 
+/// The bytes of the request as an array of bulks, up to the end of its `first` arguments.
+size_t request_bytes(std::span<const std::string_view> args, size_t first = SIZE_MAX);
+
 /// Looks up the rows of a request's keys, so that the tick notes those that aren't in memory.
 void look_up_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick);
 /// The same for a request of the right arity. The tick keeps a lock that it takes.

@@ -81,7 +81,11 @@ const ExpiryOption* find_expiry_option(std::string_view name) {
   return nullptr;
 }
 
-std::optional<double> parse_double(std::string_view text) { return parse_float<double>(text); }
+// Most scores are integers, for which strtod() is slow. Both ways round to the nearest double.
+std::optional<double> parse_double(std::string_view text) {
+  const std::optional<int64_t> integer = parse_int64(text);
+  return integer ? static_cast<double>(*integer) : parse_float<double>(text);
+}
 
 std::optional<long double> parse_long_double(std::string_view text) {
   return parse_float<long double>(text);

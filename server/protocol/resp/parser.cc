@@ -36,6 +36,27 @@ inline bool read_short_length(const char** at, const char* end, int64_t* length)
   return true;
 }
 
+// read_short_length() behind the byte `type`. Most lengths have one or two digits, and need no loop.
+inline bool read_header(char type, const char** at, const char* end, int64_t* length) {
+  constexpr ptrdiff_t kMinBytes = 6;  // of a header and what follows it, as in an empty argument
+  const char* const header = *at;
+  if (end - header < kMinBytes || header[0] != type) return false;
+  const auto first = static_cast<unsigned char>(header[1] - '0');
+  if (first <= 9 && header[2] == '\r') {
+    *at = header + 4;
+    *length = first;
+    return true;
+  }
+  const auto second = static_cast<unsigned char>(header[2] - '0');
+  if (first != 0 && first <= 9 && second <= 9 && header[3] == '\r') {
+    *at = header + 5;
+    *length = first * 10 + second;
+    return true;
+  }
+  ++*at;
+  return read_short_length(at, end, length);
+}
+
 // The whole of `text` as a number in the one form that Redis takes: no sign but '-', no leading
 // zero, no blank, no "-0".
 bool read_length(std::string_view text, int64_t* length) {
@@ -81,17 +102,16 @@ ParseResult RequestParser::parse(std::string_view input, size_t* consumed,
   }
 }
 
-size_t RequestParser::peek(std::string_view input, std::vector<std::string_view>* args) const {
+[[gnu::flatten]] size_t RequestParser::peek(std::string_view input,
+                                            std::vector<std::string_view>* args) const {
   args->clear();
   const char* at = input.data();
   const char* const end = at + input.size();
-  const auto read_header = [&](char type, int64_t most, int64_t* length) {
-    return end - at > 1 && *at++ == type && read_short_length(&at, end, length) && *length <= most;
-  };
   int64_t count = 0;
-  if (!read_header('*', limits_.max_args, &count) || count == 0) return 0;
+  if (!read_header('*', &at, end, &count) || count > limits_.max_args || count == 0) return 0;
+  const int64_t max_bytes = limits_.max_bulk_bytes;
   for (int64_t length = 0; count > 0; --count, at += length + 2) {
-    if (!read_header('$', limits_.max_bulk_bytes, &length) || end - at < length + 2) return 0;
+    if (!read_header('$', &at, end, &length) || length > max_bytes || end - at < length + 2) return 0;
     args->emplace_back(at, static_cast<size_t>(length));
   }
   return static_cast<size_t>(at - input.data());
