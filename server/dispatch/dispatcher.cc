@@ -47,6 +47,7 @@ void Dispatcher::run(Session& session, std::string_view fresh, Turn& turn) {
   const size_t max_output = session.output().size() + kMaxTurnOutputBytes;
   turn.bytes_before = turn.tick.pending_bytes();
   pipeline.begin(fresh);
+  const Tick::SharedDate date(turn.tick);
   while (session.wait() == Wait::kNone && !client.close_after_reply && !turn.spent() &&
          session.output().size() <= max_output && !session.forwarder().is_complete()) {
     // A login at the primary decides how long the next request may be.

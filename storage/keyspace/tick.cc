@@ -48,6 +48,7 @@ void Tick::begin_background_write() {
 void Tick::note_write_lock() {
   lock_ = Lock::kExclusive;
   rows_.forget_located();  // what was read without the lock may be old by now
+  store_.forget_date();
   expiry_.follow_clock_back();
 }
 

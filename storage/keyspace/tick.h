@@ -90,6 +90,19 @@ class Tick {
   /// has been fenced off meanwhile (ReplicationLog::fence()). UINT64_MAX: it doesn't matter.
   void set_routing_generation(uint64_t generation) { commit_.set_routing_generation(generation); }
 
+  /// While it lives, the tick reads the clock for its first stamp, and not for each. All requests that
+  /// run meanwhile must have arrived before it was made. Then no write is dated before its request.
+  class SharedDate {
+   public:
+    explicit SharedDate(Tick& tick) : store_(tick.store_) { store_.share_date(true); }
+    ~SharedDate() { store_.share_date(false); }
+    SharedDate(const SharedDate&) = delete;
+    SharedDate& operator=(const SharedDate&) = delete;
+
+   private:
+    TickStore& store_;
+  };
+
   /// Keys that commands will soon look up, in their order: warm() notes them, and prefetch() fetches what
   /// the row cache holds of them into the processor's caches (storage/keyspace/cache/row_prefetcher.h).
   void warm(uint16_t db, std::string_view key, const ElementHint& hint = {});

@@ -176,7 +176,8 @@ HlcStamp TickStore::stamp_above(HlcStamp floor) {
     rows_.fail(Status::unavailable(
         "the stored row has the last stamp possible, so it cannot be overwritten"));
   }
-  return shared_.versions.stamp_above(floor);
+  if (!shares_date_ || date_ms_ == 0) date_ms_ = shared_.versions.paced_wall_ms();
+  return shared_.versions.stamp_above(floor, date_ms_);
 }
 
 HlcStamp TickStore::write_floor(const RowPlace& at) const {

@@ -68,6 +68,12 @@ class TickStore {
 
   /// A new stamp above `floor`. If there is none, the command fails.
   HlcStamp stamp_above(HlcStamp floor);
+  /// While true, stamps share one reading of the date, until forget_date(). See Tick::SharedDate.
+  void share_date(bool shares) {
+    shares_date_ = shares;
+    forget_date();
+  }
+  void forget_date() { date_ms_ = 0; }
   /// Keyspace::purged_up_to() of the slot, with what the tick has changed.
   HlcStamp purged_up_to(uint16_t slot) const {
     return shared_.site.is_linked() ? shared_.site.watermark(slot) : databases_.purged_up_to();
@@ -128,6 +134,8 @@ class TickStore {
   RowPrefetcher prefetcher_;
   KeyChanges changes_;
   bool takes_foreign_rows_ = false;
+  bool shares_date_ = false;
+  uint64_t date_ms_ = 0;  // of the last stamp; 0: the next stamp reads the clock
   // A command asks for one summary several times.
   struct {
     uint64_t epoch = 0;  // TickRows::epoch() at which `summary` holds; 0: it was not read

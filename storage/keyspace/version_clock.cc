@@ -27,8 +27,7 @@ uint64_t VersionClock::paced_wall_ms() const {
   return clock_.wall_ms() + (writers_overlap_.load(std::memory_order_relaxed) ? lead_ms_ : 0);
 }
 
-HlcStamp VersionClock::stamp_above(HlcStamp floor) {
-  const uint64_t wall_ms = paced_wall_ms();
+HlcStamp VersionClock::stamp_above(HlcStamp floor, uint64_t wall_ms) {
   while (true) {
     if (!hlc_.wants_bound(wall_ms)) {
       if (std::optional<HlcStamp> stamp = hlc_.next_above(floor, wall_ms)) {

@@ -34,7 +34,11 @@ class VersionClock {
   /// Any thread.
   WriterId writer() const { return writer_; }
   /// A new stamp, greater than `floor`.
-  HlcStamp stamp_above(HlcStamp floor);
+  HlcStamp stamp_above(HlcStamp floor) { return stamp_above(floor, paced_wall_ms()); }
+  /// stamp_above() for a caller that has read paced_wall_ms() since it took the lock.
+  HlcStamp stamp_above(HlcStamp floor, uint64_t wall_ms);
+  /// The date by which writes are stamped now, in Unix time.
+  uint64_t paced_wall_ms() const;
   /// Another node's clock has come to `remote`. A stamp that is too far ahead is noted and counted,
   /// not followed.
   void follow(HlcStamp remote);
@@ -84,7 +88,6 @@ class VersionClock {
   uint64_t worst_drift_ms() const { return worst_drift_ms_.load(std::memory_order_relaxed); }
 
  private:
-  uint64_t paced_wall_ms() const;
   uint64_t remote_ms_by_now() const;
   void begin_unheard();
   void time_remote(HlcStamp remote);
