@@ -6,6 +6,7 @@
 namespace syntropy {
 
 StringReader::StringReader(Tick& tick, uint16_t db, std::string_view key) : tick_(tick) {
+  value_.key = key;
   if (const std::optional<StoredValue> value = find_value(tick, db, key)) open(*value);
 }
 
@@ -17,6 +18,11 @@ void StringReader::open(const StoredValue& value) {
     whole_ = string_value(value.row, &digits_);
     size_ = whole_.size();
   }
+}
+
+StringPieces& StringReader::pieces() {
+  if (!pieces_) pieces_.emplace(tick_.store(), value_.physical_db, value_.key, value_.row);
+  return *pieces_;
 }
 
 std::string_view StringReader::read(uint64_t offset, uint64_t count) {
@@ -78,27 +84,31 @@ void put_sparse(Tick& tick, uint16_t db, std::string_view key, SparseString stri
   StringPieces::create(store, at, key, std::move(string), expires_at_ms);
 }
 
-void write_range(Tick& tick, uint16_t db, std::string_view key, uint64_t offset,
-                 std::string_view bytes) {
-  const RowView row = tick.get(db, key).value_or(RowView{RowKind::kString, {}, 0, {}});
-  TickStore& store = tick.store_to_write();
+void StringReader::write(uint16_t db, uint64_t offset, std::string_view bytes) {
+  const std::string_view key = value_.key;
+  TickStore& store = tick_.store_to_write();
   RowPlace& at = store.locate(db, key);
-  if (!at.known || !is_string(row)) return;  // the command will be run again, or fail
-  if (row.kind != RowKind::kLongString) {
-    DigitsBuffer digits;
-    const std::string_view whole = string_value(row, &digits);
-    const uint64_t size = std::max<uint64_t>(whole.size(), offset + bytes.size());
+  // Otherwise the command will be run again, or fail. A key that was missed is not absent.
+  if (!at.known || is_other_type() || (!exists() && !store.rows().ok())) return;
+  if (value_.row.kind != RowKind::kLongString) {
+    const uint64_t size = std::max<uint64_t>(size_, offset + bytes.size());
     if (size <= store.shared().part_limits.changed_string_bytes ||
         !store.shared().formats.allows(FormatLevel::kAllTypes)) {
       std::string value(size, '\0');
-      whole.copy(value.data(), whole.size());
+      whole_.copy(value.data(), whole_.size());
       bytes.copy(value.data() + offset, bytes.size());
-      return tick.put(db, key, RowKind::kString, value, row.expires_at_ms);
+      return tick_.put(db, key, RowKind::kString, value, expires_at_ms());
     }
-    StringPieces::create(store, at, key, whole, row.expires_at_ms);
+    StringPieces::create(store, at, key, whole_, expires_at_ms());
+    pieces_.emplace(store, at.db, key, *decode_row(at.row->value()));
   }
-  StringPieces(store, at.db, key, *decode_row(at.row->value())).write(at, offset, bytes);
-  tick.set_changes(tick.take_changes() + 1);
+  pieces().write(at, offset, bytes);
+  tick_.set_changes(tick_.take_changes() + 1);
+}
+
+void write_range(Tick& tick, uint16_t db, std::string_view key, uint64_t offset,
+                 std::string_view bytes) {
+  StringReader(tick, db, key).write(db, offset, bytes);
 }
 
 }  // namespace syntropy

@@ -1,5 +1,5 @@
-// StringReader: the string at a key, as a command reads it, whether it is a row, a counter or pieces; and
-// write_range(), which changes some of its bytes.
+// StringReader: the string at a key, as a command reads it, whether it is a row, a counter or pieces. A
+// command that has read it may then change some of its bytes.
 //
 // If a read fails, or needs the disk and may not use it, there are zero bytes or none instead, and the
 // tick says so. The command's result is then discarded.
@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -46,11 +47,12 @@ class StringReader {
   /// The whole string. Takes time and memory only for the pieces that are stored.
   SparseString read_sparse();
 
+  /// write_range() of the key that was read, in its database `db`. The reader is not valid afterwards.
+  void write(uint16_t db, uint64_t offset, std::string_view bytes);
+
  private:
   void open(const StoredValue& value);
-  StringPieces pieces() const {
-    return {tick_.store(), value_.physical_db, value_.key, value_.row};
-  }
+  StringPieces& pieces();
 
   Tick& tick_;
   StoredValue value_;
@@ -58,6 +60,7 @@ class StringReader {
   std::string_view whole_;  // unless it is in pieces
   DigitsBuffer digits_{};
   std::string buffer_;
+  std::optional<StringPieces> pieces_;
 };
 
 /// Tick::put() of a string. A long one takes no room for pieces of zero bytes.

@@ -98,7 +98,7 @@ void setbit_command(Call& call) {
   if (byte.empty() || old != (*bit == 1)) {
     byte.resize(1);
     set_bit(&byte, *position % 8, *bit == 1);
-    write_range(call.tick, call.db(), call.args[1], *position / 8, byte);
+    string.write(call.db(), *position / 8, byte);
     notify(call, kStringEvent, call.spec.name);
   }
   call.reply.integer(old ? 1 : 0);

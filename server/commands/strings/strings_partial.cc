@@ -15,7 +15,7 @@ void append_command(Call& call) {
   const size_t size = string.size() + suffix.size();
   if (string.exists() && !check_string_size(call, size)) return;
 
-  write_range(call.tick, call.db(), call.args[1], string.size(), suffix);
+  string.write(call.db(), string.size(), suffix);
   notify(call, kStringEvent, call.spec.name);
   call.reply.integer(static_cast<int64_t>(size));
 }
@@ -39,7 +39,7 @@ void setrange_command(Call& call) {
   if (!check_string_size(call, end)) return;
 
   call.reply.integer(static_cast<int64_t>(std::max(end, string.size())));
-  write_range(call.tick, call.db(), call.args[1], static_cast<uint64_t>(*offset), patch);
+  string.write(call.db(), static_cast<uint64_t>(*offset), patch);
   notify(call, kStringEvent, call.spec.name);
 }
 

@@ -104,18 +104,18 @@ void Parts::prefetch(std::span<const std::string_view> names, std::span<RowPlace
   store_.shared().cache.prefetch({hashes.data(), hashes.size()});
 }
 
-std::optional<RowView> Parts::row_at(const RowPlace& at) const {
+std::optional<RowView> Parts::row_at(TickStore& store, const PartOwner& owner, const RowPlace& at) {
   if (!at.row) return std::nullopt;
   const Result<RowView> row = decode_row(at.row->value());
   if (!at.row->was_checked()) {
     const Status sound = row.ok() ? check_row(*decode_row_key(at.row_key), *row) : row.status();
     if (!sound.ok()) {
-      rows_.fail_at(owner_.key, sound);
+      store.rows().fail_at(owner.key, sound);
       return std::nullopt;
     }
     at.row->note_checked();
   }
-  if (!rows_.is_frozen() && row->version.stamp <= store_.databases().flush_stamp(owner_.db)) {
+  if (!store.rows().is_frozen() && row->version.stamp <= store.databases().flush_stamp(owner.db)) {
     return std::nullopt;
   }
   return *row;

@@ -1,5 +1,6 @@
 // Parts: the parts of one value (storage/row/part.h) in a tick. Every write of a part goes through here,
-// whoever has made it, and keeps the part records (storage/row/part_records.h) in step.
+// whoever has made it, and keeps the part records (storage/row/part_records.h) in step. Only a change
+// within a listed piece of a string doesn't: no record depends on it.
 //
 // Invariants, after any commit
 //   1. The summary counts the stored parts that aren't flushed. The directory names the listed ones,
@@ -57,7 +58,9 @@ class Parts {
   /// The same for names, into the first of `places`. These may have been used before, and must be looked up.
   void prefetch(std::span<const std::string_view> names, std::span<RowPlace> places) const;
   /// The checked row at the place of a part; nullopt: there is none, or it is flushed.
-  std::optional<RowView> row_at(const RowPlace& at) const;
+  std::optional<RowView> row_at(const RowPlace& at) const { return row_at(store_, owner_, at); }
+  /// row_at() for a caller that needs no summary.
+  static std::optional<RowView> row_at(TickStore& store, const PartOwner& owner, const RowPlace& at);
   /// Of a row that isn't flushed.
   Life life(const RowView& part, std::string_view row_key) const;
 
@@ -71,8 +74,6 @@ class Parts {
   void gather_changes(size_t count = 0);
   /// Replaces the part at a known place by a well-formed, encoded row.
   void write(RowPlace& at, std::string_view name, std::string_view row);
-  /// TickStore::splice_row() of a listed piece of a string. Its version and its expiry stay.
-  void splice_piece(RowPlace& at, Splices splices) { store_.splice_row(at, splices); }
   /// The same as write(), with the merge of both. False if that is what is there.
   bool merge(RowPlace& at, std::string_view name, std::string_view row);
   /// Removes it for good, as TickStore::remove_row().

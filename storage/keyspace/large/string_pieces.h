@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,7 +27,8 @@ struct SparseString {
 
 class StringPieces {
  public:
-  /// `head`: the checked kLongString row of the key. `store` and `key` must outlive this.
+  /// `head`: the checked kLongString row of the key. `store` and `key` must outlive this. Valid until
+  /// anybody else writes the key.
   StringPieces(TickStore& store, uint16_t physical_db, std::string_view key, const RowView& head);
 
   /// Writes a new value in pieces at the known place of a first row, with a version above `floor`.
@@ -41,7 +43,7 @@ class StringPieces {
   /// Appends `count` bytes from `offset` on, which lie within the string.
   void read(uint64_t offset, uint64_t count, std::string* out) const;
   /// How many pieces are stored.
-  uint64_t count() const { return parts_.summary().listed; }
+  uint64_t count() const { return parts().summary().listed; }
   /// The numbers of the stored pieces, ascending. Reads only the directory.
   std::vector<uint64_t> numbers() const;
   SparseString read_sparse() const;
@@ -54,6 +56,9 @@ class StringPieces {
  private:
   static std::string write_new_head(TickStore& store, RowPlace& at, uint64_t expires_at_ms,
                                     HlcStamp floor);
+  Parts& parts() const;
+  Parts& parts_to_change();
+  RowPlace& place_of(uint64_t number) const;
   void check_complete() const;
   Piece piece_at(const RowPlace& at) const;
   void begin_change(const RowPlace& at);
@@ -61,9 +66,12 @@ class StringPieces {
   void end_write(RowPlace& at);
 
   TickStore& store_;
-  const std::string_view key_;
+  const PartOwner owner_;
   LongString head_;
-  Parts parts_;
+  mutable std::optional<Parts> parts_;  // a command on pieces that are there needs no summary
+  // The piece that was used last, if its place is known. A command often reads a byte, then writes it.
+  mutable RowPlace place_;
+  mutable uint64_t place_number_ = 0;
 };
 
 }  // namespace syntropy
