@@ -28,6 +28,11 @@ inline size_t equal_prefix(std::string_view a, std::string_view b) {
     const uint64_t differs = load_le<uint64_t>(a.data() + at) ^ load_le<uint64_t>(b.data() + at);
     if (differs != 0) return at + static_cast<size_t>(std::countr_zero(differs)) / 8;
   }
+  if (size >= sizeof(uint64_t)) {  // the last word overlaps the one before
+    at = size - sizeof(uint64_t);
+    const uint64_t differs = load_le<uint64_t>(a.data() + at) ^ load_le<uint64_t>(b.data() + at);
+    return at + static_cast<size_t>(std::countr_zero(differs)) / 8;
+  }
   while (at < size && a[at] == b[at]) ++at;
   return at;
 }
@@ -48,6 +53,10 @@ inline size_t equal_suffix(std::string_view a, std::string_view b) {
     const uint64_t differs = load_le<uint64_t>(before(a, at + sizeof(uint64_t))) ^
                              load_le<uint64_t>(before(b, at + sizeof(uint64_t)));
     if (differs != 0) return at + static_cast<size_t>(std::countl_zero(differs)) / 8;
+  }
+  if (size >= sizeof(uint64_t)) {  // the last word overlaps the one before
+    const uint64_t differs = load_le<uint64_t>(before(a, size)) ^ load_le<uint64_t>(before(b, size));
+    return size - sizeof(uint64_t) + static_cast<size_t>(std::countl_zero(differs)) / 8;
   }
   while (at < size && *before(a, at + 1) == *before(b, at + 1)) ++at;
   return at;

@@ -63,8 +63,8 @@ RowRef RowBlock::make_roomy(uint64_t hash, std::string_view key, size_t value_by
   return RowRef::adopt(block);
 }
 
-RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
-                            size_t memo_room) {
+[[gnu::flatten]] RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
+                                             size_t memo_room) {
   return make_roomy(hash, key, value_bytes, memo_room, 0);
 }
 
@@ -77,13 +77,14 @@ RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view valu
 
 RowRef RowBlock::make_spliced(Splices splices, NewMemo memo) const {
   const size_t bytes = spliced_bytes(value_bytes_, splices);
-  RowRef row = make_roomy(hash_, key(), bytes, memo.room, spare_wanted(splices, bytes));
+  const size_t spare_bytes = spare_wanted(splices, slide_for(splices), bytes);
+  RowRef row = make_roomy(hash_, key(), bytes, memo.room, spare_bytes);
   write_spliced(value(), splices, {row->draft(), row->value_bytes()});
   row->set_memo(memo.bytes);
   return row;
 }
 
-RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
+[[gnu::flatten]] RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
   assert(!splices.empty());
   const bool copies_memo = memo.bytes.data() != this->memo().data();
   const size_t splices_offset = partial_offset(key_bytes_) + sizeof(Partial);
@@ -103,7 +104,7 @@ RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
   }
   if (copies_memo) memo.bytes = {added.end(), memo.bytes.copy(added.end(), memo.bytes.size())};
   new (block->at(partial_offset(key_bytes_)))
-      Partial{this, {copies, splices.size()}, footprint, memo};
+      Partial{this, {copies, splices.size()}, slide_for(splices), footprint, memo};
   return RowRef::adopt(block);
 }
 
@@ -199,9 +200,9 @@ void RowBlock::set_value_bytes(size_t value_bytes, std::optional<RowDigest> dige
 }
 
 // Only a queue that has reached an end of this block wants any. A value that just grows has no gap.
-size_t RowBlock::spare_wanted(Splices splices, size_t new_bytes) const {
+size_t RowBlock::spare_wanted(Splices splices, ptrdiff_t slide, size_t new_bytes) const {
   if (!has(kSlides)) return 0;
-  const ptrdiff_t new_gap = static_cast<ptrdiff_t>(gap()) + cheapest_slide(value_bytes_, splices);
+  const ptrdiff_t new_gap = static_cast<ptrdiff_t>(gap()) + slide;
   if (new_gap == 0 || (new_gap > 0 && static_cast<size_t>(new_gap) + new_bytes <= value_room()))
     return 0;
   return changes_only_ends(value_bytes_, splices) ? new_bytes / kBytesPerSpare : 0;
@@ -209,8 +210,9 @@ size_t RowBlock::spare_wanted(Splices splices, size_t new_bytes) const {
 
 // A value that shrinks keeps its block for a while. Otherwise, one whose size swings around the border
 // of two classes would be copied by each change.
-bool RowBlock::has_room_for(const RowBlock& other) const {
-  const size_t needed = other.value_bytes_ + spare_wanted(other.splices(), other.value_bytes_);
+[[gnu::flatten]] bool RowBlock::has_room_for(const RowBlock& other) const {
+  const size_t needed =
+      other.value_bytes_ + spare_wanted(other.splices(), other.partial().slide, other.value_bytes_);
   return needed <= value_room() && value_room() - needed <= footprint() / 3;
 }
 
@@ -227,11 +229,11 @@ size_t RowBlock::moved_bytes(size_t value_bytes, Splices splices) {
 }
 
 // A value that has no room on one side goes to the middle, where it has some on both.
-size_t RowBlock::gap_after(Splices splices, size_t new_bytes) const {
+size_t RowBlock::gap_after(ptrdiff_t slide, size_t new_bytes) const {
   if (!has(kSlides)) return 0;
   const size_t spare = value_room() - new_bytes;
   const auto most = static_cast<ptrdiff_t>(std::min<size_t>(spare, UINT16_MAX));
-  const ptrdiff_t wanted = static_cast<ptrdiff_t>(gap()) + cheapest_slide(value_bytes_, splices);
+  const ptrdiff_t wanted = static_cast<ptrdiff_t>(gap()) + slide;
   return static_cast<size_t>(wanted >= 0 && wanted <= most ? wanted : most / 2);
 }
 
@@ -245,12 +247,12 @@ void RowBlock::splice_value(Splices splices, size_t new_gap) const {
   set(kHasGap, new_gap != 0);
 }
 
-void RowBlock::take_value_of(const RowBlock& other) const {
+[[gnu::flatten]] void RowBlock::take_value_of(const RowBlock& other) const {
   assert(fits(other));
   set(kChecked, other.was_checked());
   if (other.is_partial()) {
     assert(other.partial().base == this);
-    splice_value(other.splices(), gap_after(other.splices(), other.value_bytes_));
+    splice_value(other.splices(), gap_after(other.partial().slide, other.value_bytes_));
     set_value_bytes(other.value_bytes_, std::nullopt);
     return set_memo(other.memo());
   }

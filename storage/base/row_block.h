@@ -90,7 +90,7 @@ class RowBlock {
   std::string_view key() const { return {bytes(), key_bytes_}; }
   size_t value_bytes() const { return value_bytes_; }
   /// The block must not be partial.
-  std::string_view value() const {
+  [[gnu::always_inline]] std::string_view value() const {
     assert(!is_partial());
     return {draft(), value_bytes_};
   }
@@ -243,6 +243,7 @@ class RowBlock {
   struct Partial {
     const RowBlock* base;
     Splices splices;
+    ptrdiff_t slide;  // slide_for() the splices in `base`
     size_t footprint;
     NewMemo memo;
   };
@@ -294,9 +295,12 @@ class RowBlock {
   Annex& annex() const { return *reinterpret_cast<Annex*>(at(0) - sizeof(Annex)); }
   size_t gap() const { return has(kHasGap) ? annex().gap : 0; }
   size_t value_room() const { return footprint() - front_bytes() - sizeof(RowBlock) - key_bytes_; }
-  size_t spare_wanted(Splices splices, size_t new_bytes) const;
+  ptrdiff_t slide_for(Splices splices) const {
+    return has(kSlides) ? cheapest_slide(value_bytes_, splices) : 0;
+  }
+  size_t spare_wanted(Splices splices, ptrdiff_t slide, size_t new_bytes) const;
   bool has_room_for(const RowBlock& other) const;
-  size_t gap_after(Splices splices, size_t new_bytes) const;
+  size_t gap_after(ptrdiff_t slide, size_t new_bytes) const;
   void splice_value(Splices splices, size_t new_gap) const;
   void set_memo(std::string_view memo) const;
   void write_memo(size_t offset, std::string_view bytes) const;
@@ -331,7 +335,7 @@ class RowRef {
     std::swap(block_, other.block_);
     return *this;
   }
-  ~RowRef() { release(); }
+  [[gnu::always_inline]] ~RowRef() { release(); }
 
   explicit operator bool() const { return block_ != nullptr; }
   const RowBlock* operator->() const { return block_; }
@@ -349,7 +353,7 @@ class RowRef {
   void retain() {
     if (block_ != nullptr) block_->refs_.fetch_add(1, std::memory_order_relaxed);
   }
-  void release() {
+  [[gnu::always_inline]] void release() {
     if (block_ != nullptr && block_->refs_.fetch_sub(1, std::memory_order_acq_rel) == 1) destroy();
   }
   void destroy();

@@ -48,6 +48,7 @@ void write_spliced(std::string_view before, Splices splices, std::span<char> roo
 void splice_in_place(char* value, size_t bytes, Splices splices, ptrdiff_t slide) {
   const auto move_stretch = [&](size_t i, ptrdiff_t shift) {
     const Stretch stretch = stretch_before(i, bytes, splices);
+    if (stretch.bytes == 0) return;
     std::memmove(value + stretch.offset + shift, value + stretch.offset, stretch.bytes);
   };
   ptrdiff_t shift = slide;

@@ -11,11 +11,7 @@ namespace syntropy {
 
 /// `row`: what `block` holds. kCorruption when its payload is ill-formed.
 inline Status check_payload(const RowBlock& block, const RowView& row) {
-  const Layout layout = layout_of(row.kind);
-  if (layout == Layout::kPlain) return {};
-  const bool is_costly = layout == Layout::kCollection || layout == Layout::kJoinable;
-  if (!is_costly) return check_layout(row);
-  if (block.was_checked()) return {};
+  if (layout_of(row.kind) == Layout::kPlain || block.was_checked()) return {};
   Status checked = check_layout(row);
   if (checked.ok()) block.note_checked();
   return checked;

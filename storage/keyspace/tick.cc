@@ -15,6 +15,14 @@
 #include "storage/row/life.h"
 
 namespace syntropy {
+namespace {
+
+// Null: there are none.
+[[gnu::cold]] std::shared_ptr<const TickDatabases::Changes> copy_changes(const TickDatabases& of) {
+  return of.changed() ? std::make_shared<TickDatabases::Changes>(of.changes()) : nullptr;
+}
+
+}  // namespace
 
 Tick::Tick(Keyspace& keyspace) : store_(keyspace.shared()) {}
 
@@ -29,7 +37,7 @@ void Tick::begin_command(uint64_t now_ms, ReadTier tier) {
   is_too_long_ = false;
   locked_key_.reset();
   may_spool_ = false;
-  command_began_ = savepoint();
+  save_to(&command_began_);
 }
 
 void Tick::begin_write() {
@@ -145,13 +153,17 @@ void Tick::unlock() {
 
 Tick::Savepoint Tick::savepoint() {
   Savepoint now;
-  now.rows = rows_.overlay().mark();
-  now.records = rows_.records().mark();
-  now.logged_bytes = rows_.logged_bytes();
-  now.events = key_changes().events.size();
-  if (databases_.changed())
-    now.databases = std::make_shared<TickDatabases::Changes>(databases_.changes());
+  save_to(&now);
   return now;
+}
+
+// Each command does this, so it makes no second Savepoint.
+inline void Tick::save_to(Savepoint* now) {
+  now->rows = rows_.overlay().mark();
+  now->records = rows_.records().mark();
+  now->logged_bytes = rows_.logged_bytes();
+  now->events = key_changes().events.size();
+  if (now->databases || databases_.changed()) now->databases = copy_changes(databases_);
 }
 
 void Tick::rollback_to(const Savepoint& savepoint) {
@@ -166,7 +178,7 @@ void Tick::rollback_to(const Savepoint& savepoint) {
 void Tick::release_savepoints() {
   rows_.overlay().forget_marks();
   rows_.records().forget_marks();
-  command_began_ = savepoint();
+  save_to(&command_began_);
 }
 
 Status Tick::commit() {
@@ -180,7 +192,7 @@ Status Tick::commit() {
     }
     key_changes() = {};
   }
-  command_began_ = savepoint();
+  save_to(&command_began_);
   unlock();
   if (logged.ok() && *logged) {
     shared_.listeners.for_each([](CommitListener& listener) { listener.log_moved(); });

@@ -354,6 +354,7 @@ class Tick {
   void note_use(const RowPlace& at, bool is_live);
   void note_overwrite(const RowPlace& at);
 
+  void save_to(Savepoint* now);
   void note_write_lock();
   void unlock();
 

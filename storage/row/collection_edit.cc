@@ -1,6 +1,7 @@
 #include "storage/row/collection_edit.h"
 
 #include <algorithm>
+#include <array>
 #include <boost/container/small_vector.hpp>
 #include <numeric>
 #include <utility>
@@ -41,8 +42,6 @@ class Element {
   bool changed() const { return changed_; }
   std::string_view bytes() const { return bytes_; }
   const RowView& row() const { return row_; }
-  /// The bytes of one that has changed.
-  std::string release() { return std::move(owned_); }
 
   void apply(ElementChange* change) {
     change->was_there = is_alive();
@@ -71,12 +70,14 @@ class Element {
   }
 
  private:
+  using Buffer = boost::container::small_vector<char, 256>;
+
   void write(const RowView& row) {
-    std::string encoded(encoded_bytes(row), '\0');
+    Buffer& encoded = owned_[bytes_.data() == owned_[0].data() ? 1 : 0];
+    encoded.resize(encoded_bytes(row), boost::container::default_init);
     ByteWriter writer(encoded.data());
     write_row(&writer, row);
-    owned_ = std::move(encoded);
-    bytes_ = owned_;
+    bytes_ = {encoded.data(), encoded.size()};
     row_ = row;
     row_.payload = bytes_.substr(bytes_.size() - row.payload.size());
     is_there_ = true;
@@ -153,7 +154,8 @@ class Element {
   bool is_there_ = false;
   bool changed_ = false;
   std::string_view bytes_;
-  std::string owned_;  // bytes_, unless that is what was there
+  // One has bytes_, unless that is what was there. They take turns: a new row may point into bytes_.
+  std::array<Buffer, 2> owned_;
   RowView row_;
 };
 
@@ -412,7 +414,7 @@ std::optional<std::string> edit_element(std::optional<std::string_view> present,
   element.begin(present);
   element.apply(change);
   if (!element.changed()) return std::nullopt;
-  return element.is_there() ? element.release() : std::string();
+  return element.is_there() ? std::string(element.bytes()) : std::string();
 }
 
 std::string edit_head(const RowView& present, CollectionHead head, bool was_empty,

@@ -40,15 +40,20 @@ class ElementIndex::Writer {
   /// Adds the elements of `old` from `first` on, before `end`. `shift` as in walk_edit().
   void copy(const ElementIndex& old, uint32_t first, uint32_t end, size_t shift) {
     const size_t count = end - first;
+    if (count == 0) return;
     assert(written_ + count <= count_);
     std::copy_n(old.index_ + first, count, index_ + written_);
     const char* const offsets = old.offset_bytes(first);
     char* const moved = next_offset();
-    for (size_t at = 0; at < count * sizeof(uint16_t); at += sizeof(uint16_t))
-      store_le<uint16_t>(moved + at,
-                         static_cast<uint16_t>(load_le<uint16_t>(offsets + at) + shift));
+    if (shift == 0) {
+      std::copy_n(offsets, count * sizeof(uint16_t), moved);
+    } else {
+      for (size_t at = 0; at < count * sizeof(uint16_t); at += sizeof(uint16_t))
+        store_le<uint16_t>(moved + at,
+                           static_cast<uint16_t>(load_le<uint16_t>(offsets + at) + shift));
+    }
     written_ += count;
-    if (count == 0 || old.offset(end - 1) + shift < kNearBytes) {
+    if (old.offset(end - 1) + shift < kNearBytes) {
       near_ += count;
     } else if (old.offset(first) + shift < kNearBytes) {
       near_ += old.number_at(kNearBytes - shift, first) - first;
@@ -139,6 +144,9 @@ uint32_t ElementIndex::search(std::string_view name) const {
 
 // The number of the first element from `from` on whose offset is not below `begin`; or count().
 uint32_t ElementIndex::number_at(size_t begin, uint32_t from) const {
+  // A queue changes at its ends.
+  if (begin >= elements_.size()) return count_;
+  if (offset(from) >= begin) return from;
   for (uint32_t end = count_; from < end;) {
     const uint32_t middle = from + (end - from) / 2;
     if (offset(middle) < begin) {

@@ -25,15 +25,19 @@ Status check_joinable(const RowView& row) {
   return value.ok() ? kind_entry(row.kind).join->check(value->state) : value.status();
 }
 
-std::string encode_joinable(RowKind kind, const Joinable& value) {
+void write_joinable(ByteWriter* writer, RowKind kind, const Joinable& value) {
   assert(layout_of(kind) == Layout::kJoinable);
-  const RowView header{kind, value.version, value.expires_at_ms, {}};
-  std::string row;
-  row.reserve(encoded_bytes(header) + 2 * sizeof(Version) + value.state.size());
-  encode_row(header, &row);
-  put_version(&row, value.changed);
-  put_version(&row, value.expiry_version);
-  row.append(value.state);
+  write_row(writer, {kind, value.version, value.expires_at_ms, {}});
+  write_version(writer, value.changed);
+  write_version(writer, value.expiry_version);
+  writer->write_bytes(value.state);
+}
+
+std::string encode_joinable(RowKind kind, const Joinable& value) {
+  std::string row(kMaxJoinableHeadBytes + value.state.size(), '\0');
+  ByteWriter writer(row.data());
+  write_joinable(&writer, kind, value);
+  row.resize(static_cast<size_t>(writer.end() - row.data()));
   return row;
 }
 

@@ -32,6 +32,11 @@ Result<Joinable> parse_joinable(const RowView& row);
 Status check_joinable(const RowView& row);
 /// The encoded row.
 std::string encode_joinable(RowKind kind, const Joinable& value);
+/// What the encoded row has before its state, at most.
+inline constexpr size_t kMaxJoinableHeadBytes =
+    row_detail::kHeaderBytes + sizeof(uint64_t) + 2 * sizeof(Version);
+/// encode_joinable() into room for kMaxJoinableHeadBytes and the state.
+void write_joinable(ByteWriter* writer, RowKind kind, const Joinable& value);
 
 /// merge() of two rows of one version. A sound joinable row wins over any other row, and of two
 /// kinds the greater wins. False, and nothing is appended, if neither is a sound joinable row.

@@ -5,12 +5,17 @@
 
 namespace syntropy {
 
-void append_step(std::string* place, ListEnd end, Version now, uint32_t index) {
+void write_step(ByteWriter* writer, ListEnd end, Version now, uint32_t index) {
   const uint64_t flip = end == ListEnd::kLeft ? UINT64_MAX : 0;
   char step[kStepBytes] = {static_cast<char>(end)};
   store_be<uint64_t>(&step[1], now.stamp ^ flip);
   store_be<uint64_t>(&step[1 + sizeof(uint64_t)], ((now.writer << 32) | index) ^ flip);
-  place->append(step, kStepBytes);
+  writer->write_bytes({step, kStepBytes});
+}
+
+void append_step(std::string* place, ListEnd end, Version now, uint32_t index) {
+  ByteWriter writer = append_room(place, kStepBytes);
+  write_step(&writer, end, now, index);
 }
 
 std::string place_step(ListEnd end, Version now, uint32_t index) {

@@ -28,6 +28,8 @@ inline constexpr size_t kStepBytes = 17;
 std::string place_step(ListEnd end, Version now, uint32_t index);
 /// The same, behind what `*place` has.
 void append_step(std::string* place, ListEnd end, Version now, uint32_t index);
+/// place_step() into room for kStepBytes.
+void write_step(ByteWriter* writer, ListEnd end, Version now, uint32_t index);
 
 /// The shortest new place between two neighbours.
 std::string place_between(std::string_view left, std::string_view right, Version now);

@@ -11,6 +11,7 @@ namespace {
 
 Status unite_string(StringReader& string, HyperLogLog* registers) {
   constexpr uint64_t kEnoughBytes = 3 * HyperLogLog::kRegisters;  // no good one is that long
+  if (string.is_other_type()) return Status::invalid_argument("the key holds no string");
   return string.exists() ? registers->unite(string.read(0, kEnoughBytes)) : Status();
 }
 
@@ -22,7 +23,10 @@ void raise_dense_row(Tick& tick, uint16_t db, std::string_view key, Joinable ske
   sketch.changed = {store.stamp_above(std::max(store.write_floor(at), sketch.changed.stamp)),
                     store.shared().versions.writer()};
   const std::string_view registers = std::exchange(sketch.state, {});
-  const std::string head = encode_joinable(RowKind::kSketch, sketch);
+  std::array<char, kMaxJoinableHeadBytes> head_room{};
+  ByteWriter head_writer(head_room.data());
+  write_joinable(&head_writer, RowKind::kSketch, sketch);
+  const std::string_view head(head_room.data(), head_writer.end());
   tick.set_changes(tick.take_changes() + 1);
   if (elements.size() == 1) {
     std::array<char, 4> room{};

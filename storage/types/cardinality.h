@@ -1,5 +1,5 @@
-// What PFADD, PFCOUNT and PFMERGE do. The key holds a string or nothing. Errors are those of
-// HyperLogLog::unite().
+// What PFADD, PFCOUNT and PFMERGE do. Errors are those of HyperLogLog::unite(). A key of another type
+// gives kInvalidArgument too.
 //
 // Thread safety: as the tick.
 #pragma once

@@ -1,6 +1,7 @@
 #include "storage/types/list.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 
 namespace syntropy {
 namespace {
@@ -16,17 +17,22 @@ struct Additions {
             std::span<const std::string_view> values)
       : changes(values.size()) {
     const size_t bytes = stem.size() + kStepBytes;
-    places.reserve(values.size() * bytes);
+    places.resize(values.size() * bytes, boost::container::default_init);
+    ByteWriter writer(places.data());
     for (uint32_t i = 0; i < values.size(); ++i) {
-      append_step(&places.append(stem), end, now, i);
-      changes[i].name = std::string_view(places).substr(i * bytes);
+      changes[i].name = {writer.end(), bytes};
+      writer.write_bytes(stem);
+      write_step(&writer, end, now, i);
       changes[i].value = values[i];
       changes[i].is_unique = true;
     }
   }
 
-  std::string places;
-  std::vector<ElementChange> changes;  // point into `places`
+  std::span<ElementChange> all() { return {changes.data(), changes.size()}; }
+
+  // Most pushes have one element.
+  boost::container::small_vector<char, kStepBytes> places;
+  boost::container::small_vector<ElementChange, 1> changes;  // point into `places`
 };
 
 }  // namespace
@@ -34,7 +40,7 @@ struct Additions {
 uint64_t List::push(ListEnd end, std::span<const std::string_view> values) {
   const uint64_t length = size() + values.size();
   Additions added({}, end, tick().next_version(db(), key()), values);
-  change(added.changes);
+  change(added.all());
   return length;
 }
 
@@ -65,7 +71,7 @@ void List::insert_and_flatten(uint64_t rank, std::string_view value, const std::
   Additions added(stem, ListEnd::kRight, tick().next_version(db(), key()), values);
   for (const NamedValue& element : moved)
     added.changes.push_back({element.name, What::kRemove, {}});
-  change(added.changes);
+  change(added.all());
 }
 
 void List::set(uint64_t rank, std::string_view value) {
@@ -98,7 +104,7 @@ void ListWriter::push_back(std::string_view value) {
 void put_list(Tick& tick, uint16_t db, std::string_view key,
               std::span<const std::string_view> values, uint64_t expires_at_ms) {
   Additions added({}, ListEnd::kRight, tick.next_version(db, key), values);
-  tick.put_elements(db, key, RowKind::kList, added.changes, expires_at_ms);
+  tick.put_elements(db, key, RowKind::kList, added.all(), expires_at_ms);
 }
 
 }  // namespace syntropy

@@ -34,7 +34,7 @@ void OrderedReader::open(const StoredValue& value) {
   if (is_spread(value.row)) {
     parts_.emplace(tick_.store(), owner_);
   } else {
-    row_ = RowOrder(value.row.kind, *parse_collection(value.row), block_of(tick_, value));
+    row_ = RowOrder(value.row, block_of(tick_, value));
   }
 }
 

@@ -62,6 +62,8 @@ class OrderedReader {
   std::string last_name() const;
 
  protected:
+  /// Whether the elements lie in the key's first row. Their views are then valid until the command ends.
+  bool is_in_row() const { return !parts_; }
   Tick& tick() const { return tick_; }
 
  private:

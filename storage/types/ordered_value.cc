@@ -19,6 +19,14 @@ std::vector<NamedValue> OrderedValue::pop(uint64_t count, bool from_end) {
 void OrderedValue::pop_while(uint64_t count, bool from_end, const Visitor& visit) {
   const RankRange ranks = all().part(0, count, from_end);
   if (!tick().allow_long_write(ranks.size(), 0)) return;
+  if (ranks.size() == 1 && is_in_row()) {  // then the name stays valid, and needs no copy
+    ElementChange removal{{}, ElementChange::What::kRemove, {}};
+    walk(ranks, from_end, [&](std::string_view name, std::string_view value) {
+      removal.name = name;
+      return visit(name, value);
+    });
+    return change({&removal, 1});
+  }
   ElementWriter writer(tick(), target());
   const auto take = [&](std::string_view name, std::string_view value) {
     return writer.remove(name) && visit(name, value);

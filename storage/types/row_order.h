@@ -26,12 +26,12 @@ class RowOrder {
 
   /// Without elements.
   RowOrder() = default;
-  /// `view` is of a checked row, which must outlive this. `block` holds that row, or is null.
-  RowOrder(RowKind kind, const CollectionView& view, const RowBlock* block = nullptr)
-      : has_scores_(has_scores(kind)),
-        size_(view.living),
-        count_(view.count),
-        elements_(view.elements),
+  /// `row` is checked, and its bytes must outlive this. `block` holds that row, or is null.
+  explicit RowOrder(const RowView& row, const RowBlock* block = nullptr)
+      : has_scores_(has_scores(row.kind)),
+        size_(living_count(row)),
+        count_(element_count(row)),
+        elements_(encoded_elements(row)),
         block_(block) {}
 
   uint64_t size() const { return size_; }

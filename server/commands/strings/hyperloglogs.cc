@@ -6,7 +6,8 @@
 namespace syntropy {
 namespace {
 
-void reply_bad_registers(Call& call, const Status& why) {
+void reply_bad_registers(Call& call, std::string_view key, const Status& why) {
+  if (!check_type(call, StringReader(call.tick, call.db(), key))) return;
   call.reply.error(why.is(StatusCode::kCorruption)
                        ? "INVALIDOBJ Corrupted HLL object detected"
                        : "WRONGTYPE Key is not a valid HyperLogLog string value.");
@@ -15,28 +16,25 @@ void reply_bad_registers(Call& call, const Status& why) {
 /// Of all arguments. False after replying with an error.
 bool unite_registers(Call& call, HyperLogLog* registers) {
   for (const std::string_view key : call.args.subspan(1)) {
-    if (!check_type(call, StringReader(call.tick, call.db(), key))) return false;
     const Status read = read_registers(call.tick, call.db(), key, registers);
     if (read.ok()) continue;
-    reply_bad_registers(call, read);
+    reply_bad_registers(call, key, read);
     return false;
   }
   return true;
 }
 
 void pfadd_command(Call& call) {
-  if (!check_type(call, StringReader(call.tick, call.db(), call.args[1]))) return;
   const Result<bool> changed =
       observe_elements(call.tick, call.db(), call.args[1], call.args.subspan(2));
-  if (!changed.ok()) return reply_bad_registers(call, changed.status());
+  if (!changed.ok()) return reply_bad_registers(call, call.args[1], changed.status());
   if (*changed) notify(call, kStringEvent, "pfadd");
   call.reply.integer(*changed ? 1 : 0);
 }
 
 void reply_estimate(Call& call, std::string_view key) {
-  if (!check_type(call, StringReader(call.tick, call.db(), key))) return;
   const Result<uint64_t> estimate = estimate_elements(call.tick, call.db(), key);
-  if (!estimate.ok()) return reply_bad_registers(call, estimate.status());
+  if (!estimate.ok()) return reply_bad_registers(call, key, estimate.status());
   reply_count(call, *estimate);
 }
 

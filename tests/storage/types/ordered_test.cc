@@ -233,7 +233,7 @@ TEST(RowOrder, GivesWhatASortOfTheWholeRowGives) {
     const std::string row = random_ordered_row(kind, random, &keys);
     const RowRef block = RowBlock::make(1, "key", row, memo_room_of(*decode_row(row)));
     const CollectionView view = *parse_collection(*decode_row(block->value()));
-    const RowOrder order(kind, view, random.one_in(4) ? nullptr : block.get());
+    const RowOrder order(*decode_row(block->value()), random.one_in(4) ? nullptr : block.get());
     ASSERT_EQ(order.size(), keys.size());
     for (int read = 0; read < 8; ++read) {
       const RankRange ranks = RankRange{0, keys.size()}.part(
