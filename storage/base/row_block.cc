@@ -63,8 +63,8 @@ RowRef RowBlock::make_roomy(uint64_t hash, std::string_view key, size_t value_by
   return RowRef::adopt(block);
 }
 
-[[gnu::flatten]] RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
-                                             size_t memo_room) {
+RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
+                            size_t memo_room) {
   return make_roomy(hash, key, value_bytes, memo_room, 0);
 }
 
@@ -84,7 +84,7 @@ RowRef RowBlock::make_spliced(Splices splices, NewMemo memo) const {
   return row;
 }
 
-[[gnu::flatten]] RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
+RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
   assert(!splices.empty());
   const bool copies_memo = memo.bytes.data() != this->memo().data();
   const size_t splices_offset = partial_offset(key_bytes_) + sizeof(Partial);

@@ -44,7 +44,8 @@ syntropy_library(
           keyspace.cc
           libraries.cc
           memo/score_ranks.cc
-          purge.cc
+          partial_row.cc
+    purge.cc
           shared_state.cc
           sites/site_state.cc
           size_ledger.cc

@@ -12,6 +12,10 @@ namespace {
 
 constexpr size_t kInitialSlots = 128;
 
+bool splices_base(const RowRef& row, const Overlay::Entry& entry) {
+  return row && row->is_partial() && row->spliced_block() == entry.base.get();
+}
+
 }  // namespace
 
 // The slot that holds the row, or the free one where it belongs. An undone entry keeps its slot
@@ -37,6 +41,13 @@ Overlay::Entry* Overlay::find(uint64_t hash, std::string_view row_key) {
   if (!entry.current) return nullptr;
   make_whole(entry);
   return &entry;
+}
+
+const RowBlock* Overlay::find_partial(uint64_t hash, std::string_view row_key) const {
+  const uint32_t index = partial_.empty() ? 0 : table_[slot_of(hash, row_key)].entry;
+  if (index == 0) return nullptr;
+  const Entry& entry = entries_[index - 1];
+  return splices_base(entry.current, entry) ? entry.current.get() : nullptr;
 }
 
 void Overlay::make_whole(Entry& entry) {
@@ -101,11 +112,15 @@ void Overlay::forget_working_copy(const Entry& entry) {
 }
 
 void Overlay::set_current(Entry& entry, RowRef current, HlcStamp removed_up_to) {
-  if (current->is_partial() && !std::exchange(entry.is_listed, true))
-    partial_.push_back(number_of(entry));
   bytes_ += current->footprint();
   entry.current = std::move(current);
   entry.removed_up_to = removed_up_to;
+  list_if_partial(entry);
+}
+
+void Overlay::list_if_partial(Entry& entry) {
+  if (entry.current && entry.current->is_partial() && !std::exchange(entry.is_listed, true))
+    partial_.push_back(number_of(entry));
 }
 
 Overlay::Entry& Overlay::set(Entry fresh, RowRef current, HlcStamp removed_up_to) {
@@ -126,8 +141,9 @@ Overlay::Entry& Overlay::set(Entry fresh, RowRef current, HlcStamp removed_up_to
     if (set_again_.size() > entries_.size()) stop_tracking();
   }
   Entry& entry = entries_[index];
-  make_whole(entry);
-  if (entry.current && current->is_partial()) {
+  const bool stays_partial = splices_base(entry.current, entry) && splices_base(current, entry);
+  if (!stays_partial) make_whole(entry);
+  if (!stays_partial && entry.current && current->is_partial()) {
     assert(current->spliced_block() == entry.current.get());
     assert(entry.current->value_bytes() >= RowBlock::kMinPartialBytes);
     working_copy_of(entry).spliced = entry.current;
@@ -185,6 +201,7 @@ void Overlay::undo_to(size_t mark) {
     if (!last.previous) --live_;
     entry.current = std::move(last.previous);
     entry.removed_up_to = last.previous_removed_up_to;
+    list_if_partial(entry);
   }
 }
 

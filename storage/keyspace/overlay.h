@@ -60,9 +60,13 @@ class Overlay {
   /// Null when the tick hasn't written the row.
   Entry* find(uint64_t hash, std::string_view row_key);
 
+  /// The row as the tick has written it, if that is a partial block over the entry's base. Otherwise null.
+  const RowBlock* find_partial(uint64_t hash, std::string_view row_key) const;
+
   /// Sets the current row of an entry, which is made like `fresh` if there is none. The reference
   /// is valid until the next call. `removed_up_to` as in Entry. If `current` is partial, it splices the
-  /// row that find() gives now, or else `fresh.base`.
+  /// row that find() gives now, or else `fresh.base`. It may also replace what find_partial() gives, and
+  /// then splices the same base.
   Entry& set(Entry fresh, RowRef current, HlcStamp removed_up_to = 0);
 
   static constexpr size_t kMostPatchBytes = 12;
@@ -146,6 +150,7 @@ class Overlay {
     return static_cast<uint32_t>(&entry - entries_.data());
   }
   void set_current(Entry& entry, RowRef current, HlcStamp removed_up_to);
+  void list_if_partial(Entry& entry);
   void make_whole(Entry& entry);
   WorkingCopy& working_copy_of(Entry& entry);
   void forget_working_copy(const Entry& entry);

@@ -53,6 +53,7 @@
 
 namespace syntropy {
 
+class PartialRow;
 class SpoolWriter;
 struct CopySource;
 
@@ -267,6 +268,9 @@ class Tick {
   /// Deletes the key. False when it wasn't there. That too leaves a tombstone as long as another node
   /// may hold the key (Keyspace::unheard_up_to()).
   bool erase(uint16_t db, std::string_view key);
+  /// key_expiry() of what get() gives, for a command that may set_expiry() next. nullopt: there is no
+  /// such key. Unlike get(), it doesn't copy a long row that the tick has changed once.
+  std::optional<uint64_t> expiry_of(uint16_t db, std::string_view key);
   /// Gives the live key another expiry (0: none); false when there is no such key. A time already
   /// past deletes it, there or not.
   bool set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms);
@@ -347,8 +351,7 @@ class Tick {
                                               uint16_t end_slot);
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
-  void replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept,
-                         std::string_view memo);
+  std::optional<PartialRow> get_partial(uint16_t db, std::string_view key);
   void bury_unheard(RowPlace& at);
   void note_expired(const RowPlace& at, const RowView& row);
   void note_use(const RowPlace& at, bool is_live);

@@ -186,15 +186,17 @@ HlcStamp TickStore::write_floor(const RowPlace& at) const {
 }
 
 Version TickStore::next_version(const RowPlace& replaced) {
-  // Stamps that came from elsewhere may be ahead of our clock, and our write must win.
-  HlcStamp floor = write_floor(replaced);
   if (replaced.row) {
-    Result<RowView> row = decode_row(replaced.row->value());
-    if (row.ok()) {
-      const Result<HlcStamp> newest = newest_stamp_of(*row);
-      floor = std::max(floor, newest.ok() ? *newest : row->version.stamp);
-    }
+    const Result<RowView> row = decode_row(replaced.row->value());
+    if (row.ok()) return next_version(replaced, *row);
   }
+  return Version{stamp_above(write_floor(replaced)), shared_.versions.writer()};
+}
+
+Version TickStore::next_version(const RowPlace& at, const RowView& replaced) {
+  // Stamps that came from elsewhere may be ahead of our clock, and our write must win.
+  const Result<HlcStamp> newest = newest_stamp_of(replaced);
+  const HlcStamp floor = std::max(write_floor(at), newest.ok() ? *newest : replaced.version.stamp);
   return Version{stamp_above(floor), shared_.versions.writer()};
 }
 

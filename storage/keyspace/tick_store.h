@@ -48,6 +48,11 @@ class TickStore {
   bool has_ghost(uint16_t db, std::string_view key);
   /// Encoded; valid until the next call of this or of locate().
   const std::string& first_row_key(uint16_t physical_db, std::string_view key);
+  /// Overlay::find_partial() of a key's first row.
+  const RowBlock* find_partial(uint16_t physical_db, std::string_view key) {
+    const std::string& row_key = first_row_key(physical_db, key);
+    return rows_.overlay().find_partial(row_key_hash_, row_key);
+  }
   /// The row at a key that another node names. kCorruption: it is no row key. kInvalidArgument: of a
   /// database above ours. Otherwise errors as TickRows::outcome().
   Result<RowPlace*> locate_given(std::string_view row_key);
@@ -86,6 +91,8 @@ class TickStore {
   HlcStamp write_floor(const RowPlace& at) const;
   /// A version that wins over what is there.
   Version next_version(const RowPlace& replaced);
+  /// next_version() for a caller that has decoded the place's row.
+  Version next_version(const RowPlace& at, const RowView& replaced);
   /// The version of a counter that begins where no live row is.
   Version origin_version(const RowPlace& at) const;
   /// A new value at the place has nothing to do with what is as old as this, though another node

@@ -8,6 +8,7 @@
 #include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/string_pieces.h"
+#include "storage/keyspace/partial_row.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
@@ -15,18 +16,37 @@
 #include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
+namespace {
+
+// Writes to `head` the beginning of a kString or a collection that gets another expiry. Returns the end
+// of the row, which stays.
+std::string_view write_expiring_head(const SharedState& shared, RowView row, Version version,
+                                     uint64_t expires_at_ms, std::string* head) {
+  if (is_collection(row.kind)) {
+    ExpiringHead changed = expire_head(row, version, expires_at_ms, shared.has_copies());
+    *head = std::move(changed.head);
+    return changed.elements;
+  }
+  if (!shared.has_expiry_versions()) row.version = version;
+  head->clear();
+  encode_row({row.kind, row.version, expires_at_ms, {}, version}, head);
+  return row.payload;
+}
+
+}  // namespace
 
 void Tick::write_key(RowPlace& at, const RowView& row) {
   ++key_changes_;
   store_to_write().write_row(at, row);
 }
 
-// `kept` is the end of the place's row. `memo`: RowBlock::memo() of the new row, or empty.
-void Tick::replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept,
-                             std::string_view memo) {
-  ++key_changes_;
-  const Splice splice{0, at.row->value_bytes() - kept.size(), beginning};
-  store_to_write().splice_row(at, {&splice, 1}, {memo, at.row->memo_room()});
+// Has the effects of get(), if it finds the row.
+std::optional<PartialRow> Tick::get_partial(uint16_t db, std::string_view key) {
+  std::optional<PartialRow> partial = PartialRow::find(store_, db, key);
+  if (!partial || !check_lock(key)) return std::nullopt;
+  note_use(partial->place(), /*is_live=*/true);
+  ++lookups_.found;
+  return partial;
 }
 
 void Tick::prepare_put(uint16_t db, std::string_view key) {
@@ -96,8 +116,22 @@ bool Tick::erase(uint16_t db, std::string_view key) {
   return true;
 }
 
+std::optional<uint64_t> Tick::expiry_of(uint16_t db, std::string_view key) {
+  if (const auto partial = get_partial(db, key)) return key_expiry(partial->beginning());
+  const std::optional<RowView> row = get(db, key);
+  return row ? std::optional(key_expiry(*row)) : std::nullopt;
+}
+
 bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms) {
   if (expires_at_ms != 0 && expires_at_ms <= expiry_.now_ms()) return erase(db, key);
+  if (std::optional<PartialRow> partial = get_partial(db, key)) {
+    const RowView& row = partial->beginning();
+    const Version version = store_to_write().next_version(partial->place(), row);
+    const std::string_view kept = write_expiring_head(shared_, row, version, expires_at_ms, &buffer_);
+    partial->replace_beginning(buffer_.append(kept));
+    ++key_changes_;
+    return true;
+  }
   std::optional<RowView> row = get(db, key);
   if (!row) return false;
   if (layout_of(row->kind) == Layout::kLongString) {
@@ -106,28 +140,22 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
         .set_expiry(rows_.located(), expires_at_ms);
     return true;
   }
-  const Version version = store_.next_version(rows_.located());
   RowPlace& at = rows_.located();
-  if (is_collection(row->kind)) {
-    const ExpiringHead changed = expire_head(*row, version, expires_at_ms, shared_.has_copies());
+  const Version version = store_.next_version(at, *row);
+  if (is_collection(row->kind) || row->kind == RowKind::kString) {
+    const std::string_view kept = write_expiring_head(shared_, *row, version, expires_at_ms, &buffer_);
+    const Splice splice{0, at.row->value_bytes() - kept.size(), buffer_};
     // All elements stay, and so does their index.
-    replace_beginning(at, changed.head, changed.elements, at.row->memo());
+    store_to_write().splice_row(at, {&splice, 1}, {at.row->memo(), at.row->memo_room()});
+    ++key_changes_;
     return true;
   }
-  if (row->kind == RowKind::kString && !shared_.has_expiry_versions()) row->version = version;
   std::string payload;
   if (const Status set = set_row_expiry(&*row, version, expires_at_ms, &payload); !set.ok()) {
     rows_.fail(set);
     return false;
   }
-  if (!payload.empty()) {
-    write_key(at, *row);
-    return true;
-  }
-  const std::string_view kept = std::exchange(row->payload, {});
-  buffer_.clear();
-  encode_row(*row, &buffer_);
-  replace_beginning(at, buffer_, kept, {});
+  write_key(at, *row);
   return true;
 }
 

@@ -64,14 +64,14 @@ void expire(Call& call, TimeUnit unit, TimeBase base) {
   const std::optional<uint64_t> expires_at_ms = parse_expire_time(call, call.args[2], unit, base);
   if (!expires_at_ms) return;
   const std::string_view key = call.args[1];
-  const std::optional<RowView> row = call.tick.get(call.db(), key);
-  if (!row) {
+  const std::optional<uint64_t> current_ms = call.tick.expiry_of(call.db(), key);
+  if (!current_ms) {
     // Another node may have it yet.
     const bool past = *expires_at_ms <= call.tick.now_ms();
     if (past && condition.allows_deletion()) call.tick.erase(call.db(), key);
     return call.reply.integer(0);
   }
-  if (!condition.allows(key_expiry(*row), *expires_at_ms)) return call.reply.integer(0);
+  if (!condition.allows(*current_ms, *expires_at_ms)) return call.reply.integer(0);
   call.tick.set_expiry(call.db(), key, *expires_at_ms);  // deletes it when that time has come
   notify(call, kGenericEvent, *expires_at_ms <= call.tick.now_ms() ? "del" : "expire");
   call.reply.integer(1);
@@ -105,8 +105,7 @@ void pexpiretime_command(Call& call) {
 
 void persist_command(Call& call) {
   const std::string_view key = call.args[1];
-  const std::optional<RowView> row = call.tick.get(call.db(), key);
-  if (!row || key_expiry(*row) == 0) return call.reply.integer(0);
+  if (call.tick.expiry_of(call.db(), key).value_or(0) == 0) return call.reply.integer(0);
   call.tick.set_expiry(call.db(), key, 0);
   notify(call, kGenericEvent, "persist");
   call.reply.integer(1);

@@ -30,8 +30,10 @@ Result<std::vector<uint16_t>> order_in(const Overlay::Entry& entry, size_t datab
 
 const std::string& database_order_row_key() {
   static const std::string kRowKey = [] {
+    std::string key(kLibraryPrefix);
+    key.append(1, '\0').append("databases");
     std::string row_key;
-    encode_row_key(kLibraryDb, std::string(kLibraryPrefix) + '\0' + "databases", {}, &row_key);
+    encode_row_key(kLibraryDb, key, {}, &row_key);
     return row_key;
   }();
   return kRowKey;
