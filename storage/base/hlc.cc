@@ -4,31 +4,10 @@
 #include <cassert>
 
 namespace syntropy {
-namespace {
-
-HlcStamp stamp_at(uint64_t ms) { return hlc_stamp(std::min(ms, kHlcMaxMs), 0); }
-
-}  // namespace
 
 Hlc::Hlc(HlcStamp persisted_bound, const HlcOptions& options)
     : options_(options), last_(persisted_bound), bound_(persisted_bound) {
   assert(options.bound_ahead_ms >= 10);
-}
-
-std::optional<HlcStamp> Hlc::next(uint64_t wall_ms) {
-  if (last_ >= bound_) return std::nullopt;
-  const HlcStamp stamp = std::max(last_ + 1, stamp_at(wall_ms));
-  if (stamp > bound_) return std::nullopt;
-  return last_ = stamp;
-}
-
-std::optional<HlcStamp> Hlc::next_above(HlcStamp floor, uint64_t wall_ms) {
-  if (floor > last_) {
-    const bool followed = hlc_ms(floor) <= std::min(wall_ms, kHlcMaxMs) + options_.max_drift_ms;
-    if (!followed) return floor == UINT64_MAX ? floor : floor + 1;
-    last_ = floor;
-  }
-  return next(wall_ms);
 }
 
 bool Hlc::observe(HlcStamp remote, uint64_t wall_ms) {

@@ -31,6 +31,7 @@
 // (milliseconds since the Unix epoch; what is above 48 bits counts as the greatest such time).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -93,11 +94,30 @@ class Hlc {
   uint64_t worst_drift_ms() const { return worst_drift_ms_; }
 
  private:
+  static HlcStamp stamp_at(uint64_t ms) { return hlc_stamp(std::min(ms, kHlcMaxMs), 0); }
+
   const HlcOptions options_;
   HlcStamp last_;
   HlcStamp bound_;
   uint64_t refusals_ = 0;
   uint64_t worst_drift_ms_ = 0;
 };
+
+// Every write calls these two, so they are inline.
+inline std::optional<HlcStamp> Hlc::next(uint64_t wall_ms) {
+  if (last_ >= bound_) return std::nullopt;
+  const HlcStamp stamp = std::max(last_ + 1, stamp_at(wall_ms));
+  if (stamp > bound_) return std::nullopt;
+  return last_ = stamp;
+}
+
+inline std::optional<HlcStamp> Hlc::next_above(HlcStamp floor, uint64_t wall_ms) {
+  if (floor > last_) {
+    const bool followed = hlc_ms(floor) <= std::min(wall_ms, kHlcMaxMs) + options_.max_drift_ms;
+    if (!followed) return floor == UINT64_MAX ? floor : floor + 1;
+    last_ = floor;
+  }
+  return next(wall_ms);
+}
 
 }  // namespace syntropy

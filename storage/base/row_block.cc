@@ -84,7 +84,7 @@ RowRef RowBlock::make_spliced(Splices splices, NewMemo memo) const {
   return row;
 }
 
-RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
+RowRef RowBlock::make_partial(Splices splices, const NewMemo& memo) const {
   assert(!splices.empty());
   const bool copies_memo = memo.bytes.data() != this->memo().data();
   const size_t splices_offset = partial_offset(key_bytes_) + sizeof(Partial);
@@ -102,9 +102,10 @@ RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
     new (copies + i) Splice{splice.offset, splice.dropped, {added.end(), splice.added.size()}};
     added.write_bytes(splice.added);
   }
-  if (copies_memo) memo.bytes = {added.end(), memo.bytes.copy(added.end(), memo.bytes.size())};
+  const std::string_view memo_bytes(copies_memo ? added.end() : memo.bytes.data(), memo.bytes.size());
+  if (copies_memo) added.write_bytes(memo.bytes);
   new (block->at(partial_offset(key_bytes_)))
-      Partial{this, {copies, splices.size()}, slide_for(splices), footprint, memo};
+      Partial{this, {copies, splices.size()}, slide_for(splices), footprint, {memo_bytes, memo.room}};
   return RowRef::adopt(block);
 }
 

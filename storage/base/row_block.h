@@ -75,7 +75,7 @@ class RowBlock {
   RowRef make_spliced(Splices splices, NewMemo memo = {}) const;
   /// The same as a partial block, which copies the added bytes. It copies the memo too, unless that is
   /// the beginning of this block's own. This block must outlive it.
-  RowRef make_partial(Splices splices, NewMemo memo = {}) const;
+  RowRef make_partial(Splices splices, const NewMemo& memo = {}) const;
 
   /// What a ghost knows of its row's value.
   struct Original {
@@ -106,17 +106,6 @@ class RowBlock {
     const char* const first = bytes() + gap();
     const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
     for (size_t at = 64; at < end; at += 64) prefetch_line(first + at);
-  }
-  /// Asks the processor for what a push or a pop uses of a value of at least kMinPartialBytes: its first
-  /// lines and, if `both`, the lines around its end.
-  void prefetch_ends(bool both) const {
-    constexpr size_t kEndBytes = 3 * kCacheLineBytes;
-    const char* const first = draft();
-    for (size_t at = 0; at <= kEndBytes; at += kCacheLineBytes) prefetch_line(first + at);
-    if (!both) return;
-    const size_t end = std::min(value_bytes_ + kEndBytes, value_room() - gap());
-    for (size_t at = value_bytes_ - kEndBytes; at < end; at += kCacheLineBytes)
-      prefetch_line(first + at);
   }
   /// What it takes of the heap: allocators round sizes up.
   size_t footprint() const {
@@ -336,6 +325,8 @@ class RowRef {
     return *this;
   }
   [[gnu::always_inline]] ~RowRef() { release(); }
+
+  void swap(RowRef& other) noexcept { std::swap(block_, other.block_); }
 
   explicit operator bool() const { return block_ != nullptr; }
   const RowBlock* operator->() const { return block_; }

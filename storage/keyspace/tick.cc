@@ -210,11 +210,6 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
   return counts_.of(databases_.physical(db));
 }
 
-void Tick::warm(uint16_t db, std::string_view key, const ElementHint& hint) {
-  const std::optional<uint64_t> hash = store_.prefetcher().add(databases_.physical(db), key, hint);
-  if (hash) shared_.uses->prefetch(*hash);
-}
-
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   if (rows_.is_frozen()) return get_frozen(db, key);
   if (lock_ != Lock::kNone) return get_once(db, key);

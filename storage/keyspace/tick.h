@@ -106,9 +106,11 @@ class Tick {
 
   /// Keys that commands will soon look up, in their order: warm() notes them, and prefetch() fetches what
   /// the row cache holds of them into the processor's caches (storage/keyspace/cache/row_prefetcher.h).
-  void warm(uint16_t db, std::string_view key, const ElementHint& hint = {});
+  void warm(uint16_t db, std::string_view key, const ElementHint& hint = {}) {
+    store_.prefetcher().add(databases_.physical(db), key, hint);
+  }
   size_t warmed() { return store_.prefetcher().size(); }
-  void prefetch() { store_.prefetcher().run(); }
+  void prefetch() { store_.prefetcher().run(*shared_.uses); }
 
   /// Of several that run as one (EXEC) the next: what get() gave until now is no longer valid.
   void next_in_command() { rows_.unpin(); }

@@ -22,6 +22,7 @@ namespace {
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
   if (formats.held() == kNewestFormatLevel) return;
+  if (formats.held() >= kind_entry(RowKind::kPiece).level && peek_kind(row) == RowKind::kPiece) return;
   if (!is_stream_in_row(row)) {
     // Only a linked store writes other rows of a later level, and it has the list of sites before.
     if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
@@ -260,7 +261,7 @@ void TickStore::splice_row(RowPlace& at, Splices splices) {
   splice_row(at, splices, {{}, at.row->memo_room()});
 }
 
-void TickStore::splice_row(RowPlace& at, Splices splices, NewMemo memo) {
+void TickStore::splice_row(RowPlace& at, Splices splices, const NewMemo& memo) {
   const RowBlock& row = *at.row.get();
   const bool is_whole = row.value_bytes() < RowBlock::kMinPartialBytes;
   RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
@@ -287,10 +288,10 @@ bool TickStore::may_log_patch_of(const RowBlock& base, uint16_t physical_db) con
 
 // Whether the commit finds all that it needs in the leading bytes.
 bool TickStore::may_stay_partial(const RowPlace& at, const RowBlock& partial) const {
-  const RowView after = *decode_row(partial.leading_bytes());
-  if (!is_collection(after.kind)) return true;
-  return !has_expiring_elements(after) && !has_expiring_elements(*decode_row(at.row->value())) &&
-         !has_older_elements(after, databases_.flush_stamp(at.db));
+  if (!is_collection(peek_kind(partial.leading_bytes()))) return true;
+  const Result<RowView> after = decode_row(partial.leading_bytes());
+  return !has_expiring_elements(*after) && !has_expiring_elements(*decode_row(at.row->value())) &&
+         !has_older_elements(*after, databases_.flush_stamp(at.db));
 }
 
 void TickStore::write_encoded(RowPlace& at, std::string_view row) {

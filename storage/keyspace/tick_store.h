@@ -108,7 +108,7 @@ class TickStore {
   /// not known afterwards. The new row has no memo, but as much room for one as the old row.
   void splice_row(RowPlace& at, Splices splices);
   /// splice_row() for a caller that knows the new row's memo, or the room that it needs.
-  void splice_row(RowPlace& at, Splices splices, NewMemo memo);
+  void splice_row(RowPlace& at, Splices splices, const NewMemo& memo);
   /// write_encoded(), where no part lives or dies by the change.
   void write_head(RowPlace& at, std::string_view row);
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.

@@ -152,15 +152,13 @@ Result<int64_t> add_to_parsed(const RowView& row, RowKind kind, CounterEntry fir
 
 }  // namespace
 
-std::optional<int64_t> parse_integer(std::string_view text) {
-  if (text.empty()) return std::nullopt;
+bool counter_detail::read_integer(std::string_view text, int64_t* value) {
+  if (text.empty()) return false;
   const std::string_view digits = text.front() == '-' ? text.substr(1) : text;
-  if (digits.empty() || digits.front() < '0' || digits.front() > '9') return std::nullopt;
-  if (digits.front() == '0' && text.size() > 1) return std::nullopt;  // "00", "01" and "-0"
-  int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  if (digits.empty() || digits.front() < '0' || digits.front() > '9') return false;
+  if (digits.front() == '0' && text.size() > 1) return false;  // "00", "01" and "-0"
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *value);
+  return error == std::errc() && end == text.data() + text.size();
 }
 
 Result<Counter> parse_counter(const RowView& row) {

@@ -57,9 +57,19 @@ struct Counter {
   bool operator==(const Counter&) const = default;
 };
 
+namespace counter_detail {
+
+/// parse_integer() without an optional, which GCC returns through memory. False: it is no integer.
+bool read_integer(std::string_view text, int64_t* value);
+
+}  // namespace counter_detail
+
 /// The integer that `text` writes in its shortest decimal form (no sign but '-', no leading zeros,
 /// no blanks); nullopt when it isn't one or needs more than 64 bits.
-std::optional<int64_t> parse_integer(std::string_view text);
+inline std::optional<int64_t> parse_integer(std::string_view text) {
+  int64_t value = 0;
+  return counter_detail::read_integer(text, &value) ? std::optional(value) : std::nullopt;
+}
 
 /// The counter in a kCounter or integer kString row. kInvalidArgument when the row is a string that
 /// is no integer, or of another kind; kCorruption when the payload of a kCounter row is ill-formed.

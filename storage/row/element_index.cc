@@ -11,13 +11,10 @@
 #include "storage/base/sectioned_search.h"
 
 namespace syntropy {
-namespace {
 
-char fingerprint_of(std::string_view name) {
+char ElementIndex::fingerprint_of(std::string_view name) {
   return static_cast<char>(XXH3_64bits(name.data(), name.size()));
 }
-
-}  // namespace
 
 // Writes an index of `count` elements, from the first one on.
 class ElementIndex::Writer {
@@ -96,34 +93,20 @@ void ElementIndex::prefetch(uint32_t number) const {
   prefetch_line(&element.back());
 }
 
-void ElementIndex::prefetch(std::string_view name) const {
-  constexpr size_t kMaxElementBytes = 4 * kCacheLineBytes;  // other commands need the cache too
+// count() if there is none. GCC returns an optional number through memory, and the processor waits for it.
+uint32_t ElementIndex::number_of(std::string_view name) const {
   const std::string_view fingerprints(index_, count_);
   const char wanted = fingerprint_of(name);
+  // Among many elements several have the fingerprint. The waits for their memory overlap.
+  if (count_ > UINT8_MAX)
+    for_each_candidate(name, [](std::string_view element) { prefetch_line(element.data()); });
   for (size_t match = fingerprints.find(wanted); match < count_;
        match = fingerprints.find(wanted, match + 1)) {
-    const size_t begin = offset(static_cast<uint32_t>(match));
-    const size_t end = std::min(offset(static_cast<uint32_t>(match) + 1), begin + kMaxElementBytes);
-    for (size_t at = begin; at < end; at += kCacheLineBytes) prefetch_line(&elements_[at]);
-    prefetch_line(&elements_[end - 1]);
-  }
-}
-
-std::optional<uint32_t> ElementIndex::find(std::string_view name) const {
-  const std::string_view fingerprints(index_, count_);
-  const char wanted = fingerprint_of(name);
-  const size_t first = fingerprints.find(wanted);
-  // Among many elements several have the fingerprint. The waits for their memory overlap.
-  if (count_ > UINT8_MAX) {
-    for (size_t match = first; match < count_; match = fingerprints.find(wanted, match + 1))
-      prefetch_line(elements_.data() + offset(static_cast<uint32_t>(match)));
-  }
-  for (size_t match = first; match < count_; match = fingerprints.find(wanted, match + 1)) {
     const auto number = static_cast<uint32_t>(match);
     prefetch(number);
     if (equal_short(at(number).name, name)) return number;
   }
-  return std::nullopt;
+  return count_;
 }
 
 uint32_t ElementIndex::lower_bound(std::string_view name) const {

@@ -59,7 +59,10 @@ class ElementIndex {
 
   // Elements are numbered from 0 on, in the order of the row.
   /// The number of the element with that name, which may be a tombstone. nullopt: there is none.
-  std::optional<uint32_t> find(std::string_view name) const;
+  std::optional<uint32_t> find(std::string_view name) const {
+    const uint32_t number = number_of(name);
+    return number != count_ ? std::optional(number) : std::nullopt;
+  }
   /// The number of the first element whose name is not below `name`; count() if there is none.
   uint32_t lower_bound(std::string_view name) const;
   /// The same for a name that no element has. It is quickest at the two ends, where a list grows.
@@ -72,8 +75,9 @@ class ElementIndex {
   ElementView at(uint32_t number) const;
   /// Asks the processor for all of an element.
   void prefetch(uint32_t number) const;
-  /// Asks the processor for the elements that find() would read. Reads only the index.
-  void prefetch(std::string_view name) const;
+  /// Shows `visit` the encoded elements that may have that name. Reads only the index.
+  template <typename Visit>
+  void for_each_candidate(std::string_view name, Visit visit) const;
 
   /// The index of the row after an edit: the bytes of this one, or new ones in `out`. Empty: the new row
   /// doesn't suit. The splices are those of a RowTaker (collection_edit.h), and leave `count` elements.
@@ -88,9 +92,11 @@ class ElementIndex {
  private:
   class Writer;
 
+  static char fingerprint_of(std::string_view name);
   const char* offset_bytes(uint32_t number) const {
     return index_ + count_ + number * sizeof(uint16_t);
   }
+  uint32_t number_of(std::string_view name) const;
   uint32_t number_at(size_t begin, uint32_t from) const;
   bool keeps_layout(size_t begin, const Splice& splice) const;
   uint32_t search(std::string_view name) const;
@@ -100,6 +106,17 @@ class ElementIndex {
   uint32_t count_ = 0;
   uint32_t near_ = 0;
 };
+
+template <typename Visit>
+void ElementIndex::for_each_candidate(std::string_view name, Visit visit) const {
+  const std::string_view fingerprints(index_, count_);
+  const char wanted = fingerprint_of(name);
+  for (size_t match = fingerprints.find(wanted); match < count_;
+       match = fingerprints.find(wanted, match + 1)) {
+    const auto number = static_cast<uint32_t>(match);
+    visit(elements_.substr(offset(number), offset(number + 1) - offset(number)));
+  }
+}
 
 template <typename Kept, typename Added>
 void ElementIndex::walk_edit(Splices splices, Kept kept, Added added) const {

@@ -167,7 +167,6 @@ void set_part_row_key(std::string_view first_row_key, RowKind kind, std::string_
 
 void write_first_row_key(char* to, uint16_t db, std::string_view key) {
   assert(key.size() <= UINT32_MAX);
-  // The key comes first. The caller hashes the row key next, and bytes just written are slow to read.
   ByteWriter writer(to + kPositionBytes);
   writer.write_varint(key.size());
   writer.write_bytes(key);

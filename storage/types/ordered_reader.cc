@@ -30,7 +30,9 @@ OrderedReader::OrderedReader(Tick& tick, uint16_t db, std::string_view key, RowK
 }
 
 void OrderedReader::open(const StoredValue& value) {
-  owner_ = {value.physical_db, value.key, value.row.kind};
+  owner_.db = value.physical_db;
+  owner_.key = value.key;
+  owner_.kind = value.row.kind;
   if (is_spread(value.row)) {
     parts_.emplace(tick_.store(), owner_);
   } else {

@@ -138,7 +138,7 @@ bool DirtySet::try_in_place(BlockChange& change, uint64_t sequence, bool is_in_t
     return false;
   stored.take_value_of(*change.current.get());
   stored.set_log_place(sequence, stored.log_number());
-  std::swap(change.base, change.current);
+  change.base.swap(change.current);
   change.is_in_place = true;
   return true;
 }

@@ -68,12 +68,14 @@ struct alignas(64) RowCache::Shard {
     return nullptr;
   }
 
-  // Takes the lock. Asks for the block of the first way that may hold the row, if any.
-  void prefetch_row(uint64_t hash) {
+  // Takes the lock. A copy of the first way that may hold the row, or an empty way. The copy has no
+  // reference to its block, so it is good only for prefetching.
+  Way likely_way(uint64_t hash) {
     const std::lock_guard lock(mutex);
     for (const Way& way : sets.set_of(hash).ways) {
-      if (way.may_hold(hash)) return way.prefetch();
+      if (way.may_hold(hash)) return way;
     }
+    return {};
   }
 
   // Looks into no block, whose memory may be far away.
@@ -280,12 +282,23 @@ void RowCache::begin_empty() {
   }
 }
 
+// A prefetch holds the processor up until its address is translated. Those waits overlap only in a loop
+// that does nothing else.
 void RowCache::prefetch(std::span<const uint64_t> hashes) {
-  for (const uint64_t hash : hashes) shard_of(hash).sets.prefetch(hash);
-  for (const uint64_t hash : hashes) shard_of(hash).prefetch_row(hash);
+  constexpr size_t kGroupRows = 32;
+  std::array<Way, kGroupRows> ways;
+  for (size_t first = 0; first < hashes.size(); first += kGroupRows) {
+    const auto group = hashes.subspan(first, std::min(kGroupRows, hashes.size() - first));
+    for (const uint64_t hash : group) shard_of(hash).sets.prefetch(hash);
+    size_t found = 0;
+    for (const uint64_t hash : group) {
+      ways[found] = shard_of(hash).likely_way(hash);
+      found += ways[found].empty() ? 0 : 1;
+    }
+    for (const Way& way : std::span(ways).first(found)) prefetch_line(way.block());
+    for (const Way& way : std::span(ways).first(found)) way.prefetch();
+  }
 }
-
-void RowCache::prefetch_block(uint64_t hash) { shard_of(hash).prefetch_row(hash); }
 
 void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
   const Shard& shard = shard_of(hash);

@@ -107,8 +107,6 @@ class RowCache {
   void prefetch(std::span<const uint64_t> hashes);
   /// The same for a commit of the key, which needs less. `is_new`: there is no such row yet.
   void prefetch_place(uint64_t hash, bool is_new) const;
-  /// The second half of prefetch(), for a caller that has called prefetch_place() a while before.
-  void prefetch_block(uint64_t hash);
 
   /// For the writer: the block that is held, if any. Counts as no use.
   RowRef peek(uint64_t hash, std::string_view key);

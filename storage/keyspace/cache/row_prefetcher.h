@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "storage/keyspace/cache/element_hint.h"
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/cache/row_cache.h"
 #include "storage/row/row.h"
 
@@ -44,13 +45,13 @@ class RowPrefetcher {
   /// `cache` must outlive this.
   explicit RowPrefetcher(RowCache& cache) : cache_(cache) {}
 
-  /// Notes a key for the next run(), takes step 1, and returns the hash of its row key. It copies the key
-  /// and the hint's name. nullopt: the key is left out, or asks for nothing that the key before it doesn't.
-  std::optional<uint64_t> add(uint16_t physical_db, std::string_view key, const ElementHint& hint);
+  /// Notes a key for the next run(). It copies the key and the hint's name. It leaves out a key that asks
+  /// for nothing more than the key before it.
+  void add(uint16_t physical_db, std::string_view key, const ElementHint& hint);
   /// How many keys were noted since the last run().
   size_t size() const { return has_run_ ? 0 : targets_.size(); }
-  /// Takes the other steps for those keys.
-  void run();
+  /// Takes the steps for those keys, and asks for their places in `uses`.
+  void run(const KeyUses& uses);
 
   /// For commands that come in the order of add(), and may pass over a few keys. nullopt: the key is
   /// not among the next ones.
@@ -68,6 +69,11 @@ class RowPrefetcher {
     ElementHint::What what = ElementHint::What::kNone;
     bool is_repeated = false;  // the target before it has the same key
   };
+  // Memory to ask for. Its block may have been freed by then, which does no harm.
+  struct Stretch {
+    uintptr_t begin = 0;
+    uintptr_t end = 0;
+  };
   struct PieceByte {
     uint64_t hash = 0;  // of the piece's row key
     size_t offset = 0;  // in the piece
@@ -80,7 +86,9 @@ class RowPrefetcher {
     return {bytes_.data() + target.name_at, target.name_bytes};
   }
   void follow_hint(const Target& target);
-  void prefetch_elements(const Target& target, const RowBlock& block, const RowView& row) const;
+  void add_stretch(std::string_view bytes);
+  void add_elements(const Target& target, const RowBlock& block, const RowView& row);
+  void prefetch_stretches();
   void add_parts(const Target& target, RowKind kind);
   uint64_t add_record(std::string_view key);
   uint64_t add_part(const Target& target, RowKind kind, std::string_view name);
@@ -93,7 +101,8 @@ class RowPrefetcher {
   size_t taken_ = 0;      // take() has passed so many targets
 
   // Within run().
-  std::vector<uint64_t> records_;  // the hashes for step 4
+  std::vector<uint64_t> hashes_;  // of the rows and records for the next step
+  std::vector<Stretch> stretches_;
   std::vector<PieceByte> piece_bytes_;
   std::string record_key_;
 };
