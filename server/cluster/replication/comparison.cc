@@ -111,12 +111,11 @@ void ComparisonAsker::collect(ReplicationSessionId session, TimeMs now,
 
 ComparisonAnswerer::ComparisonAnswerer(uint64_t round, std::shared_ptr<RowAnswers> rows,
                                        bool told_flushes, const CompareRate& rate,
-                                       const StreamOptions& options, ReplyPacking packing)
+                                       const StreamOptions& options)
     : round_(round),
       rows_(std::move(rows)),
       replies_(0, options),
       rate_(rate),
-      packing_(packing),
       freeze_at_(told_flushes ? UINT64_MAX : 0) {}
 
 Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::hear(std::string_view what) {
@@ -130,7 +129,7 @@ Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::hear(std::st
   }
   if (frozen_ && (kind == kRequest || kind == kPurges)) {
     const auto work = kind == kRequest ? Work::Kind::kAnswer : Work::Kind::kPurge;
-    return std::optional(Work{rows_, work, std::string(in.rest()), packing_});
+    return std::optional(Work{rows_, work, std::string(in.rest())});
   }
   if (kind == kEnd || kind == kMissed) {
     end_.emplace(End()).missed = kind == kMissed;

@@ -106,7 +106,7 @@ class ComparisonAnswerer {
     std::shared_ptr<RowAnswers> rows;
     Kind kind = Kind::kAnswer;
     std::string bytes;  // the replica's flushes; a request; what it has purged
-    ReplyPacking packing = ReplyPacking::kNone;
+    ReplyPacking packing = ReplyPacking::kLzf;  // of an answer; every version reads this one
   };
   struct End {
     bool missed = false;  // it could not be begun
@@ -116,8 +116,7 @@ class ComparisonAnswerer {
   /// `told_flushes`: rows are frozen once the replica has told its flush stamps; else at once.
   /// `rate`: of replies, packed as they may be.
   ComparisonAnswerer(uint64_t round, std::shared_ptr<RowAnswers> rows, bool told_flushes,
-                     const CompareRate& rate, const StreamOptions& options,
-                     ReplyPacking packing = ReplyPacking::kLzf);
+                     const CompareRate& rate, const StreamOptions& options);
 
   uint64_t round() const { return round_; }
   /// Null before they are frozen, and after the end.
@@ -143,7 +142,6 @@ class ComparisonAnswerer {
   StreamSender replies_;
   RecordReceiver asks_{0};
   const CompareRate rate_;
-  const ReplyPacking packing_;
   uint64_t rows_read_ = 0;  // for answers that were paid for
   TimeMs work_at_ = 0;      // when the last began
   TimeMs answer_at_ = 0;    // not before

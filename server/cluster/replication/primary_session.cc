@@ -124,9 +124,8 @@ void PrimarySession::begin() {
   reader_.reset();
   whole_rows_ = std::make_unique<WholeRows>(log_);  // before the rows are frozen
   state_ = State::kCopying;
-  const auto packing = rows_.allows(FormatLevel::kPatches) ? ReplyPacking::kLz4 : ReplyPacking::kLzf;
   answerer_.emplace(kCopyRound, rows_.answers(RowSender()), /*told_flushes=*/false,
-                    options_.compare_rate, options_.stream, packing);
+                    options_.compare_rate, options_.stream);
 }
 
 // What the replica owes or has handed over is in the log by now, so later patches find their bases.
@@ -302,6 +301,9 @@ void PrimarySession::work_on_comparison(TimeMs now, Ready* ready) {
     round = answerer_->round();
     Result<std::optional<ComparisonAnswerer::Work>> work = answerer_->take_work(now);
     if (!work.ok()) return close(std::string(work.status().message()));
+    // Asked for each reply: a copy often begins before gossip has brought a new replica's level.
+    if (*work && round == kCopyRound && rows_.allows(FormatLevel::kPatches))
+      (*work)->packing = ReplyPacking::kLz4;
     ready->answer = std::move(*work);
     ready->answer_changes = round != kCopyRound;
     answerer_->collect(session_, now, &ready->send);

@@ -162,6 +162,30 @@ TEST_F(Patches, AnOlderVersionIsSentNone) {
   EXPECT_GT(change(primary_), kValueBytes);
 }
 
+// The newest packing among the replies of a comparison.
+ReplyPacking packing_of(std::string_view replies) {
+  char highest = 0;
+  for (; !replies.empty(); replies.remove_prefix(*log_record_size(replies)))
+    highest = std::max(highest, replies[kLogRecordHeaderBytes + 1]);
+  return static_cast<ReplyPacking>(highest);
+}
+
+TEST_F(Patches, ACopyChangesToLz4WhenTheReplicasLevelBecomesKnown) {
+  FormatGate& formats = primary_.keyspace->formats();
+  formats.set_limit(FormatLevel::kSites, "a node that has just been met");
+  disconnect();
+  outrun_backlog();
+  std::string replies;
+  loses_ = [&](const PrimaryMessage& message) {
+    if (std::holds_alternative<Begin>(message)) formats.set_limit(FormatLevel::kPatches, "");
+    if (const auto* reply = std::get_if<Reply>(&message)) replies += reply->piece.bytes;
+    return false;
+  };
+  expect_equal_without_a_miss();
+  EXPECT_EQ(packing_of(replies), ReplyPacking::kLz4);
+  loses_ = nullptr;
+}
+
 TEST_F(Patches, AnOlderVersionGetsRepliesInLzf) {
   for (const FormatLevel level : {FormatLevel::kSites, FormatLevel::kPatches}) {
     primary_.keyspace->formats().set_limit(level, "an older node");
@@ -173,10 +197,7 @@ TEST_F(Patches, AnOlderVersionGetsRepliesInLzf) {
       return false;
     };
     expect_equal_without_a_miss();
-    char highest = 0;
-    for (std::string_view rest = replies; !rest.empty(); rest.remove_prefix(*log_record_size(rest)))
-      highest = std::max(highest, rest[kLogRecordHeaderBytes + 1]);
-    EXPECT_EQ(static_cast<ReplyPacking>(highest),
+    EXPECT_EQ(packing_of(replies),
               level == FormatLevel::kSites ? ReplyPacking::kLzf : ReplyPacking::kLz4);
     loses_ = nullptr;
   }
