@@ -35,16 +35,17 @@ Status write_held_level(Engine& engine, FormatLevel level) {
 }  // namespace
 
 FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) {
-  if (is_site_row(row_key)) return FormatLevel::kSites;
-  if (is_library_row(row_key))
+  if (is_library_row(row_key)) {
+    if (is_site_row(row_key)) return FormatLevel::kSites;
     return holds_code(row_key) ? FormatLevel::kAllTypes : FormatLevel::kTerms;
+  }
   if (is_stream_in_row(row)) return FormatLevel::kPatches;
-  const RowView decoded = *decode_row(row);
-  if (has_expiry_versions(decoded)) return FormatLevel::kTerms;
-  if (!has_subkey(row_key)) return kind_entry(decoded.kind).level;
+  const Result<RowView> decoded = decode_row(row);
+  if (has_expiry_versions(*decoded)) return FormatLevel::kTerms;
+  if (!has_subkey(row_key)) return kind_entry(decoded->kind).level;
   const RowKind owner = kind_of_owner(row_key);
   if (owner != RowKind::kStream) return kind_entry(owner).level;
-  return stream_element_level(name_of(*decode_row_key(row_key)), decoded);
+  return stream_element_level(name_of(*decode_row_key(row_key)), *decoded);
 }
 
 Status FormatGate::load(Engine& engine, FormatLevel min_level) {

@@ -22,7 +22,6 @@ namespace {
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
   if (formats.held() == kNewestFormatLevel) return;
-  if (formats.held() >= kind_entry(RowKind::kPiece).level && peek_kind(row) == RowKind::kPiece) return;
   if (!is_stream_in_row(row)) {
     // Only a linked store writes other rows of a later level, and it has the list of sites before.
     if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
@@ -86,12 +85,16 @@ Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {
     return &last;
   const Result<RowKeyView> key = decode_row_key(row_key);
   if (!key.ok()) return key.status();
-  if (key->db >= shared_.databases.count && !is_library_row(row_key)) {
-    return Status::invalid_argument("a row of database " + std::to_string(key->db) +
+  return locate_given(*key, row_key);
+}
+
+Result<RowPlace*> TickStore::locate_given(const RowKeyView& key, std::string_view row_key) {
+  if (key.db >= shared_.databases.count && !is_library_row(row_key)) {
+    return Status::invalid_argument("a row of database " + std::to_string(key.db) +
                                     ", of which this node has " +
                                     std::to_string(shared_.databases.count));
   }
-  RowPlace& at = rows_.locate(key->db, row_key);
+  RowPlace& at = rows_.locate(key.db, row_key);
   if (!at.known) return rows_.outcome();
   return &at;
 }

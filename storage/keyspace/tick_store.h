@@ -56,6 +56,8 @@ class TickStore {
   /// The row at a key that another node names. kCorruption: it is no row key. kInvalidArgument: of a
   /// database above ours. Otherwise errors as TickRows::outcome().
   Result<RowPlace*> locate_given(std::string_view row_key);
+  /// locate_given() for a caller that has decoded the row key, and so checked it.
+  Result<RowPlace*> locate_given(const RowKeyView& key, std::string_view row_key);
 
   /// Whether clients see a first row.
   bool live(const RowView& row, uint16_t physical_db, std::string_view row_key);

@@ -162,7 +162,7 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   if (checked.ok()) checked = check_stamp(*newest_stamp_of(*row), "row");
   if (checked.ok() && is_library_row(row_key)) checked = check_library_row(row_key, *row);
   if (!checked.ok()) return checked;
-  if (const Result<RowPlace*> at = store_.locate_given(row_key); !at.ok()) return at.status();
+  if (const Result<RowPlace*> at = store_.locate_given(*key, row_key); !at.ok()) return at.status();
   // Rows that a flush has killed are gone for good wherever its stamp is known.
   if (row->version.stamp <= databases_.flush_stamp(key->db)) return false;
 
@@ -247,9 +247,10 @@ bool RowMerger::take_successor(std::string_view row_key, std::string_view row_va
 // Elements of a collection that a flush has killed go as well. The result may point into `buffer`.
 std::string_view RowMerger::without_flushed(std::string_view row, uint16_t physical_db,
                                             std::string* buffer) const {
+  if (!is_collection(peek_kind(row))) return row;
   const RowView whole = *decode_row(row);
   const HlcStamp flushed = databases_.flush_stamp(physical_db);
-  if (!is_collection(whole.kind) || !has_older_elements(whole, flushed)) return row;
+  if (!has_older_elements(whole, flushed)) return row;
   clear_collection(whole, all_up_to(flushed), buffer);
   return *buffer;
 }

@@ -38,7 +38,8 @@ class CacheWay {
   }
 
   bool empty() const { return word_ == 0; }
-  bool may_hold(uint64_t hash) const { return word_ != 0 && ((word_ ^ hash) & kTag) == 0; }
+  // The tag comes first: the processor can't foresee which ways are empty.
+  bool may_hold(uint64_t hash) const { return ((word_ ^ hash) & kTag) == 0 && word_ != 0; }
   // NOLINTNEXTLINE(performance-no-int-to-ptr): the address shares its word with the tag and the flags
   RowBlock* block() const { return reinterpret_cast<RowBlock*>(word_ & kAddress); }
   bool holds(const RowRef& row) const { return block() == row.get(); }
@@ -100,9 +101,12 @@ class CacheSets {
   size_t size() const { return size_.load(std::memory_order_acquire); }
   Set& operator[](size_t index) { return *address_of(index); }
   Set& set_of(uint64_t hash) { return *address_of(index_of(hash)); }
-  /// Asks the processor for that way's line. During a split it may be the wrong one, which does no harm.
-  void prefetch(uint64_t hash, size_t way = 0) const {
-    prefetch_line(&address_of(index_of(hash))->ways[way]);
+  /// Asks the processor for both lines of the set: the search for a new key reads them. During a split it
+  /// may be the wrong set, which does no harm.
+  void prefetch(uint64_t hash) const {
+    const Set* const set = address_of(index_of(hash));
+    prefetch_line(&set->ways.front());
+    prefetch_line(&set->ways.back());
   }
 
   /// Before a row is added to so many. Adds kSplitsPerStep sets, or none. Ways may move.

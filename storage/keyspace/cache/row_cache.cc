@@ -300,11 +300,7 @@ void RowCache::prefetch(std::span<const uint64_t> hashes) {
   }
 }
 
-void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
-  const Shard& shard = shard_of(hash);
-  shard.sets.prefetch(hash);
-  if (is_new) shard.sets.prefetch(hash, kWays - 1);  // all ways are searched in vain
-}
+void RowCache::prefetch_place(uint64_t hash) const { shard_of(hash).sets.prefetch(hash); }
 
 void RowCache::fill(const RowRef& row, uint32_t generation) {
   Shard& shard = shard_of(row->hash());

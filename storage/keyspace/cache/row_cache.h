@@ -105,8 +105,8 @@ class RowCache {
   /// Asks the processor for the memory in which the rows lie, so that lookups soon after don't wait
   /// for one line after the other.
   void prefetch(std::span<const uint64_t> hashes);
-  /// The same for a commit of the key, which needs less. `is_new`: there is no such row yet.
-  void prefetch_place(uint64_t hash, bool is_new) const;
+  /// The same for a commit of the key, which needs less.
+  void prefetch_place(uint64_t hash) const;
 
   /// For the writer: the block that is held, if any. Counts as no use.
   RowRef peek(uint64_t hash, std::string_view key);

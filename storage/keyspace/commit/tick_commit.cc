@@ -301,7 +301,7 @@ void TickCommit::note_slots(SlotOffsets& offsets) const {
 void TickCommit::hide_rows() {
   RowCache& cache = shared_.cache;
   for_each_cached([&](Overlay::Entry& entry) {
-    if (!entry.base) cache.prefetch_place(entry.current->hash(), /*is_new=*/true);
+    if (!entry.base) cache.prefetch_place(entry.current->hash());
   });
   for_each_cached([&](Overlay::Entry& entry) {
     cache.begin_commit(entry.current->hash(), entry.current->key(), entry.base);
@@ -313,7 +313,7 @@ void TickCommit::show_rows() {
   // What is replaced is freed soon: its memory is asked for meanwhile.
   for_each_cached([&](Overlay::Entry& entry) {
     if (entry.is_in_place) return;
-    cache.prefetch_place(entry.current->hash(), !entry.base);
+    cache.prefetch_place(entry.current->hash());
     prefetch_line_to_write(entry.base.get());
   });
   for_each_cached([&](Overlay::Entry& entry) {
