@@ -110,7 +110,7 @@ class Tick {
     store_.prefetcher().add(databases_.physical(db), key, hint);
   }
   size_t warmed() { return store_.prefetcher().size(); }
-  void prefetch() { store_.prefetcher().run(*shared_.uses); }
+  void prefetch() { store_.prefetcher().run(*shared_.uses, shared_.parts.any); }
 
   /// Of several that run as one (EXEC) the next: what get() gave until now is no longer valid.
   void next_in_command() { rows_.unpin(); }

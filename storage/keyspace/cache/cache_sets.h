@@ -28,11 +28,10 @@ class CacheWay {
   CacheWay(uint64_t hash, RowRef row) : word_(hash & kTag) {
     // A reader of a row with a memo needs the memo, and at first little of the value.
     const size_t start = reinterpret_cast<uintptr_t>(row.get()) % kLine;
-    const bool has_memo = row->memo_room() != 0;
+    set(kHasMemo, row->memo_room() != 0);
     const size_t bytes =
-        has_memo ? row->memo_room() : start + row->footprint() - row->front_bytes();
+        has_memo() ? row->memo_room() : start + row->footprint() - row->front_bytes();
     word_ |= std::min<size_t>((bytes - 1) / (2 * kLine), kLinePairs >> 1) << 1;
-    set(kHasMemo, has_memo);
     row->set_cached(RowBlock::Cached::kShown);
     word_ |= reinterpret_cast<uintptr_t>(row.detach());
   }
@@ -50,12 +49,12 @@ class CacheWay {
     return row;
   }
 
+  bool has_memo() const { return (word_ & kHasMemo) != 0; }
   void prefetch() const {
     const size_t lines = (word_ & kLinePairs) + 2;
-    const bool has_memo = (word_ & kHasMemo) != 0;
     const uintptr_t address = word_ & kAddress;
-    const uintptr_t end = address + (has_memo ? kLinesBehindMemo : lines) * kLine;
-    for (uintptr_t at = address - (has_memo ? lines * kLine : 0); at < end; at += kLine) {
+    const uintptr_t end = address + (has_memo() ? kLinesBehindMemo : lines) * kLine;
+    for (uintptr_t at = address - (has_memo() ? lines * kLine : 0); at < end; at += kLine) {
       // NOLINTNEXTLINE(performance-no-int-to-ptr): the first line may lie before the block's memory
       prefetch_line(reinterpret_cast<const void*>(at));
     }

@@ -68,14 +68,16 @@ struct alignas(64) RowCache::Shard {
     return nullptr;
   }
 
-  // Takes the lock. A copy of the first way that may hold the row, or an empty way. The copy has no
-  // reference to its block, so it is good only for prefetching.
-  Way likely_way(uint64_t hash) {
+  // Takes the lock. Asks for the block of the first way that may hold the row, if any. Returns whether
+  // that block has room for a memo.
+  bool prefetch_row(uint64_t hash) {
     const std::lock_guard lock(mutex);
     for (const Way& way : sets.set_of(hash).ways) {
-      if (way.may_hold(hash)) return way;
+      if (!way.may_hold(hash)) continue;
+      way.prefetch();
+      return way.has_memo();
     }
-    return {};
+    return false;
   }
 
   // Looks into no block, whose memory may be far away.
@@ -282,22 +284,11 @@ void RowCache::begin_empty() {
   }
 }
 
-// A prefetch holds the processor up until its address is translated. Those waits overlap only in a loop
-// that does nothing else.
-void RowCache::prefetch(std::span<const uint64_t> hashes) {
-  constexpr size_t kGroupRows = 32;
-  std::array<Way, kGroupRows> ways;
-  for (size_t first = 0; first < hashes.size(); first += kGroupRows) {
-    const auto group = hashes.subspan(first, std::min(kGroupRows, hashes.size() - first));
-    for (const uint64_t hash : group) shard_of(hash).sets.prefetch(hash);
-    size_t found = 0;
-    for (const uint64_t hash : group) {
-      ways[found] = shard_of(hash).likely_way(hash);
-      found += ways[found].empty() ? 0 : 1;
-    }
-    for (const Way& way : std::span(ways).first(found)) prefetch_line(way.block());
-    for (const Way& way : std::span(ways).first(found)) way.prefetch();
-  }
+bool RowCache::prefetch(std::span<const uint64_t> hashes) {
+  for (const uint64_t hash : hashes) shard_of(hash).sets.prefetch(hash);
+  bool has_memo = false;
+  for (const uint64_t hash : hashes) has_memo |= shard_of(hash).prefetch_row(hash);
+  return has_memo;
 }
 
 void RowCache::prefetch_place(uint64_t hash) const { shard_of(hash).sets.prefetch(hash); }

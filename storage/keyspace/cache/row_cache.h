@@ -103,8 +103,8 @@ class RowCache {
   void drop_ghosts();
 
   /// Asks the processor for the memory in which the rows lie, so that lookups soon after don't wait
-  /// for one line after the other.
-  void prefetch(std::span<const uint64_t> hashes);
+  /// for one line after the other. Returns whether one of the rows seems to have room for a memo.
+  bool prefetch(std::span<const uint64_t> hashes);
   /// The same for a commit of the key, which needs less.
   void prefetch_place(uint64_t hash) const;
 

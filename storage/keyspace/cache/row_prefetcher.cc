@@ -14,9 +14,14 @@
 namespace syntropy {
 namespace {
 
-// So much is fetched of an element, and of a row without an index. Other commands need the cache too.
-constexpr size_t kElementBytes = 3 * kCacheLineBytes;
-constexpr size_t kShortRowBytes = 1024;
+// So much is fetched of an element. Other commands need the processor's cache too.
+constexpr size_t kPrefetchedBytes = 3 * kCacheLineBytes;
+
+void prefetch_beginning(std::string_view bytes) {
+  bytes = bytes.substr(0, kPrefetchedBytes);
+  for (size_t at = 0; at < bytes.size(); at += kCacheLineBytes) prefetch_line(&bytes[at]);
+  if (!bytes.empty()) prefetch_line(&bytes.back());
+}
 
 }  // namespace
 
@@ -51,7 +56,7 @@ void RowPrefetcher::add(uint16_t physical_db, std::string_view key, const Elemen
   used_bytes_ = end;
 }
 
-void RowPrefetcher::run(const KeyUses& uses) {
+void RowPrefetcher::run(const KeyUses& uses, bool may_have_parts) {
   if (std::exchange(has_run_, true)) return;
   // Not in add(), because bytes that were just written are slow to read.
   hashes_.clear();
@@ -60,40 +65,21 @@ void RowPrefetcher::run(const KeyUses& uses) {
     if (!target.is_repeated) hashes_.push_back(XXH3_64bits(row_key.data(), row_key.size()));
     target.hash = hashes_.back();
   }
-  cache_.prefetch(hashes_);
+  const bool has_long_rows = cache_.prefetch(hashes_);
   for (const uint64_t hash : hashes_) uses.prefetch(hash);
-  if (targets_.size() < kMinHintedKeys) return;
+  if (targets_.size() < kMinHintedKeys || (!has_long_rows && !may_have_parts)) return;
 
   hashes_.clear();
   piece_bytes_.clear();
   for (const Target& target : targets_) {
     if (target.what != ElementHint::What::kNone) follow_hint(target);
   }
-  if (!hashes_.empty()) cache_.prefetch(hashes_);
+  cache_.prefetch(hashes_);
   for (const PieceByte& byte : piece_bytes_) {
     const RowRef piece = cache_.peek_shown(byte.hash);
     const size_t offset = kPieceHeaderBytes + byte.offset;
-    if (piece && offset < piece->value_bytes()) add_stretch(piece->value().substr(offset, 1));
+    if (piece && offset < piece->value_bytes()) prefetch_line(&piece->value()[offset]);
   }
-  prefetch_stretches();
-}
-
-void RowPrefetcher::add_stretch(std::string_view bytes) {
-  Stretch& stretch = stretches_.emplace_back();
-  stretch.begin = reinterpret_cast<uintptr_t>(bytes.data());
-  stretch.end = stretch.begin + bytes.size();
-}
-
-// The first lines come first, for the reason that RowCache::prefetch() gives.
-void RowPrefetcher::prefetch_stretches() {
-  // NOLINTNEXTLINE(performance-no-int-to-ptr): nothing is read there
-  const auto prefetch_at = [](uintptr_t at) { prefetch_line(reinterpret_cast<const void*>(at)); };
-  for (const Stretch& stretch : stretches_) prefetch_at(stretch.begin);
-  for (const auto& [begin, end] : stretches_) {
-    for (uintptr_t at = (begin | (kCacheLineBytes - 1)) + 1; at < end; at += kCacheLineBytes)
-      prefetch_at(at);
-  }
-  stretches_.clear();
 }
 
 std::optional<RowPrefetcher::HashedKey> RowPrefetcher::take(uint16_t physical_db,
@@ -118,28 +104,18 @@ void RowPrefetcher::follow_hint(const Target& target) {
   const std::string_view value = block->value();
   // A value that has slid lies beyond the lines of step 2. To decode it here would be to wait for it.
   const bool wants_end = target.what == ElementHint::What::kEnds;
-  if ((wants_end || target.what == ElementHint::What::kFirst) && value.size() > kShortRowBytes) {
-    add_stretch(value.substr(0, kElementBytes));
-    if (!wants_end) return;
-    add_stretch(value.substr(value.size() - kElementBytes));
-    stretches_.back().end += kElementBytes;  // a push writes there
+  if ((wants_end || target.what == ElementHint::What::kFirst) &&
+      value.size() >= ElementIndex::kMinBytes) {
+    prefetch_beginning(value);
+    if (wants_end) prefetch_beginning(value.substr(value.size() - kPrefetchedBytes));
     return;
   }
   const Result<RowView> row = decode_row(value);
   if (!row.ok()) return;
   if (has_parts(*row)) return add_parts(target, row->kind);
-  if (is_collection(row->kind)) return add_elements(target, *block.get(), *row);
-  if (target.offset < row->payload.size()) add_stretch(row->payload.substr(target.offset, 1));
-}
-
-// Only a checked row has a memo.
-void RowPrefetcher::add_elements(const Target& target, const RowBlock& block, const RowView& row) {
-  if (block.memo().empty()) return add_stretch(row.payload.substr(0, kShortRowBytes));
-  const ElementIndex index = kept_index(&block, encoded_elements(row), element_count(row));
-  if (!index) return;
-  index.for_each_candidate(name_of(target), [&](std::string_view element) {
-    add_stretch(element.substr(0, kElementBytes));
-  });
+  if (!is_collection(row->kind) || block->memo().empty()) return;  // only a checked row has a memo
+  if (const ElementIndex index = kept_index(block.get(), encoded_elements(*row), element_count(*row)))
+    index.for_each_candidate(name_of(target), prefetch_beginning);
 }
 
 void RowPrefetcher::add_parts(const Target& target, RowKind kind) {

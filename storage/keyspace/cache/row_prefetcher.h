@@ -50,8 +50,8 @@ class RowPrefetcher {
   void add(uint16_t physical_db, std::string_view key, const ElementHint& hint);
   /// How many keys were noted since the last run().
   size_t size() const { return has_run_ ? 0 : targets_.size(); }
-  /// Takes the steps for those keys, and asks for their places in `uses`.
-  void run(const KeyUses& uses);
+  /// Takes the steps for those keys, and asks for their places in `uses`. `may_have_parts`: of the store.
+  void run(const KeyUses& uses, bool may_have_parts);
 
   /// For commands that come in the order of add(), and may pass over a few keys. nullopt: the key is
   /// not among the next ones.
@@ -69,11 +69,6 @@ class RowPrefetcher {
     ElementHint::What what = ElementHint::What::kNone;
     bool is_repeated = false;  // the target before it has the same key
   };
-  // Memory to ask for. Its block may have been freed by then, which does no harm.
-  struct Stretch {
-    uintptr_t begin = 0;
-    uintptr_t end = 0;
-  };
   struct PieceByte {
     uint64_t hash = 0;  // of the piece's row key
     size_t offset = 0;  // in the piece
@@ -86,9 +81,6 @@ class RowPrefetcher {
     return {bytes_.data() + target.name_at, target.name_bytes};
   }
   void follow_hint(const Target& target);
-  void add_stretch(std::string_view bytes);
-  void add_elements(const Target& target, const RowBlock& block, const RowView& row);
-  void prefetch_stretches();
   void add_parts(const Target& target, RowKind kind);
   uint64_t add_record(std::string_view key);
   uint64_t add_part(const Target& target, RowKind kind, std::string_view name);
@@ -102,7 +94,6 @@ class RowPrefetcher {
 
   // Within run().
   std::vector<uint64_t> hashes_;  // of the rows and records for the next step
-  std::vector<Stretch> stretches_;
   std::vector<PieceByte> piece_bytes_;
   std::string record_key_;
 };
