@@ -54,6 +54,9 @@ struct Turn {
   /// A client whose turn has begun may add so many bytes, though they overfill the tick. Otherwise the
   /// rest of a short pipeline would wait for a second turn of all other clients.
   static constexpr size_t kMinShareBytes = size_t{64} << 10;
+  /// The rows that a tick replaces each lie in another page, and the commit passes over them several
+  /// times. So a tick with so many rows takes no further clients.
+  static constexpr size_t kEnoughRows = 256;
 
   Tick& tick;
   ThreadStats& stats;
@@ -95,6 +98,11 @@ struct Turn {
   bool full() const {
     return tick.pending_bytes() >
            (executed < kMinCommands ? kMaxPendingBytesOfFew : kMaxPendingBytes);
+  }
+  /// Whether the tick receives from further clients. A sync costs more than the passes of a commit.
+  bool takes_clients() const {
+    return !full() &&
+           (tick.pending_rows() < kEnoughRows || config.storage.append_fsync == FsyncPolicy::kAlways);
   }
   /// The client at hand has had its share.
   bool spent() const {

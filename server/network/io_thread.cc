@@ -160,7 +160,7 @@ void IoThread::run_tick() {
   TickBudget budget(current_.size(), turn.last);
   if (!stopping_ && !turn.shut_out) dispatcher_.blocked_clients().serve(turn);
   size_t served = 0;
-  while (served < current_.size() && !budget.spent(turn.last) && !turn.full()) {
+  while (served < current_.size() && !budget.spent(turn.last) && turn.takes_clients()) {
     receive_together(served);
     served += execute_together(served, budget, turn);
   }

@@ -326,6 +326,8 @@ class Tick {
   void drop_transient_writes() { commit_.drop_transient_writes(); }
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
   size_t pending_bytes() const { return rows_.pending_bytes(); }
+  /// How many rows wait for commit().
+  size_t pending_rows() const { return rows_.overlay().size(); }
 
   /// Becomes CommitView::key_changes(). Commands add their events if wants_events(); a rollback takes them back.
   KeyChanges& key_changes() { return store_.changes(); }
