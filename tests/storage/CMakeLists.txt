@@ -71,5 +71,6 @@ syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/gho
 syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc keyspace/page_read_ahead_test.cc types/costs_test.cc
               LINK memory_engine syntropy_types)
 syntropy_test(in_place_tests SOURCES keyspace/in_place_model_test.cc keyspace/in_place_test.cc
+                                     keyspace/partial_row_test.cc keyspace/row_prefetcher_test.cc
                                      keyspace/wide_rows_test.cc merge/successor_test.cc
               LINK memory_engine syntropy_types syntropy_merge)

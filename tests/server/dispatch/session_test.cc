@@ -131,6 +131,20 @@ TEST_F(SessionTest, SaysWhichRowsItsNextCommandsAreAbout) {
   EXPECT_EQ(warmed(" b\r\n"), 0u) << "the rest of a command";
 }
 
+TEST_F(SessionTest, NoWriteIsDatedBeforeItsRequestArrives) {
+  const uint64_t began_ms = node_.clock.wall_ms();
+  node_.begin_tick();
+  node_.run(session_, "SET a 1\r\n");
+  node_.clock.advance_ms(7);
+  node_.run(session_, "SET b 1\r\nSET c 1\r\n");
+  ASSERT_TRUE(node_.end_tick().ok());
+  Tick tick(*node_.keyspace);
+  tick.begin_command(began_ms, ReadTier::kDisk);
+  EXPECT_EQ(tick.get(0, "a")->version.wall_ms(), began_ms);
+  EXPECT_EQ(tick.get(0, "b")->version.wall_ms(), began_ms + 7);
+  EXPECT_GT(tick.get(0, "c")->version, tick.get(0, "b")->version);
+}
+
 // --- worker commands ---------------------------------------------------------------------------
 
 TEST_F(SessionTest, WorkerCommandParksThePipelineBehindIt) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/base/equal_bytes.h"
 #include "storage/base/random.h"
 
 namespace syntropy {
@@ -25,6 +26,20 @@ TEST(CompareShort, OrdersAsStringsDo) {
     ASSERT_EQ(compare_short(a, b) < 0, a < b) << round;
     ASSERT_EQ(compare_short(a, b) > 0, a > b) << round;
     ASSERT_EQ(equal_short(a, b), a == b) << round;
+  }
+}
+
+TEST(EqualBytes, EndAtTheOneThatDiffers) {
+  for (size_t size = 0; size < 30; ++size) {
+    const std::string text(size, 'a');
+    EXPECT_EQ(equal_prefix(text, text + "b"), size);
+    EXPECT_EQ(equal_suffix(text, "b" + text), size);
+    for (size_t at = 0; at < size; ++at) {
+      std::string other = text;
+      other[at] = 'b';
+      EXPECT_EQ(equal_prefix(text, other), at);
+      EXPECT_EQ(equal_suffix(text, other), size - 1 - at);
+    }
   }
 }
 

@@ -219,6 +219,18 @@ class InPlaceModel {
     };
   }
 
+  // Most hints don't suit their key.
+  void prefetch_any_keys(Tick& tick) {
+    constexpr auto kHints = static_cast<uint64_t>(ElementHint::What::kByte) + 1;
+    for (uint64_t keys = hints_.below(8); keys > 0; --keys) {
+      const std::string key{"hsblcpz"[hints_.below(7)], hints_.one_in(2) ? '0' : '1'};
+      tick.warm(0, key,
+                {static_cast<ElementHint::What>(hints_.below(kHints)),
+                 std::to_string(hints_.below(120)), hints_.below(16'000)});
+    }
+    if (!hints_.one_in(8)) tick.prefetch();
+  }
+
   void run_tick() {
     std::vector<std::pair<Command, bool>> commands(1 +
                                                    random_.below(shape_.has_long_ticks ? 40 : 4));
@@ -227,6 +239,8 @@ class InPlaceModel {
       std::string answer;
       EXPECT_TRUE(store.write([&](Tick& tick) {
         for (const auto& [command, is_rolled_back] : commands) {
+          // So the plain path never finds a PartialRow.
+          &store == &*fast_ ? prefetch_any_keys(tick) : tick.store().rows().overlay().make_whole();
           store.begin(tick);
           command(tick, &answer);
           EXPECT_TRUE(tick.error().ok()) << tick.error().message();
@@ -342,6 +356,7 @@ class InPlaceModel {
   }
 
   SeededRandom random_;
+  SeededRandom hints_{1};
   const Shape shape_;
   testing::ManualClock clock_;
   testing::MemoryDisk disk_;

@@ -189,6 +189,23 @@ TEST(Collection, AnotherTypeClearsWhatIsOlder) {
   EXPECT_EQ(merged(merged(hash, string), newer), merged(merged(newer, string), hash));
 }
 
+TEST(Collection, ItsElementsAreFoundBehindEveryKindOfHead) {
+  for (unsigned parts = 0; parts < 16; ++parts) {
+    CollectionHead head;
+    if ((parts & 1) != 0) head.cleared = {1, 1};
+    if ((parts & 2) != 0) head.expiry_version = {5, 1};
+    if ((parts & 4) != 0) head.purged = 2;
+    for (WriterId writer = 2; (parts & 8) != 0 && writer < 200; ++writer) head.see({7, writer});
+    std::string element;
+    encode_row({RowKind::kString, {8, 1}, 0, "value"}, &element);
+    CollectionBuilder builder;
+    builder.add("name", element, *decode_row(element));
+    std::string row;
+    builder.finish(RowKind::kHash, {9, 1}, head, &row);
+    EXPECT_EQ(encoded_elements(*decode_row(row)), parse_collection(*decode_row(row))->elements);
+  }
+}
+
 TEST(Collection, ADamagedOneIsFound) {
   const std::string row =
       edit({}, {put("a", "1"), put("b", "2", kNowMs + 5), removal("c")}, terms(10));
@@ -218,6 +235,7 @@ std::string edit_plainly(const std::string& row, std::vector<ElementChange> chan
                          const EditTerms& terms) {
   const RowView present = *decode_row(row);
   const CollectionView view = *parse_collection(present);
+  EXPECT_EQ(encoded_elements(present), view.elements);
   CollectionHead head = view.head;
   head.cleared = std::max(head.cleared, terms.cleared);
   const auto is_alive = [&](const RowView& element) {
