@@ -28,6 +28,10 @@ std::optional<FormatLevel> announced_formats(const MemberRecord& member) {
   return level == 0 ? std::nullopt : std::optional(static_cast<FormatLevel>(level));
 }
 
+bool is_version_awaited(const MemberRecord& member) {
+  return member.find(EntryKey::kSoftware) == nullptr && member.find(EntryKey::kRole) == nullptr;
+}
+
 FormatLevel formats_read_by(const MemberRecord& member) {
   if (const std::optional<FormatLevel> level = announced_formats(member)) return *level;
   const Entry* const software = member.find(EntryKey::kSoftware);

@@ -28,6 +28,9 @@ std::string announce_formats(std::string_view version, FormatLevel level);
 /// Nothing if the member announces no level.
 std::optional<FormatLevel> announced_formats(const MemberRecord& member);
 
+/// Whether gossip has yet to bring the entries that the member wrote at its start.
+bool is_version_awaited(const MemberRecord& member);
+
 /// What the member has announced, or else what the rule above says.
 FormatLevel formats_read_by(const MemberRecord& member);
 

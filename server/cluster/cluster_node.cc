@@ -221,9 +221,12 @@ void ClusterNode::on_stranger(const PeerAddress& address, const Status& why) {
 
 // Nobody copies from a node that has lost its data. Who is no member, or not yet, doesn't follow:
 // what is acknowledged or purged would depend on a node that doesn't count.
-std::string ClusterNode::refusal_of(const NodeId& replica) const {
+std::string ClusterNode::refusal_of(const NodeId& replica, uint8_t purpose) const {
   if (membership_->has_lost_data()) return "the primary has lost its data";
   if (const MemberRecordPtr* const member = membership_->members().find(replica)) {
+    // As a follower it would count as the oldest version, and clients' writes would be refused.
+    if (purpose == kReplicationStream && is_version_awaited(**member))
+      return "the primary has just met it, and doesn't know its version yet";
     // A node that announces nothing may try, because its level is only inferred.
     const FormatLevel level = announced_formats(**member).value_or(kNewestFormatLevel);
     if (level >= keyspace_.formats().held()) return {};
@@ -238,7 +241,7 @@ std::string ClusterNode::refusal_of(const NodeId& replica) const {
 void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) {
   // Nor is the wrong process copied from.
   bool taken = !membership_->yields_to_twin();
-  std::string refusal = remote.outbound ? std::string() : refusal_of(remote.id);
+  std::string refusal = remote.outbound ? std::string() : refusal_of(remote.id, purpose);
   if (taken && refusal.empty()) {
     taken = relay_.on_open(stream, remote, purpose) ||
             replication_.on_open(stream, remote, purpose) ||

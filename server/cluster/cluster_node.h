@@ -149,7 +149,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void on_stranger(const PeerAddress& address, const Status& why) override;
   void on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) override;
   /// Why that node isn't replicated to; empty: it is.
-  std::string refusal_of(const NodeId& replica) const;
+  std::string refusal_of(const NodeId& replica, uint8_t purpose) const;
   Status on_stream_frame(StreamId stream, uint8_t type, std::string_view payload) override;
   void on_stream_writable(StreamId stream) override;
   void on_stream_closed(StreamId stream, const Status& why) override;

@@ -301,7 +301,7 @@ void PrimarySession::work_on_comparison(TimeMs now, Ready* ready) {
     round = answerer_->round();
     Result<std::optional<ComparisonAnswerer::Work>> work = answerer_->take_work(now);
     if (!work.ok()) return close(std::string(work.status().message()));
-    // Asked for each reply: a copy often begins before gossip has brought a new replica's level.
+    // Asked for each reply: the shard's level may rise during a long copy.
     if (*work && round == kCopyRound && rows_.allows(FormatLevel::kPatches))
       (*work)->packing = ReplyPacking::kLz4;
     ready->answer = std::move(*work);

@@ -124,6 +124,22 @@ TEST_F(RollingUpgradeTest, WriteWithoutAnOldFormIsRefusedAndNamesTheNode) {
   EXPECT_TRUE(put_hash(1, keys_in({{6000, 7000}}, 1)[0]).ok()) << "other shards are not limited";
 }
 
+TEST_F(RollingUpgradeTest, NewReplicaOfThisVersionNeverCountsAsAnOldOne) {
+  nodes_.push_back(std::make_unique<SimNode>(6, network_, settings_, 7, watch_));
+  node(6).start();
+  run(3000);
+  meet(6, 0);
+  const auto replicates = [&] {
+    return node(6).membership().replicate(node(0).id(), node(6).now()).ok();
+  };
+  ASSERT_TRUE(run_until(replicates, kSettleMs));
+  node(6).cluster().obey_membership();
+  const auto is_limited = [&] { return !node(0).keyspace().formats().allows(kNewestFormatLevel); };
+  EXPECT_FALSE(run_until(is_limited, 3000));
+  ASSERT_TRUE(put_hash(0, keys_[0]).ok());
+  EXPECT_TRUE(run_until([&] { return has_row(node(6), keys_[0]); }, kSettleMs));
+}
+
 TEST_F(RollingUpgradeTest, OldNodeCountsWhileItIsDownUntilItIsForgotten) {
   restart_as(3, FormatLevel::kStrings);
   node(3).kill();
