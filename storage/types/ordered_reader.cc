@@ -30,9 +30,7 @@ OrderedReader::OrderedReader(Tick& tick, uint16_t db, std::string_view key, RowK
 }
 
 void OrderedReader::open(const StoredValue& value) {
-  owner_.db = value.physical_db;
-  owner_.key = value.key;
-  owner_.kind = value.row.kind;
+  owner_ = {value.physical_db, value.key, value.row.kind};
   if (is_spread(value.row)) {
     parts_.emplace(tick_.store(), owner_);
   } else {

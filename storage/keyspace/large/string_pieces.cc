@@ -150,8 +150,8 @@ void StringPieces::write_pieces(uint64_t offset, std::string_view bytes) {
     offset += patch.size();
     bytes.remove_prefix(patch.size());
     RowPlace& place = place_of(number);
-    if (!place.known) continue;  // the command will be run again, or fail
-    const Piece old = piece_at(place);
+    const Piece old = piece_at(place);  // after a miss it asks for the summary, so one fetch brings both
+    if (!place.known) continue;         // the command will be run again, or fail
     if (old.changed >= head_.changed) head_.changed.stamp = store_.stamp_above(old.changed.stamp);
     // The patch may begin behind the end of the piece.
     const size_t kept = std::min(from, old.bytes.size());
