@@ -133,6 +133,13 @@ TEST_F(RollingUpgradeTest, NewReplicaOfThisVersionNeverCountsAsAnOldOne) {
     return node(6).membership().replicate(node(0).id(), node(6).now()).ok();
   };
   ASSERT_TRUE(run_until(replicates, kSettleMs));
+  // The new node's messages are slow, so its replication stream comes before its gossip.
+  for (size_t i = 1; i < 6; ++i) network_.set_link(node(6).host(), node(i).host(), 300, 0);
+  sent_ = [this](SimNode& from, const NodeId& to, uint8_t, std::string_view) {
+    if (from.index() != 6 || to != node(0).id()) return;
+    network_.set_link(node(6).host(), node(0).host(), 300, 0);
+    network_.at(network_.now(), [this] { network_.set_link(node(6).host(), node(0).host(), 1, 0); });
+  };
   node(6).cluster().obey_membership();
   const auto is_limited = [&] { return !node(0).keyspace().formats().allows(kNewestFormatLevel); };
   EXPECT_FALSE(run_until(is_limited, 3000));
