@@ -101,8 +101,8 @@ struct Turn {
   }
   /// Whether the tick receives from further clients. A sync costs more than the passes of a commit.
   bool takes_clients() const {
-    return !full() &&
-           (tick.pending_rows() < kEnoughRows || config.storage.append_fsync == FsyncPolicy::kAlways);
+    return !full() && (tick.pending_rows() < kEnoughRows ||
+                       config.storage.append_fsync == FsyncPolicy::kAlways);
   }
   /// The client at hand has had its share.
   bool spent() const {

@@ -55,7 +55,8 @@ inline size_t equal_suffix(std::string_view a, std::string_view b) {
     if (differs != 0) return at + static_cast<size_t>(std::countl_zero(differs)) / 8;
   }
   if (size >= sizeof(uint64_t)) {  // the last word overlaps the one before
-    const uint64_t differs = load_le<uint64_t>(before(a, size)) ^ load_le<uint64_t>(before(b, size));
+    const uint64_t differs =
+        load_le<uint64_t>(before(a, size)) ^ load_le<uint64_t>(before(b, size));
     return size - sizeof(uint64_t) + static_cast<size_t>(std::countl_zero(differs)) / 8;
   }
   while (at < size && *before(a, at + 1) == *before(b, at + 1)) ++at;

@@ -102,10 +102,11 @@ RowRef RowBlock::make_partial(Splices splices, const NewMemo& memo) const {
     new (copies + i) Splice{splice.offset, splice.dropped, {added.end(), splice.added.size()}};
     added.write_bytes(splice.added);
   }
-  const std::string_view memo_bytes(copies_memo ? added.end() : memo.bytes.data(), memo.bytes.size());
+  const std::string_view memo_bytes(copies_memo ? added.end() : memo.bytes.data(),
+                                    memo.bytes.size());
   if (copies_memo) added.write_bytes(memo.bytes);
-  new (block->at(partial_offset(key_bytes_)))
-      Partial{this, {copies, splices.size()}, slide_for(splices), footprint, {memo_bytes, memo.room}};
+  new (block->at(partial_offset(key_bytes_))) Partial{
+      this, {copies, splices.size()}, slide_for(splices), footprint, {memo_bytes, memo.room}};
   return RowRef::adopt(block);
 }
 

@@ -304,7 +304,9 @@ bool is_element_of(RowKind collection, const RowView& element) {
 
 std::string_view encoded_elements(const RowView& row) {
   const auto flags = static_cast<uint8_t>(row.payload[kFlagsAt]);
-  const auto bytes_if = [flags](uint8_t flag, size_t bytes) { return (flags & flag) != 0 ? bytes : 0; };
+  const auto bytes_if = [flags](uint8_t flag, size_t bytes) {
+    return (flags & flag) != 0 ? bytes : 0;
+  };
   ByteReader reader(row.payload.substr(kFlagsAt + 1 + bytes_if(kCleared, sizeof(Version)) +
                                        bytes_if(kExpiry, sizeof(Version) + sizeof(uint64_t)) +
                                        bytes_if(kPurged, sizeof(HlcStamp)) +

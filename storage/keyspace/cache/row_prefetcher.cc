@@ -114,7 +114,8 @@ void RowPrefetcher::follow_hint(const Target& target) {
   if (!row.ok()) return;
   if (has_parts(*row)) return add_parts(target, row->kind);
   if (!is_collection(row->kind) || block->memo().empty()) return;  // only a checked row has a memo
-  if (const ElementIndex index = kept_index(block.get(), encoded_elements(*row), element_count(*row)))
+  if (const ElementIndex index =
+          kept_index(block.get(), encoded_elements(*row), element_count(*row)))
     index.for_each_candidate(name_of(target), prefetch_beginning);
 }
 

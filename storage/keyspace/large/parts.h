@@ -60,7 +60,8 @@ class Parts {
   /// The checked row at the place of a part; nullopt: there is none, or it is flushed.
   std::optional<RowView> row_at(const RowPlace& at) const { return row_at(store_, owner_, at); }
   /// row_at() for a caller that needs no summary.
-  static std::optional<RowView> row_at(TickStore& store, const PartOwner& owner, const RowPlace& at);
+  static std::optional<RowView> row_at(TickStore& store, const PartOwner& owner,
+                                       const RowPlace& at);
   /// Of a row that isn't flushed.
   Life life(const RowView& part, std::string_view row_key) const;
 

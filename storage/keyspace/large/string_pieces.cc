@@ -150,8 +150,9 @@ void StringPieces::write_pieces(uint64_t offset, std::string_view bytes) {
     offset += patch.size();
     bytes.remove_prefix(patch.size());
     RowPlace& place = place_of(number);
-    const Piece old = piece_at(place);  // after a miss it asks for the summary, so one fetch brings both
-    if (!place.known) continue;         // the command will be run again, or fail
+    // After a miss, this asks for the summary too. So one fetch brings both.
+    const Piece old = piece_at(place);
+    if (!place.known) continue;  // the command will be run again, or fail
     if (old.changed >= head_.changed) head_.changed.stamp = store_.stamp_above(old.changed.stamp);
     // The patch may begin behind the end of the piece.
     const size_t kept = std::min(from, old.bytes.size());

@@ -138,7 +138,8 @@ TEST_F(RollingUpgradeTest, NewReplicaOfThisVersionNeverCountsAsAnOldOne) {
   sent_ = [this](SimNode& from, const NodeId& to, uint8_t, std::string_view) {
     if (from.index() != 6 || to != node(0).id()) return;
     network_.set_link(node(6).host(), node(0).host(), 300, 0);
-    network_.at(network_.now(), [this] { network_.set_link(node(6).host(), node(0).host(), 1, 0); });
+    network_.at(network_.now(),
+                [this] { network_.set_link(node(6).host(), node(0).host(), 1, 0); });
   };
   node(6).cluster().obey_membership();
   const auto is_limited = [&] { return !node(0).keyspace().formats().allows(kNewestFormatLevel); };

@@ -61,7 +61,8 @@ TEST_F(PartialRowTest, ARollbackBringsBackTheChangeBefore) {
     tick.set_expiry(0, "hash", later_ms_);
     overlay.make_whole();
     tick.rollback_command();
-    overlay.for_each([](const Overlay::Entry& entry) { EXPECT_FALSE(entry.current->is_partial()); });
+    overlay.for_each(
+        [](const Overlay::Entry& entry) { EXPECT_FALSE(entry.current->is_partial()); });
     EXPECT_EQ(tick.expiry_of(0, "hash"), 0U);
     EXPECT_EQ(first_field(tick), "new");
   }));
