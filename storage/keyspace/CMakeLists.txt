@@ -30,7 +30,7 @@ syntropy_library(
           cache/key_uses.cc
           cache/row_cache.cc
           cache/row_fetch.cc
-    cache/row_prefetcher.cc
+          cache/row_prefetcher.cc
           cache/uncached_keys.cc
           commit/commit_listener.cc
           commit/commit_view.cc
@@ -45,7 +45,7 @@ syntropy_library(
           libraries.cc
           memo/score_ranks.cc
           partial_row.cc
-    purge.cc
+          purge.cc
           shared_state.cc
           sites/site_state.cc
           size_ledger.cc
