@@ -29,7 +29,8 @@ def serve(test, server):
 
 
 class MemoryBucket(http.server.BaseHTTPRequestHandler):
-    """Lists two objects a page, and is busy at every eleventh request. It checks no signature."""
+    """Lists two objects a page, and is busy at every eleventh request. Every thirteenth reply ends
+    within its headers. It checks no signature."""
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
@@ -39,6 +40,10 @@ class MemoryBucket(http.server.BaseHTTPRequestHandler):
 
     def reply(self, status, body=b""):
         self.send_response(status)
+        if self.server.requests % 13 == 0:
+            self.close_connection = True
+            self.flush_headers()
+            return
         self.send_header("Content-Length", len(body))
         self.end_headers()
         self.wfile.write(body)

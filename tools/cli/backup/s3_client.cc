@@ -70,6 +70,15 @@ size_t take_response_bytes(char* bytes, size_t size, size_t count, void* respons
   return size * count;
 }
 
+// Headers end with an empty line. An interim response, such as 100 Continue, has headers of its own.
+size_t note_header_line(char* bytes, size_t size, size_t count, void* has_all_headers) {
+  const std::string_view line(bytes, size * count);
+  bool& has_all = *static_cast<bool*>(has_all_headers);
+  if (line.starts_with("HTTP/")) has_all = false;
+  if (line == "\r\n" || line == "\n") has_all = true;
+  return line.size();
+}
+
 // What a service says about a failure, as one line of plain text.
 std::string service_error(long status, const std::string& body) {
   const XmlTree tree = parse_xml(body);
@@ -145,10 +154,16 @@ S3Client::Response S3Client::send(const Request& request) {
   curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, 20L);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_response_bytes);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, &response.body);
+  bool has_all_headers = false;
+  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, note_header_line);
+  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &has_all_headers);
   const CURLcode code = curl_easy_perform(curl);
   curl_slist_free_all(headers);
   if (code != CURLE_OK) return {.error = curl_easy_strerror(code)};
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &response.status);
+  // libcurl 7.88 takes such a response for a whole one without a body.
+  if (!has_all_headers || response.status / 100 == 1)
+    return {.error = "the connection broke within the headers of the response"};
   return response;
 }
 
