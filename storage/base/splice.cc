@@ -65,6 +65,14 @@ void splice_in_place(char* value, size_t bytes, Splices splices, ptrdiff_t slide
   if (shift > 0) move_stretch(0, shift);
 }
 
+void splice_string(Splices splices, std::string* value) {
+  const size_t before = value->size();
+  const size_t after = spliced_bytes(before, splices);
+  value->resize(std::max(before, after));
+  splice_in_place(value->data(), before, splices);
+  value->resize(after);
+}
+
 size_t longest_stretch(size_t bytes, Splices splices) {
   size_t longest = 0;
   for (size_t i = 0; i <= splices.size(); ++i)

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <span>
+#include <string>
 #include <string_view>
 
 namespace syntropy {
@@ -40,6 +41,9 @@ void write_spliced(std::string_view before, Splices splices, std::span<char> roo
 /// Changes the `bytes` at `value`. The new value begins at `value + slide`. The memory there has room for
 /// it, and holds no added bytes. A byte that stays is moved only if its address changes.
 void splice_in_place(char* value, size_t bytes, Splices splices, ptrdiff_t slide = 0);
+
+/// Changes the value, which holds no added bytes.
+void splice_string(Splices splices, std::string* value);
 
 /// The bytes of the longest stretch that stays.
 size_t longest_stretch(size_t bytes, Splices splices);

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "storage/base/slot_ranges.h"
+#include "storage/row/spool_records.h"
 
 namespace syntropy {
 namespace {
@@ -10,6 +11,7 @@ namespace {
 bool is_well_formed(const BackupItem& item) {
   switch (item.kind) {
     case BackupItem::Kind::kRow:
+    case BackupItem::Kind::kPatch:
       return item.key.size() > 2 * sizeof(uint16_t) &&
              load_be<uint16_t>(item.key.data()) < kSlotCount;
     case BackupItem::Kind::kFlush:
@@ -20,6 +22,8 @@ bool is_well_formed(const BackupItem& item) {
       ByteReader slots(item.value);
       return SlotRanges::decode(&slots).ok();
     }
+    case BackupItem::Kind::kSpool:
+      return item.key.starts_with(kSpoolPrefix) && decode_spool_key(item.key).has_value();
     case BackupItem::Kind::kTime:
     case BackupItem::Kind::kShard:
       return true;
@@ -46,6 +50,11 @@ void put_backup_item(std::string* out, const BackupItem& item) {
   put_sized_bytes(out, item.value);
 }
 
+std::string_view unless_tombstone(std::string_view row) {
+  if (peek_kind(row) != RowKind::kTombstone) return row;
+  return decode_row(row).ok() ? std::string_view() : row;
+}
+
 Result<std::vector<BackupItem>> parse_backup_items(std::string_view bytes) {
   std::vector<BackupItem> items;
   for (ByteReader in(bytes); !in.at_end();) {
@@ -64,6 +73,12 @@ Result<std::vector<BackupItem>> parse_backup_items(std::string_view bytes) {
 
 uint64_t backup_row_hash(std::string_view key, std::string_view value) {
   return XXH3_64bits_withSeed(value.data(), value.size(), XXH3_64bits(key.data(), key.size()));
+}
+
+uint64_t backup_row_name(std::string_view key, std::string_view leading, size_t value_bytes) {
+  constexpr size_t kNamingBytes = 64;  // a part of the format
+  static_assert(kNamingBytes <= RowBlock::kLeadingBytes);
+  return backup_row_hash(key, leading.substr(0, kNamingBytes)) + value_bytes;
 }
 
 }  // namespace syntropy

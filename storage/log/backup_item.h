@@ -10,19 +10,27 @@
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/base/row_block.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
 
+/// The format of a backup whose archive may have patches and spool records. Other backups have format 1.
+inline constexpr uint8_t kPatchingBackupFormat = 2;
+
 /// Owns nothing. Fields that a kind doesn't name are 0 or empty.
 struct BackupItem {
   enum class Kind : uint8_t {
-    kRow = 1,        // key, value: an encoded row. An empty value removes the row
+    kRow = 1,        // key, value: an encoded row. An empty value removes the row. `number` may
+                     // then be the stamp of the removal
     kFlush = 2,      // key: a physical database, u16. Its rows up to the stamp `number` are dead
     kDatabases = 3,  // value: for each physical database the number that clients use, u16
     kTime = 4,       // what follows was committed at `number`, Unix time in ms
     kShard = 5,      // what follows is of the shard with the index `number`
     kSlots = 6,      // value: the encoded slots that the shard has from here on
+    // From kPatchingBackupFormat on:
+    kPatch = 7,  // key, value: a patch of the row that has the backup_row_name() `number`
+    kSpool = 8,  // key, value: a header or a chunk of a spool. An empty value erases it
   };
   Kind kind = Kind::kRow;
   uint64_t number = 0;
@@ -36,12 +44,22 @@ inline void put_backup_row(std::string* out, std::string_view key, std::string_v
   put_backup_item(out, {BackupItem::Kind::kRow, 0, key, value});
 }
 
-/// The items point into `bytes`. kCorruption: these are not whole items. Rows aren't decoded, but each
-/// row key has a valid slot and a database.
+/// What a backup has of an encoded row: nothing of a tombstone, and otherwise all.
+std::string_view unless_tombstone(std::string_view row);
+
+/// The items point into `bytes`. kCorruption: these are not whole items. Values aren't decoded, but each
+/// row key has a valid slot and a database, and the key of a kSpool can be decoded.
 Result<std::vector<BackupItem>> parse_backup_items(std::string_view bytes);
 
 /// Tells whether a backup has this row already. The sum over all rows is the backup's digest.
 uint64_t backup_row_hash(std::string_view key, std::string_view value);
+
+/// Tells the versions of a row apart, without reading all of it. `leading` has the first
+/// RowBlock::kLeadingBytes of the row's value at least, or all of it.
+uint64_t backup_row_name(std::string_view key, std::string_view leading, size_t value_bytes);
+inline uint64_t backup_row_name(const RowBlock& row) {
+  return backup_row_name(row.key(), row.leading_bytes(), row.value_bytes());
+}
 
 /// Bytes behind their length, a varint. Reading returns false if they are cut short.
 void put_sized_bytes(std::string* out, std::string_view bytes);

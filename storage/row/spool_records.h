@@ -65,6 +65,13 @@ std::string encode_spool_header(const SpoolHeader& header);
 /// kCorruption: it is cut off, or names no collection.
 Result<SpoolHeader> decode_spool_header(std::string_view value);
 
+/// The part that a kPut or a kRemove of a spool with that version writes. It points into the change.
+inline RowView spooled_row(const ElementChange& change, Version version) {
+  const bool removes = change.what == ElementChange::What::kRemove;
+  return {removes ? RowKind::kTombstone : RowKind::kString, version, change.expires_at_ms,
+          change.value};
+}
+
 /// `change` is a kPut or a kRemove.
 void append_spooled_change(std::string* chunk, const ElementChange& change);
 /// Appends the changes of a chunk, which point into it. kCorruption: it is ill-formed.

@@ -71,6 +71,7 @@ endfunction()
 
 syntropy_e2e_test(acl)
 syntropy_e2e_test(anomalies TIMEOUT 300)
+syntropy_e2e_test(archive_cost)
 syntropy_e2e_test(backup TIMEOUT 300)
 syntropy_e2e_test(backup_bucket TIMEOUT 300 LABELS peers)
 syntropy_e2e_test(explain)

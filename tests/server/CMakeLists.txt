@@ -40,7 +40,8 @@ syntropy_test(
     execution/admit_test.cc
     execution/reply_gate_test.cc
     dispatch/locked_keys_test.cc
-  LINK memory_engine syntropy_node syntropy::jemalloc)
+    commands/archive_model_test.cc
+  LINK memory_engine syntropy_backup syntropy_node syntropy::jemalloc)
 
 # GCC has no macro that tells.
 if(SYNTROPY_SANITIZE STREQUAL "undefined")

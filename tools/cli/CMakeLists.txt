@@ -45,6 +45,7 @@ add_library(
   backup/archive_events.cc
   backup/archive_order.cc
   backup/archive_reach.cc
+  backup/archived_rows.cc
   backup/archiver.cc
   backup/backup_catalog.cc
   backup/backup_cipher.cc

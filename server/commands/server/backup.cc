@@ -57,8 +57,14 @@ void reply_log_point(Call& call, const LogPoint& point) {
   call.reply.bulk(encoded);
 }
 
+std::optional<uint64_t> unsigned_argument(Call& call, size_t index) {
+  const std::optional<int64_t> number = int64_argument(call, index);
+  if (number && *number < 0) return refuse(call, "ERR value is out of range, must be positive");
+  return number;
+}
+
 std::optional<SessionMode> session_mode(const Call& call) {
-  if (call.argc() != 3) return call.argc() == 2 ? std::optional(SessionMode::kRows) : std::nullopt;
+  if (call.argc() == 2) return SessionMode::kRows;
   if (equals_ignoring_case(call.args[2], "record")) return SessionMode::kRecord;
   if (equals_ignoring_case(call.args[2], "follow")) return SessionMode::kFollow;
   if (equals_ignoring_case(call.args[2], "standby")) return SessionMode::kStandby;
@@ -67,9 +73,12 @@ std::optional<SessionMode> session_mode(const Call& call) {
 
 void backup_open_command(Call& call) {
   const std::optional<SessionMode> mode = session_mode(call);
-  if (!mode) return reply_syntax_error(call);
+  const bool has_format = call.argc() == 5 && equals_ignoring_case(call.args[3], "format");
+  if (!mode || (call.argc() > 3 && !has_format)) return reply_syntax_error(call);
+  const std::optional<uint64_t> format = has_format ? unsigned_argument(call, 4) : 1;
+  if (!format) return;
   const Result<BackupSession::Start> start =
-      BackupSession::open(call.server, call.client.id, *mode);
+      BackupSession::open(call.server, call.client.id, *mode, *format);
   if (!start.ok()) return reply_backup_error(call, start.status());
   call.reply.array(4);
   call.reply.integer(static_cast<int64_t>(start->time_ms));
@@ -115,12 +124,6 @@ void backup_changes_command(Call& call) {
   reply_slots(call, changes->slots);
   call.reply.integer(static_cast<int64_t>(deletion.before_ms));
   call.reply.integer(static_cast<int64_t>(deletion.keys));
-}
-
-std::optional<uint64_t> unsigned_argument(Call& call, size_t index) {
-  const std::optional<int64_t> number = int64_argument(call, index);
-  if (number && *number < 0) return refuse(call, "ERR value is out of range, must be positive");
-  return number;
 }
 
 void backup_keep_command(Call& call) {
@@ -175,7 +178,7 @@ constexpr CommandSpec kBackupSteps[] = {
                 "unix-time-milliseconds"),
     backup_step("open", -2, kWorker, backup_open_command,
                 "Freezes the rows for this connection, and may record later commits.",
-                "[RECORD|FOLLOW|STANDBY]"),
+                "[RECORD|FOLLOW|STANDBY] [FORMAT format]"),
     backup_step("release", 3, 0, backup_release_command, "Ends the pause of BACKUP HOLD.", "token"),
     backup_step("resume", 4, kWorker, backup_resume_command,
                 "Goes on with the record of a standby that was promoted.", "point slots"),

@@ -62,11 +62,6 @@ void put_database_numbers(const std::vector<uint16_t>& physical, std::string* ou
   put_backup_item(out, {BackupItem::Kind::kDatabases, 0, {}, numbers});
 }
 
-std::string_view unless_tombstone(std::string_view value) {
-  const Result<RowView> row = decode_row(value);
-  return row.ok() && row->kind == RowKind::kTombstone ? std::string_view() : value;
-}
-
 }  // namespace
 
 Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode mode) {
@@ -92,36 +87,57 @@ BackupSession::~BackupSession() {
   if (needs_whole_commands_) --keyspace_.interest().in_whole_commands;
 }
 
-Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client,
-                                                 Mode mode) {
+// At the moment of the frozen rows, before any other thread knows the session.
+Status BackupSession::begin(Mode mode, uint64_t format, Start* start) {
+  const Result<SlotRanges> slots = served_slots(server_, mode);
+  if (!slots.ok()) return slots.status();
+  mode_ = mode;
+  start->slots = slots_ = *slots;
+  if (const ReplicationLog* const log = keyspace_.replication_log()) position_ = log->position();
+  start->point = {position_.lineage(), position_.offset};
+  whole_from_ = start->point.offset;
+  record_.reset(*slots, start->point.offset);
+  start->time_ms = started_ms_ = taken_ms_ = now_ms_ = server_.clock.wall_ms();
+  put_database_numbers(keyspace_.database_mapping(), &start->items);
+  if (mode == Mode::kRows) {
+    ended_ = Status::invalid_argument("send BACKUP OPEN RECORD first");
+  } else if (format < kPatchingBackupFormat) {
+    needs_whole_commands_ = true;
+    ++keyspace_.interest().in_whole_commands;
+  } else {
+    keyspace_.spools().spoil_open();
+    mode == Mode::kStandby ? recorder_.begin_as_standby() : recorder_.begin_with_backup(*slots);
+  }
+  return {};
+}
+
+Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client, Mode mode,
+                                                 uint64_t format) {
   const auto session = std::make_shared<BackupSession>(server, server.clients.find(client));
   if (!session->client_) return Status::unavailable("the connection is closed");
-  const bool records = mode != Mode::kRows;
-  session->mode_ = mode;
-  if (!records) session->ended_ = Status::invalid_argument("send BACKUP OPEN RECORD first");
-  Tick tick(server.keyspace);
   Start start;
-  Status served;
-  Result<FrozenRows> rows = freeze_whole_values(server.keyspace, [&] {
-    const Result<SlotRanges> slots = served_slots(server, mode);
-    served = slots.status();
-    if (!served.ok()) return;
-    start.slots = session->slots_ = *slots;
-    if (const ReplicationLog* const log = server.keyspace.replication_log())
-      session->position_ = log->position();
-    start.point = {session->position_.lineage(), session->position_.offset};
-    session->whole_from_ = start.point.offset;
-    session->record_.reset(*slots, start.point.offset);
-    start.time_ms = session->started_ms_ = session->now_ms_ = server.clock.wall_ms();
-    put_database_numbers(server.keyspace.database_mapping(), &start.items);
-    session->needs_whole_commands_ = records;
-    server.keyspace.interest().in_whole_commands += records;
-    server.feed->set_tap(session->client_, session);
-  });
+  Status begun;
+  const auto begin = [&] {
+    begun = session->begin(mode, format, &start);
+    if (begun.ok()) server.feed->set_tap(session->client_, session);
+  };
+  // The archive has the earlier records of a pending spool from the primary.
+  if (mode == Mode::kStandby && format >= kPatchingBackupFormat) {
+    server.keyspace.between_commits(begin);
+    return begun.ok() ? Result<Start>(std::move(start)) : begun;
+  }
+  Result<FrozenRows> rows = freeze_whole_values(server.keyspace, begin);
   if (!rows.ok()) return rows.status();
-  if (!served.ok()) return served;
+  if (!begun.ok()) return begun;
   if (mode == Mode::kStandby) return start;
   session->rows_ = *std::move(rows);
+  {
+    const RowCoverage& coverage = session->rows_.coverage;
+    const std::lock_guard lock(session->mutex_);
+    session->recorder_.set_drained_ms(
+        std::max(coverage.watermark.expires_at_ms, coverage.overrun.until_ms));
+  }
+  Tick tick(server.keyspace);
   tick.read_from(*session->rows_.snapshot, 0);
   walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
     put_backup_row(&start.items, key, unless_tombstone(value));
@@ -189,6 +205,8 @@ void BackupSession::end_recording(std::string why) {
   is_demoted_ = false;
   record_.reset({}, 0);
   std::string().swap(staged_);
+  std::string().swap(staged_undo_);
+  brake_.reset();
 }
 
 Status BackupSession::why_ended() const {
@@ -202,6 +220,7 @@ void BackupSession::check_routing(const Routing& routing) {
   if (*slots == slots_ || (mode_ == Mode::kStandby && slots->empty())) return;
   if (mode_ == Mode::kRecord) return end_recording("this node's slots have changed");
   slots_ = *slots;
+  recorder_.keep_slots(slots_);
   record_.change_slots(now_ms_, slots_);
   // A replica learns of new slots by gossip, and may have passed over their first commits.
   whole_from_ = record_.offset();
@@ -237,29 +256,63 @@ void BackupSession::committing(const CommitView& commit) {
     put_fixed16_le(&number, static_cast<uint16_t>(db));
     put_backup_item(&staged_, {BackupItem::Kind::kFlush, databases.flush_stamp[db], number});
   }
-  commit.for_each_written([&](const Overlay::Entry& entry) {
+  if (!needs_whole_commands_) {
+    commit.for_each_spool_record([&](std::string_view key, std::string_view value) {
+      if (has_room_for(key.size() + value.size()))
+        put_backup_item(&staged_, {BackupItem::Kind::kSpool, 0, key, value});
+    });
+  }
+  stage_rows(commit);
+}
+
+void BackupSession::stage_rows(const CommitView& commit) {
+  // Where a file is damaged, this commit may have read rows that were replaced long ago.
+  if (ReadAroundDamage::active()) recorder_.keep_slots({});
+  recorder_.begin_commit(commit.latest_stamp());
+  commit.for_each_as_written([&](const Overlay::Entry& entry) {
     const std::string_view key = entry.current->key();
-    if (!ended_.ok() || entry.unchanged()) return;
-    if (is_library_row(key) ? !holds_code(key) : !slots_.contains(load_be<uint16_t>(key.data())))
-      return;
-    const std::string_view value = entry.removed() ? "" : unless_tombstone(entry.current->value());
-    if (record_.bytes() + staged_.size() + key.size() + value.size() > kMostPendingBytes)
-      return end_recording("more than 256 MiB of changes were waiting for the archiver");
-    put_backup_row(&staged_, key, value);
+    if (entry.unchanged()) return;
+    const bool is_library = is_library_row(key);
+    if (is_library ? !holds_code(key) : !slots_.contains(load_be<uint16_t>(key.data()))) return;
+    const HlcStamp flushed = is_library ? 0 : commit.databases().flush_stamp(entry.db);
+    if (has_room_for(key.size() + entry.current->value_bytes()))
+      recorder_.add(entry, flushed, &staged_, &staged_undo_);
   });
+}
+
+// False: the recording has ended, maybe for lack of room.
+bool BackupSession::has_room_for(size_t bytes) {
+  if (ended_.ok() &&
+      record_.bytes() + staged_.size() + staged_undo_.size() + bytes > kMostPendingBytes)
+    end_recording("more than 256 MiB of changes were waiting for the archiver");
+  return ended_.ok();
+}
+
+// An archiver that hangs must not keep the keys of spools locked.
+void BackupSession::update_brake() {
+  const bool is_behind = mode_ != Mode::kStandby && record_.bytes() > kBrakeBytes &&
+                         now_ms_ < taken_ms_ + kBrakeTimeoutMs;
+  if (!is_behind) {
+    brake_.reset();
+  } else if (!brake_) {
+    brake_.emplace(keyspace_.spools());
+  }
 }
 
 void BackupSession::committed(const CommitView& commit, bool written) {
   if (!commit.has_writes()) return;
   const std::lock_guard lock(mutex_);
   std::string items = std::exchange(staged_, {});
+  std::string undo = std::exchange(staged_undo_, {});
+  if (!ended_.ok()) brake_.reset();
   if (!written || !ended_.ok()) return;
   const ReplicationLog* const log = keyspace_.replication_log();
   const uint64_t offset = log == nullptr ? 0 : log->offset();
   // Rows that a replica copies have no place in the log, so nobody can tell which the archiver has.
   if (mode_ == Mode::kStandby && !items.empty() && offset <= record_.offset())
     return end_recording("this node has taken rows from outside its primary's log");
-  record_.add(now_ms_, offset, std::move(items));
+  record_.add(now_ms_, offset, std::move(items), std::move(undo));
+  update_brake();
 }
 
 void BackupSession::rows_reset(KilledRows killed) {
@@ -285,6 +338,8 @@ Result<BackupSession::Changes> BackupSession::take_changes() {
   const bool records = is_recording();
   if (!records && (!is_demoted_ || record_.bytes() == 0)) return why_ended();
   CommitRecord::Chunk chunk = record_.take();
+  taken_ms_ = now_ms_;
+  update_brake();
   Changes changes{.items = std::move(chunk.items),
                   .has_more = chunk.next_ms.has_value(),
                   .point = point_at(chunk.offset),
@@ -305,8 +360,17 @@ Result<BackupSession::Standing> BackupSession::keep_from(uint64_t offset) {
   return Standing{record_.offset(), served.ok() && is_log_writer(keyspace_)};
 }
 
+// The record and the store must be of one moment.
 Status BackupSession::resume(const LogPoint& from, const SlotRanges& slots) {
-  const std::lock_guard lock(mutex_);
+  Status resumed;
+  keyspace_.between_commits([&] {
+    const std::lock_guard lock(mutex_);
+    resumed = resume_here(from, slots);
+  });
+  return resumed;
+}
+
+Status BackupSession::resume_here(const LogPoint& from, const SlotRanges& slots) {
   if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
   if (!is_recording()) return why_ended();
   if (!is_log_writer(keyspace_)) return Status::unavailable("this node is not a primary");
@@ -315,6 +379,13 @@ Status BackupSession::resume(const LogPoint& from, const SlotRanges& slots) {
   if (from.offset < whole_from_ || slots != slots_)
     return Status::unavailable("this node's record does not reach back to the last archived write");
   record_.discard_up_to(from.offset);
+  whole_from_ = from.offset;
+  const auto read = [this](std::string_view row_key, std::string* row) {
+    return keyspace_.engine().get(row_key, ReadTier::kDisk, row);
+  };
+  if (Status added = record_.add_patch_bases(read, kMostPendingBytes / 2); !added.ok())
+    return added;
+  recorder_.resume();
   mode_ = Mode::kFollow;
   return {};
 }

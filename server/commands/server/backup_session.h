@@ -4,6 +4,9 @@
 // A replica can stand by: it records too, and forgets what the archiver has from the primary. If it is
 // promoted, the archiver goes on with its record.
 //
+// For a client that reads kPatchingBackupFormat, the record has patches (row_recorder.h) and the records
+// of spools. For an older client it has whole rows, and no command of the node goes through a spool.
+//
 // Invariant: take_changes() gives every commit since that moment, in order, or fails from then on.
 // After resume(), that moment is the given point of the replication log.
 //
@@ -13,14 +16,17 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "server/commands/server/commit_record.h"
+#include "server/commands/server/row_recorder.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/keyspace/commit/commit_listener.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/lineage.h"
 
 namespace syntropy {
@@ -33,6 +39,9 @@ class BackupSession final : public CommitListener {
  public:
   /// If more changes than this wait for the client, the recording ends.
   static constexpr size_t kMostPendingBytes = size_t{256} << 20;
+  /// If more than this wait, spools are slowed down, unless the client has taken none for kBrakeTimeoutMs.
+  static constexpr size_t kBrakeBytes = size_t{16} << 20;
+  static constexpr uint64_t kBrakeTimeoutMs = 10'000;
 
   enum class Mode : uint8_t {
     kRows,     // records nothing
@@ -75,8 +84,9 @@ class BackupSession final : public CommitListener {
   ~BackupSession() override;
   BackupSession(const BackupSession&) = delete;
   BackupSession& operator=(const BackupSession&) = delete;
-  /// Replaces the client's session. Errors: those of served_slots() and of the engine. Reads the disk.
-  static Result<Start> open(ServerContext& server, uint64_t client, Mode mode);
+  /// Replaces the client's session. `format`: the newest format of backups that the client reads.
+  /// Errors: those of served_slots() and of the engine. Reads the disk.
+  static Result<Start> open(ServerContext& server, uint64_t client, Mode mode, uint64_t format = 1);
   /// Null if the client has none.
   static std::shared_ptr<BackupSession> of(const ServerContext& server, uint64_t client);
 
@@ -99,7 +109,12 @@ class BackupSession final : public CommitListener {
 
  private:
   bool belongs_in_backup(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
+  Status begin(Mode mode, uint64_t format, Start* start);
   // With the mutex held.
+  void stage_rows(const CommitView& commit);
+  bool has_room_for(size_t bytes);
+  void update_brake();
+  Status resume_here(const LogPoint& from, const SlotRanges& slots);
   bool is_recording();
   void check_routing(const Routing& routing);
   void end_recording(std::string why);
@@ -122,8 +137,12 @@ class BackupSession final : public CommitListener {
   uint64_t whole_from_ = 0;  // of a standby: the offset behind which its record lacks nothing
   std::optional<uint64_t> checked_;  // serial of the last Routing in which the node had slots_
   uint64_t now_ms_ = 0;              // Unix time that never goes back
-  std::string staged_;               // of the commit that is under way
+  uint64_t taken_ms_ = 0;            // now_ms_ when the client last took changes
+  std::string staged_;               // the items of the commit that is under way
+  std::string staged_undo_;          // its undo, on a standby
+  RowRecorder recorder_;
   CommitRecord record_;
+  std::optional<SpoolTable::Brake> brake_;
 };
 
 }  // namespace syntropy

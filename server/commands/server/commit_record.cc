@@ -1,6 +1,7 @@
 #include "server/commands/server/commit_record.h"
 
 #include <utility>
+#include <vector>
 
 #include "storage/log/backup_item.h"
 
@@ -14,20 +15,20 @@ void CommitRecord::reset(SlotRanges slots, uint64_t offset) {
 }
 
 void CommitRecord::push(Commit commit) {
-  bytes_ += sizeof(Commit) + commit.items.size();
+  bytes_ += commit.bytes();
   commits_.push_back(std::move(commit));
 }
 
 void CommitRecord::pop() {
   Commit& commit = commits_.front();
   if (commit.new_slots) taken_slots_ = *std::move(commit.new_slots);
-  bytes_ -= sizeof(Commit) + commit.items.size();
+  bytes_ -= commit.bytes();
   commits_.pop_front();
 }
 
-void CommitRecord::add(uint64_t time_ms, uint64_t offset, std::string items) {
+void CommitRecord::add(uint64_t time_ms, uint64_t offset, std::string items, std::string undo) {
   offset_ = offset;
-  if (!items.empty()) push({time_ms, offset, std::move(items)});
+  if (!items.empty()) push({time_ms, offset, std::move(items), {}, std::move(undo)});
 }
 
 void CommitRecord::change_slots(uint64_t time_ms, const SlotRanges& slots) {
@@ -40,6 +41,22 @@ void CommitRecord::change_slots(uint64_t time_ms, const SlotRanges& slots) {
 
 void CommitRecord::discard_up_to(uint64_t offset) {
   while (!commits_.empty() && commits_.front().offset <= offset) pop();
+}
+
+Status CommitRecord::add_patch_bases(const StoredRowReader& read, size_t max_bytes) {
+  std::vector<std::string_view> undos;
+  undos.reserve(commits_.size());
+  for (const Commit& commit : commits_) undos.push_back(commit.undo);
+  Result<std::vector<std::string>> bases = find_patch_bases(undos, read, max_bytes);
+  if (!bases.ok()) return bases.status();
+  auto base = bases->begin();
+  for (Commit& commit : commits_) {
+    bytes_ -= commit.bytes();
+    commit.items = std::move(*base++) + commit.items;
+    std::string().swap(commit.undo);
+    bytes_ += commit.bytes();
+  }
+  return {};
 }
 
 CommitRecord::Chunk CommitRecord::take() {

@@ -11,7 +11,7 @@ namespace {
 bool is_far_behind(Keyspace& keyspace) {
   constexpr uint64_t kMaxUnreadLogBytes = uint64_t{1} << 20;
   const ReplicationLog* const log = keyspace.replication_log();
-  return keyspace.engine().is_behind() ||
+  return keyspace.engine().is_behind() || keyspace.spools().is_braked() ||
          (log != nullptr && log->unread_bytes() > kMaxUnreadLogBytes);
 }
 

@@ -7,8 +7,8 @@
 
 namespace syntropy {
 
-/// Call it before each commit. It waits, for 100 ms at most, while the write-back or a replica is
-/// behind. Otherwise the engine would delay the commit under the lock, and all clients with it.
+/// Call it before each commit. It waits, for 100 ms at most, while the write-back, a replica or an
+/// archiver is behind. Otherwise the engine would delay the commit under the lock, and all clients with it.
 void pace_background_write(Keyspace& keyspace);
 
 /// The same before a step of the SpoolApplier. It also waits while the last steps are on their way to a

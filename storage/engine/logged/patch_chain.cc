@@ -1,6 +1,5 @@
 #include "storage/engine/logged/patch_chain.h"
 
-#include <algorithm>
 #include <cassert>
 #include <cstdint>
 #include <vector>
@@ -54,13 +53,8 @@ std::vector<ChainRun> runs_of_chain(std::string_view chain) {
 void apply_run(const ChainRun& run, std::string* value) {
   std::vector<Splice> splices;
   ByteReader reader(run.patches);
-  for (; take_tag(&reader, kPatchTag) && read_patch(&reader, &splices); splices.clear()) {
-    const size_t before = value->size();
-    const size_t after = spliced_bytes(before, splices);
-    value->resize(std::max(before, after));
-    splice_in_place(value->data(), before, splices);
-    value->resize(after);
-  }
+  for (; take_tag(&reader, kPatchTag) && read_patch(&reader, &splices); splices.clear())
+    splice_string(splices, value);
 }
 
 }  // namespace

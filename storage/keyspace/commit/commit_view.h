@@ -10,6 +10,7 @@
 
 #include "storage/keyspace/commit/change_report.h"
 #include "storage/keyspace/tick_store.h"
+#include "storage/row/spool_records.h"
 
 namespace syntropy {
 
@@ -41,6 +42,21 @@ class CommitView {
   void for_each_written(const Visit& visit) const {
     store_.rows().overlay().for_each([&](const Overlay::Entry& entry) { visit(entry); });
   }
+  /// for_each_written() that copies no row. A row may be a partial block over its entry's base.
+  template <class Visit>
+  void for_each_as_written(const Visit& visit) const {
+    store_.rows().overlay().for_each_as_written([&](const Overlay::Entry& entry) { visit(entry); });
+  }
+  /// Shows the key and the value of each header and chunk of a spool. An empty value erases the record.
+  template <class Visit>
+  void for_each_spool_record(const Visit& visit) const {
+    store_.rows().records().for_each_as_written([&](const Overlay::Entry& entry) {
+      if (entry.current->key().front() == kSpoolPrefix)
+        visit(entry.current->key(), entry.current->value());
+    });
+  }
+  /// No row of the store or of the commit has a greater stamp.
+  HlcStamp latest_stamp() const { return store_.shared().versions.highest(); }
   /// Shows the row key of each key that expires, or is back because the clock was wrong.
   template <class Visit>
   void for_each_expired(const Visit& visit) const {

@@ -1,10 +1,9 @@
 #include "storage/keyspace/commit/row_logger.h"
 
 #include <algorithm>
-#include <cassert>
 
-#include "storage/engine/logged/value_patch.h"
 #include "storage/log/patch_base.h"
+#include "storage/log/row_patch.h"
 #include "storage/row/part.h"
 
 namespace syntropy {
@@ -78,22 +77,12 @@ bool RowLogger::may_patch(const Overlay::Entry& entry) const {
 
 // Returns the size of the patch. nullopt: it would save too little.
 std::optional<size_t> RowLogger::append_patch(const RowBlock& base, const RowBlock& row) {
-  const size_t needed =
-      used_ + (row.is_partial() ? max_patch_bytes(row.splices()) : row.value_bytes());
+  const size_t needed = used_ + max_row_patch_bytes(row);
   if (room_.size() < needed) room_.resize(needed);
-  char* const room = room_.data() + used_;
-  std::optional<WrittenPatch> patch;
-  if (row.is_partial()) {
-    assert(row.spliced_block() == &base);
-    patch = write_patch(base.value(), row.splices(), room);
-  } else {
-    const bool moves_elements = is_collection(decode_row(row.value())->kind);
-    patch = write_patch(base.value(), row.value(),
-                        moves_elements ? PatchSearch::kThorough : PatchSearch::kQuick, room);
-  }
-  if (!patch || patch->bytes + min_saving_ > row.value_bytes()) return std::nullopt;
-  used_ += patch->bytes;
-  return patch->bytes;
+  const std::optional<size_t> bytes = write_row_patch(base, row, room_.data() + used_);
+  if (!bytes || *bytes + min_saving_ > row.value_bytes()) return std::nullopt;
+  used_ += *bytes;
+  return bytes;
 }
 
 }  // namespace syntropy

@@ -24,14 +24,12 @@ void apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& c
                           Version version) {
   RowPlace at = parts.find(change.name);
   if (!at.known) return;  // the step will be made again, or fail
-  const bool removes = change.what == ElementChange::What::kRemove;
-  if (removes && !store.shared().has_copies()) {
+  const RowView row = spooled_row(change, version);
+  if (row.kind == RowKind::kTombstone && !store.shared().has_copies()) {
     const std::optional<RowView> part = parts.row_at(at);
     if (part && part->version <= version) parts.remove(at, change.name, version.stamp);
     return;
   }
-  const RowView row{removes ? RowKind::kTombstone : RowKind::kString, version, change.expires_at_ms,
-                    change.value};
   if (const Status sound = check_row(*decode_row_key(at.row_key), row); !sound.ok())
     return store.rows().fail(sound);
   std::string encoded;

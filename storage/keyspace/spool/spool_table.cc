@@ -96,6 +96,11 @@ void SpoolTable::close(SpoolId id, bool leaves_garbage) {
   note_release();
 }
 
+void SpoolTable::spoil_open() {
+  const std::lock_guard lock(mutex_);
+  spoiled_up_to_ = last_id_;
+}
+
 void SpoolTable::keep_source(SpoolId id, CopySource source) {
   const std::lock_guard lock(mutex_);
   assert(open_.contains(id));

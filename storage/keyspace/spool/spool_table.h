@@ -64,6 +64,8 @@ class SpoolTable {
   std::optional<SpoolId> open(std::span<const std::string_view> keys, SpoolId floor);
   void unlock_keys(SpoolId id);
   void close(SpoolId id, bool leaves_garbage);
+  /// Whether the open spool may become pending now.
+  bool may_pend(SpoolId id) const { return !is_paused() && id > spoiled_up_to_.load(); }
 
   // --- the sources of copies -------------------------------------------------------------------------
 
@@ -127,6 +129,24 @@ class SpoolTable {
   };
   bool is_paused() const { return pauses_.load() != 0; }
 
+  // --- for listeners that keep the records of spools -------------------------------------------------
+
+  /// No spool that is open now becomes pending: a new listener may have missed its first chunks. Call it
+  /// under the keyspace's lock.
+  void spoil_open();
+  /// While one lives, the background commits of spools should wait, because a listener is behind.
+  class Brake {
+   public:
+    explicit Brake(SpoolTable& table) : table_(table) { ++table_.brakes_; }
+    ~Brake() { --table_.brakes_; }
+    Brake(const Brake&) = delete;
+    Brake& operator=(const Brake&) = delete;
+
+   private:
+    SpoolTable& table_;
+  };
+  bool is_braked() const { return brakes_.load() != 0; }
+
  private:
   struct Finished {
     HlcStamp version = 0;
@@ -142,6 +162,8 @@ class SpoolTable {
   std::atomic<bool>& has_locks_;
   std::atomic<uint64_t> releases_{0};
   std::atomic<uint32_t> pauses_{0};
+  std::atomic<uint32_t> brakes_{0};
+  std::atomic<SpoolId> spoiled_up_to_{0};
   std::atomic<bool> may_have_garbage_{false};
   std::mutex step_mutex_;
 

@@ -149,7 +149,7 @@ void SpoolWriter::unlock_keys() { keyspace_.spools().unlock_keys(id_); }
 SpoolWriter::Outcome SpoolWriter::commit(Tick& tick) {
   assert(id_ != 0 && status_.ok() && !is_unfit_);
   unlock_keys();
-  const bool may_pend = keyspace_.can_spool() && !keyspace_.spools().is_paused();
+  const bool may_pend = keyspace_.can_spool() && keyspace_.spools().may_pend(id_);
   if ((writes() && !reads_hold(tick)) || (chunks_ != 0 && !may_pend)) return Outcome::kStale;
   if (target_) commit_target(tick, *target_);
   for (const auto& [db, key] : erased_) tick.erase(db, key);

@@ -131,7 +131,7 @@ void Archiver::add_standbys(Shard& shard, const std::vector<NodeAddress>& replic
     if (std::ranges::any_of(shard.standbys, is_there) || steady_ms() < retry_ms_[address]) continue;
     const uint64_t asked_ms = steady_ms();
     const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(replica);
-    if (link.ok() && (*link)->ask({"BACKUP", "OPEN", "STANDBY"}).ok()) {
+    if (link.ok() && (*link)->open_session("STANDBY").ok()) {
       shard.standbys.push_back(*link);
     } else if (steady_ms() - asked_ms > kPollMs) {
       retry_ms_[address] = steady_ms() + kStandbyRetryMs;

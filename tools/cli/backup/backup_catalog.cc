@@ -12,7 +12,6 @@
 namespace syntropy {
 namespace {
 
-constexpr uint8_t kManifestFormat = 1;
 constexpr size_t kLongestChain = 64;  // a reader holds one block of each
 constexpr uint64_t Backup::*kManifestNumbers[] = {
     &Backup::number, &Backup::id,     &Backup::parent_id, &Backup::time_ms,
@@ -112,7 +111,7 @@ int64_t parse_date_ms(const char* text) {
 }  // namespace
 
 std::string encode_manifest(const Backup& backup) {
-  std::string out(1, kManifestFormat);
+  std::string out(1, static_cast<char>(backup.format));
   for (const auto field : kManifestNumbers) put_fixed64_le(&out, backup.*field);
   for (const BackupShard& shard : backup.shards) {
     put_sized_bytes(&out, shard.address);
@@ -124,10 +123,10 @@ std::string encode_manifest(const Backup& backup) {
 
 Result<Backup> decode_manifest(std::string_view bytes) {
   ByteReader in(bytes);
-  if (uint8_t format = 0; in.read_u8(&format) && format != kManifestFormat)
-    return Status::invalid_argument(
-        fmt::format("format {} needs a newer version of syntropy", format));
   Backup backup;
+  if (in.read_u8(&backup.format) && (backup.format == 0 || backup.format > kPatchingBackupFormat))
+    return Status::invalid_argument(
+        fmt::format("format {} needs a newer version of syntropy", backup.format));
   for (const auto field : kManifestNumbers) in.read_fixed64_le(&(backup.*field));
   std::string_view address;
   std::string_view items;

@@ -53,6 +53,7 @@ struct Backup {
   Status archive_cut;
   bool has_changes_file = false;
   std::vector<ArchiveEvent> events;
+  uint8_t format = 1;  // or kPatchingBackupFormat
 
   /// Without the primaries that had no slots.
   size_t shard_count() const;

@@ -2,9 +2,47 @@
 
 #include <algorithm>
 
+#include "storage/engine/logged/value_patch.h"
 #include "storage/row/part.h"
+#include "storage/row/spool_records.h"
 
 namespace syntropy {
+namespace {
+
+Status check_archived_patch(const BackupItem& item) {
+  ByteReader patch(item.value);
+  std::vector<Splice> splices;
+  if (!read_patch(&patch, &splices) || !patch.at_end())
+    return Status::corruption("a patch of the archive is malformed");
+  return decode_row_key(item.key).status();
+}
+
+Status check_archived_spool(const BackupItem& item) {
+  if (item.value.empty()) return {};
+  if (decode_spool_key(item.key)->is_header()) return decode_spool_header(item.value).status();
+  std::vector<ElementChange> changes;
+  return decode_spool_chunk(item.value, &changes);
+}
+
+Status check_archived(const BackupItem& item) {
+  switch (item.kind) {
+    case BackupItem::Kind::kRow:
+      return check_backup_row(item.key, item.value);
+    case BackupItem::Kind::kPatch:
+      return check_archived_patch(item);
+    case BackupItem::Kind::kSpool:
+      return check_archived_spool(item);
+    case BackupItem::Kind::kFlush:
+    case BackupItem::Kind::kDatabases:
+    case BackupItem::Kind::kTime:
+    case BackupItem::Kind::kShard:
+    case BackupItem::Kind::kSlots:
+      break;  // parse_backup_items() has checked them
+  }
+  return {};
+}
+
+}  // namespace
 
 BackupRows::BackupRows(const BackupFolder& folder, const Backup& backup) {
   const auto chain = chain_of(folder.catalog(), backup);
@@ -54,6 +92,12 @@ void BackupRows::next() {
     ++layer->at;
     push(std::move(layer));
   } while (valid() && (row().key == passed_key_ || row().value.empty()));
+}
+
+Result<std::string_view> BackupRows::skip_to(std::string_view row_key) {
+  while (valid() && row().key < row_key) next();
+  if (!status_.ok()) return status_;
+  return valid() && row().key == row_key ? row().value : std::string_view();
 }
 
 Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uint64_t until_ms,
@@ -112,9 +156,8 @@ Status verify_backup(const BackupFolder& folder, const Backup& backup, const Bac
   if (Status users = folder.read_users(backup).status();
       !users.ok() && !users.is(StatusCode::kNotFound))
     return users;
-  return read_backup_changes(folder, backup, UINT64_MAX, pulse, [](size_t, const BackupItem& item) {
-    return item.kind == BackupItem::Kind::kRow ? check_backup_row(item.key, item.value) : Status();
-  });
+  return read_backup_changes(folder, backup, UINT64_MAX, pulse,
+                             [](size_t, const BackupItem& item) { return check_archived(item); });
 }
 
 }  // namespace syntropy

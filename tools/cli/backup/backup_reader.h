@@ -35,6 +35,8 @@ class BackupRows {
   /// Valid until next().
   const BackupItem& row() const { return heap_.front()->row(); }
   void next();
+  /// Moves on to the row with that key, and returns its value. Empty: there is no such row. Valid until the next move.
+  Result<std::string_view> skip_to(std::string_view row_key);
 
  private:
   struct Layer {
@@ -55,12 +57,12 @@ class BackupRows {
   Status status_;
 };
 
-/// Visits the archived rows, flushes, database numbers and slots up to `until_ms`, those of each shard in order.
+/// Visits the archived items up to `until_ms`, those of each shard in order. It leaves out times and shards.
 Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uint64_t until_ms,
                            const BackupPulse& pulse,
                            const std::function<Status(size_t shard, const BackupItem&)>& visit);
 
-/// Checks all checksums, decodes each row, and compares the rows with the digest that the nodes gave.
+/// Checks all checksums, decodes each item, and compares the rows with the digest that the nodes gave.
 Status verify_backup(const BackupFolder& folder, const Backup& backup, const BackupPulse& pulse);
 
 inline uint16_t slot_of_row(std::string_view row_key) { return load_be<uint16_t>(row_key.data()); }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <thread>
 
 #include "storage/base/random.h"
@@ -96,6 +97,20 @@ class BackupRun {
     return {};
   }
 
+  // A node first ends its long writes, whose changes the present archive must take meanwhile.
+  Result<FrozenShards> freeze() {
+    if (!current_) return source_.freeze();
+    auto frozen = std::async(std::launch::async, [this] { return source_.freeze(); });
+    Status tended;
+    for (uint64_t pause_ms = Archiver::kPollMs;
+         tended.ok() &&
+         frozen.wait_for(std::chrono::milliseconds(pause_ms)) != std::future_status::ready;
+         pause_ms = current_->is_behind() ? 0 : Archiver::kPollMs) {
+      tended = current_->tend();
+    }
+    return tended.ok() ? frozen.get() : tended;
+  }
+
   // Copies, verifies and adds the backup.
   Status write(FrozenShards& frozen, Backup* backup, const BackupPulse& pulse) {
     Result<BlockWriter> rows = BlockWriter::create(folder_.rows_file(*backup));
@@ -122,7 +137,7 @@ class BackupRun {
     if (current_) {
       if (Status tended = tend({}, 0, 0); !tended.ok() || !is_backup_wanted()) return tended;
     }
-    Result<FrozenShards> frozen = source_.freeze();
+    Result<FrozenShards> frozen = freeze();
     if (!frozen.ok()) return frozen.status();
     Backup backup;
     backup.number = folder_.next_number();
@@ -131,6 +146,7 @@ class BackupRun {
     backup.shards = frozen->shards;
     std::unique_ptr<Archiver> next;
     if (options_.archives) {
+      backup.format = kPatchingBackupFormat;
       Result<BlockWriter> changes = BlockWriter::create(folder_.changes_file(backup));
       if (!changes.ok()) return changes.status();
       next =

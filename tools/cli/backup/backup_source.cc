@@ -16,11 +16,11 @@ Status unexpected_reply(const BackupLink& link) {
   return Status::invalid_argument("the node at " + link.address() + " sent an unexpected reply");
 }
 
-// `opens`: the command for each link.
-Status open_sessions(const std::vector<RespCommand>& opens, FrozenShards* frozen) {
-  for (size_t i = 0; i < opens.size(); ++i) {
+// `modes`: for BackupLink::open_session() of each link.
+Status open_sessions(const std::vector<std::string_view>& modes, FrozenShards* frozen) {
+  for (size_t i = 0; i < modes.size(); ++i) {
     BackupLink& link = *frozen->links[i];
-    const Result<RespReply> reply = link.ask(opens[i], 3);
+    const Result<RespReply> reply = link.open_session(modes[i]);
     if (!reply.ok()) return reply.status();
     ByteReader bytes(reply->elements[1].text);
     const Result<SlotRanges> slots = SlotRanges::decode(&bytes);
@@ -34,7 +34,7 @@ Status open_sessions(const std::vector<RespCommand>& opens, FrozenShards* frozen
   return Status::unavailable("some slots have no primary, or two; see 'syntropy cluster status'");
 }
 
-Status open_sessions_while_held(const std::vector<RespCommand>& opens, FrozenShards* frozen) {
+Status open_sessions_while_held(const std::vector<std::string_view>& modes, FrozenShards* frozen) {
   const uint64_t begun_us = SystemClock().monotonic_us();
   std::vector<int64_t> tokens;
   Status done;
@@ -43,7 +43,7 @@ Status open_sessions_while_held(const std::vector<RespCommand>& opens, FrozenSha
     done = token.status();
     if (done.ok()) tokens.push_back(token->integer);
   }
-  if (done.ok()) done = open_sessions(opens, frozen);
+  if (done.ok()) done = open_sessions(modes, frozen);
   for (size_t i = 0; i < tokens.size(); ++i) {
     const Result<RespReply> held =
         frozen->links[i]->ask({"BACKUP", "RELEASE", std::to_string(tokens[i])});
@@ -160,6 +160,17 @@ Result<RespReply> BackupLink::ask(const RespCommand& command, size_t elements) {
   return std::move(reply);
 }
 
+Result<RespReply> BackupLink::open_session(std::string_view mode) {
+  constexpr size_t kElements = 3;
+  if (mode.empty()) return ask({"BACKUP", "OPEN"}, kElements);
+  Result<RespReply> reply =
+      ask({"BACKUP", "OPEN", std::string(mode), "FORMAT", std::to_string(kPatchingBackupFormat)},
+          kElements);
+  // An older node refuses the option. Any other refusal comes again.
+  if (!reply.status().is(StatusCode::kInvalidArgument)) return reply;
+  return ask({"BACKUP", "OPEN", std::string(mode)}, kElements);
+}
+
 Result<std::shared_ptr<BackupLink>> BackupLink::open(const NodeAddress& address) {
   Result<NodeConnection> connection = NodeConnection::open(address);
   if (!connection.ok()) return connection.status();
@@ -171,26 +182,26 @@ Result<FrozenShards> BackupSource::freeze() {
   if (!topology.ok()) return topology.status();
   FrozenShards frozen;
   frozen.topology = *std::move(topology);
-  std::vector<RespCommand> opens;
+  std::vector<std::string_view> modes;
   for (const ShardNodes& shard : frozen.topology.shards) {
     const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(shard.primary);
     const Result<bool> follows = link.ok() ? can_follow(**link) : link.status();
     if (!follows.ok()) return follows.status();
     frozen.links.push_back(*link);
-    opens.push_back({"BACKUP", "OPEN"});
-    if (records_) opens.back().emplace_back(*follows ? "FOLLOW" : "RECORD");
+    modes.emplace_back();
+    if (records_) modes.back() = *follows ? "FOLLOW" : "RECORD";
   }
   for (size_t i = 0; records_ && i < frozen.topology.slotless.size(); ++i) {
     const NodeAddress& node = frozen.topology.slotless[i];
     const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(impatient(node));
     // A node that can't record must not keep the others from being saved.
-    if (!link.ok() || !(*link)->ask({"BACKUP", "OPEN", "FOLLOW"}).ok()) continue;
+    if (!link.ok() || !(*link)->open_session("FOLLOW").ok()) continue;
     (*link)->set_timeout_s(node.timeout_s);
     frozen.links.push_back(*link);
-    opens.push_back({"BACKUP", "OPEN", "FOLLOW"});
+    modes.emplace_back("FOLLOW");
   }
   const bool is_one_shard = frozen.topology.shards.size() == 1;
-  const Status opened = (is_one_shard ? open_sessions : open_sessions_while_held)(opens, &frozen);
+  const Status opened = (is_one_shard ? open_sessions : open_sessions_while_held)(modes, &frozen);
   if (!opened.ok()) return opened;
   for (size_t i = 0; i < frozen.links.size(); ++i) {
     if (frozen.shards[i].slots.empty()) (void)frozen.links[i]->ask({"BACKUP", "COPIED"});

@@ -58,8 +58,7 @@ Status RestoreState::load(const std::string& temp_dir) {
   temp_ = path;
   Result<std::unique_ptr<Engine>> store = open_store("changes");
   if (!store.ok()) return store.status();
-  changes_ = std::move(*store);
-  const std::unique_ptr<EngineBatch> batch = changes_->new_batch();
+  changes_.emplace(std::move(*store));
   for (const BackupShard& saved : point_.backup->shards) {
     const size_t shard = shards_.size();
     shards_.emplace_back();
@@ -67,15 +66,20 @@ Status RestoreState::load(const std::string& temp_dir) {
     const Result<std::vector<BackupItem>> items = parse_backup_items(saved.items);
     if (!items.ok()) return items.status();
     for (const BackupItem& item : *items) {
-      if (Status applied = apply(shard, item, *batch); !applied.ok()) return applied;
+      if (Status applied = apply(shard, item); !applied.ok()) return applied;
     }
   }
   if (!point_.changes_until_ms) return {};
-  Status done = read_backup_changes(
-      folder_, *point_.backup, *point_.changes_until_ms, pulse_,
-      [&](size_t shard, const BackupItem& item) { return apply(shard, item, *batch); });
-  if (done.ok() && !batch->empty()) done = changes_->write(*batch);
-  return done.ok() ? changes_->health() : done;
+  const Status read =
+      read_backup_changes(folder_, *point_.backup, *point_.changes_until_ms, pulse_,
+                          [&](size_t shard, const BackupItem& item) { return apply(shard, item); });
+  if (!read.ok()) return read;
+  std::optional<BackupRows> saved;  // read only if a patch needs a row
+  const auto saved_row = [&](std::string_view row_key) {
+    if (!saved) saved.emplace(folder_, *point_.backup);
+    return saved->skip_to(row_key);
+  };
+  return changes_->finish(saved_row, pulse_);
 }
 
 void RestoreState::set_slots(size_t shard, SlotRanges slots) {
@@ -94,7 +98,7 @@ HlcStamp RestoreState::flush_stamp(const RowKeyView& key) const {
   return stamp;
 }
 
-Status RestoreState::apply(size_t index, const BackupItem& item, EngineBatch& batch) {
+Status RestoreState::apply(size_t index, const BackupItem& item) {
   Shard& shard = shards_[index];
   if (item.kind == BackupItem::Kind::kSlots) {
     ByteReader slots(item.value);
@@ -111,17 +115,15 @@ Status RestoreState::apply(size_t index, const BackupItem& item, EngineBatch& ba
     });
     flushes.push_back({shard.slots, item.number});
   }
-  if (item.kind != BackupItem::Kind::kRow) return {};
-  if (is_library_row(item.key)) {
+  if (item.kind == BackupItem::Kind::kSpool) return changes_->add(index, item);
+  if (item.kind == BackupItem::Kind::kRow && is_library_row(item.key)) {
     shard.libraries[std::string(item.key)] = item.value;
     return check_backup_row(item.key, item.value);
   }
-  if (!selection_.has_slot(slot_of_row(item.key))) return {};
-  batch.put(item.key, item.value);
-  if (batch.bytes() < kTempBatchBytes) return {};
-  const Status written = changes_->write(batch);
-  batch.clear();
-  return written;
+  const bool changes_row =
+      item.kind == BackupItem::Kind::kRow || item.kind == BackupItem::Kind::kPatch;
+  if (!changes_row || !selection_.has_slot(slot_of_row(item.key))) return {};
+  return changes_->add(index, item);
 }
 
 std::map<std::string_view, std::string_view> RestoreState::library_rows() const {
@@ -163,22 +165,20 @@ Status RestoreState::visit_if_selected(const BackupItem& item, const RowVisitor&
 Status RestoreState::walk(std::string_view work, const RowVisitor& visit) {
   constexpr uint64_t kRowsPerPulse = 256;
   BackupRows saved(folder_, *point_.backup);
-  const auto changed = changes_->iterate({}, std::string(kRowKeysEnd), nullptr);
-  changed->seek({});
+  ArchivedRows::Cursor changed = changes_->rows();
   for (uint64_t count = 0;; ++count) {
     if (!saved.status().ok()) return saved.status();
-    if (!changed->valid() && (!saved.valid() || !changed->status().ok())) return changed->status();
+    if (!changed.valid() && (!saved.valid() || !changed.status().ok())) return changed.status();
     const bool is_changed =
-        changed->valid() && (!saved.valid() || changed->key() <= saved.row().key);
-    const BackupItem item =
-        is_changed ? BackupItem{.key = changed->key(), .value = changed->value()} : saved.row();
+        changed.valid() && (!saved.valid() || changed.row().key <= saved.row().key);
+    const BackupItem item = is_changed ? changed.row() : saved.row();
     const uint16_t slot = slot_of_row(item.key);
     if (selection_.slots && slot > selection_.slots->ranges().back().last) return {};
     Status done = visit_if_selected(item, visit);
     if (done.ok() && count % kRowsPerPulse == 0) done = pulse_(work, slot, kSlotCount);
     if (!done.ok()) return done;
     if (saved.valid() && saved.row().key == item.key) saved.next();
-    if (is_changed) changed->next();
+    if (is_changed) changed.next();
   }
 }
 

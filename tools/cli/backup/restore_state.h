@@ -1,7 +1,7 @@
 // RestoreState: the keys and functions as of one restore point.
 //
-// The last archived change of a row replaces the backup's row. The changes are sorted in a temporary
-// store, and values in parts are assembled in another one. So memory doesn't grow with the backup.
+// The last archived version of a row replaces the backup's row. The changes are sorted in a temporary
+// store (archived_rows.h), and values in parts are assembled in another one. So memory doesn't grow with the backup.
 //
 // Errors: those of tools/cli/backup/backup_reader.h, of the temporary stores, and of the callbacks.
 //
@@ -19,6 +19,7 @@
 
 #include "storage/keyspace/purge.h"
 #include "storage/types/stored_value.h"
+#include "tools/cli/backup/archived_rows.h"
 #include "tools/cli/backup/backup_reader.h"
 
 namespace syntropy {
@@ -86,7 +87,7 @@ class RestoreState {
   Result<std::unique_ptr<Engine>> open_store(const std::string& name) const;
   Result<std::unique_ptr<Keyspace>> open_keyspace(Engine& engine);
   void set_slots(size_t shard, SlotRanges slots);
-  Status apply(size_t index, const BackupItem& item, EngineBatch& batch);
+  Status apply(size_t index, const BackupItem& item);
   HlcStamp flush_stamp(const RowKeyView& key) const;
   std::map<std::string_view, std::string_view> library_rows() const;
   std::optional<uint16_t> database_of(const RowKeyView& key) const;
@@ -100,7 +101,7 @@ class RestoreState {
   const BackupPulse pulse_;
   SystemClock clock_;
   std::string temp_;
-  std::unique_ptr<Engine> changes_;
+  std::optional<ArchivedRows> changes_;
   std::vector<Shard> shards_;
   std::vector<size_t> shard_of_slot_ = std::vector<size_t>(kSlotCount);
   std::map<uint16_t, std::vector<Flush>> flushes_;  // by physical database

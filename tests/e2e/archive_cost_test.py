@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""An archive holds what writes change: patches of long rows, and the spools of long writes."""
+
+import contextlib
+import itertools
+import os
+import threading
+
+from backup_test import BackupCase, at, moment, now_ms, run
+from harness.case import main, wait_until
+from harness.cluster import SETTLE_TIMEOUT_S
+from harness.refusing_relay import RefusingRelay
+from harness.resp import Connection, ConnectionClosed
+
+HASHES, FIELDS = 20, 100
+
+
+def fill_hashes(client):
+    for number in range(HASHES):
+        pairs = (word for field in range(FIELDS) for word in (field, os.urandom(100)))
+        run(client, ["HSET", number, *pairs])
+
+
+def change_of(step):
+    return ["HSET", step % HASHES, step % FIELDS, os.urandom(step % 50)]
+
+
+class OneNode(BackupCase):
+    def setUp(self):
+        super().setUp()
+        self.source, self.target = self.start_server(), self.start_server()
+        self.client = self.connect(self.source)
+
+    def archived_bytes_of_a_change(self, source):
+        fill_hashes(self.client)
+        self.archive(source)
+        run(self.client, *map(change_of, range(500)))
+        self.await_archived()
+        self.tool("backup", "verify", self.folder)
+        self.restore(self.target)
+        self.assert_same(self.source, self.target)
+        return (self.folder / "backup-000001.changes").stat().st_size / 500
+
+    def test_a_change_of_one_field_takes_little_room(self):
+        self.assertLess(self.archived_bytes_of_a_change(self.source), 200)
+
+    def test_a_node_that_knows_no_formats_sends_whole_rows(self):
+        with RefusingRelay(self.source, lambda command: b"ERR syntax error"
+                           if b"FORMAT" in command else None) as older:
+            self.assertGreater(self.archived_bytes_of_a_change(older), 5000)
+
+    def test_a_moment_within_a_long_write_has_the_whole_value(self):
+        run(self.client, ["ZADD", "a", *(word for i in range(20_000) for word in (i, i))],
+            "ZADD b -1 old")
+        self.archive(self.source)
+        names = ["a", "b"]
+
+        def rename():
+            """A moment after the reply, at which rows were yet to be written."""
+            run(self.client, ["RENAME", *names])
+            names.reverse()
+            then = moment()
+            return "storage_pending_spools:1" in self.client.text("INFO", "storage") and then
+
+        within = wait_until(rename, SETTLE_TIMEOUT_S, "a RENAME goes on after its reply")
+        self.await_archived()
+        self.restore(self.target, at(within))
+        self.assert_same(self.source, self.target)
+
+
+class Failover(BackupCase):
+    def test_patches_go_on_with_the_promoted_standby(self):
+        members, target = self.new_set().start(), self.start_server()
+        member = members.replicas()[0]
+        fill_hashes(self.connect(member.server))
+        self.archive(members.replicas()[1].server)
+        steps, answered, stop = itertools.count(), [], threading.Event()
+
+        def write():
+            while not stop.is_set():
+                with (contextlib.suppress(OSError, ConnectionClosed),
+                      Connection(member.port) as client):
+                    while not stop.is_set():
+                        if client.call(*change_of(next(steps)))[0] == ":":
+                            answered.append(now_ms())
+
+        writers = [threading.Thread(target=write) for _ in range(4)]
+        for writer in writers:
+            writer.start()
+        try:
+            self.await_archived()
+            members.primary().kill()
+            killed, count = now_ms(), len(answered)
+            wait_until(lambda: len(answered) > count + 500, SETTLE_TIMEOUT_S, "writes go on")
+        finally:
+            stop.set()
+            for writer in writers:
+                writer.join()
+        self.await_archived()
+        self.assertEqual(len(self.listed()), 1)
+        for time_ms in (killed - 150, killed - 50, answered[count + 100]):
+            self.restore(target, at(time_ms), "--dry-run")
+        self.restore(target)
+        self.assert_same(members.primary().server, target)
+
+
+if __name__ == "__main__":
+    main()

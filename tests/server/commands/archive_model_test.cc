@@ -1,0 +1,371 @@
+// What a node records for an archiver leads to the node's rows: at any moment, with patches and spools,
+// and from any commit of a standby on.
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "server/commands/server/backup_session.h"
+#include "server/services/clients/key_watch.h"
+#include "server/services/replica_feed.h"
+#include "storage/keyspace/spool/spool_writer.h"
+#include "storage/types/types.h"
+#include "storage/upkeep/active_expiry.h"
+#include "storage/upkeep/part_sweeper.h"
+#include "tests/server/dispatch/random_writes.h"
+#include "tests/server/dispatch/spooling_node.h"
+#include "tests/support/soak.h"
+#include "tools/cli/backup/archived_rows.h"
+
+namespace syntropy {
+namespace {
+
+using namespace testing;  // NOLINT: the vocabulary of these tests
+
+using RowMap = std::map<std::string, std::string, std::less<>>;
+
+size_t count_items(std::string_view items, BackupItem::Kind kind) {
+  return static_cast<size_t>(
+      std::ranges::count(*parse_backup_items(items), kind, &BackupItem::kind));
+}
+
+// The rows of a backup after the archived items. A removed row is empty.
+RowMap restored_rows(const RowMap& saved, std::string_view items) {
+  ArchivedRows archived(std::make_unique<MemoryEngine>());
+  const std::vector<BackupItem> parsed = *parse_backup_items(items);
+  for (const BackupItem& item : parsed) {
+    using Kind = BackupItem::Kind;
+    if (item.kind == Kind::kRow || item.kind == Kind::kPatch || item.kind == Kind::kSpool) {
+      EXPECT_TRUE(archived.add(0, item).ok());
+    }
+  }
+  const auto saved_row = [&](std::string_view row_key) -> Result<std::string_view> {
+    const auto found = saved.find(row_key);
+    return found == saved.end() ? std::string_view() : found->second;
+  };
+  const Status finished = archived.finish(saved_row, [](auto...) { return Status(); });
+  EXPECT_TRUE(finished.ok()) << finished.message();
+  RowMap rows = saved;
+  for (ArchivedRows::Cursor at = archived.rows(); at.valid(); at.next())
+    rows[std::string(at.row().key)] = at.row().value;
+  return rows;
+}
+
+void expect_same_rows(RowMap restored, RowMap stored) {
+  for (const auto& [key, row] : restored) stored.try_emplace(key);
+  for (const auto& [key, row] : stored)
+    ASSERT_EQ(restored[key], row) << ::testing::PrintToString(key);
+}
+
+// A node with rows of all sizes, on which the test plays the archiver.
+class ArchivedNode : public SpoolingNode {
+ public:
+  explicit ArchivedNode(uint32_t seed = 1, size_t row_cache_bytes = size_t{256} << 20)
+      : SpoolingNode(true, row_cache_bytes), random(seed) {
+    context.feed = &feed_;
+    PartLimits& limits = keyspace->shared().part_limits;
+    limits.elements = limits.ordered_elements = 20;
+  }
+
+  BackupSession& open(uint64_t format = kPatchingBackupFormat) {
+    const auto client = std::make_shared<Client>();
+    client->id = ++last_client_;
+    clients.add(client);
+    EXPECT_TRUE(
+        BackupSession::open(context, client->id, BackupSession::Mode::kRecord, format).ok());
+    return *BackupSession::of(context, client->id);
+  }
+
+  void write_randomly() {
+    const std::string digit = std::to_string(random() % 3);
+    const std::string key = "hslzx"[random() % 5] + digit;
+    switch (random() % 8) {
+      case 0:
+        ask(random_long_write(random, key, last_id_));
+        break;
+      case 1:
+      case 2:
+        ask(random_filler(random, key, last_id_));
+        break;
+      case 3:
+        ask({"MULTI"});
+        for (uint32_t i = random() % 4; i < 4; ++i) ask(small_change(digit));
+        ask({"EXEC"});
+        break;
+      default:
+        ask(small_change(digit));
+    }
+    if (random() % 150 == 0) ask({"FLUSHDB"});
+    if (random() % 3 == 0) step();
+    if (random() % 16 != 0) return;
+    clock.advance_ms(random() % 200);
+    ASSERT_TRUE(expire_due(*keyspace, clock.wall_ms(), 1000).ok());
+    ASSERT_TRUE(PartSweeper(*keyspace).step().ok());
+  }
+
+  RowMap stored_rows() {
+    RowMap rows;
+    for (const auto& [key, row] : scan(engine, {}, kRowKeysEnd)) rows[key] = unless_tombstone(row);
+    return rows;
+  }
+
+  /// Those of `rows` that belong to a key now.
+  RowMap living(const RowMap& rows) {
+    std::map<uint16_t, HlcStamp> flushed = flush_stamps(engine);
+    const auto living_row = [&](std::string_view key) -> std::optional<RowView> {
+      const auto found = rows.find(key);
+      if (found == rows.end() || found->second.empty()) return std::nullopt;
+      const RowView row = *decode_row(found->second);
+      const bool is_dead =
+          row.version.stamp <= flushed[database_of_row(key)] || row.expired(clock.wall_ms());
+      return is_dead ? std::nullopt : std::optional(row);
+    };
+    RowMap alive = rows;
+    std::erase_if(alive, [&](const auto& stored) {
+      const std::optional<RowView> row = living_row(stored.first);
+      if (!row || !has_subkey(stored.first)) return !row;
+      const PartOwner owner = owner_of(*decode_row_key(stored.first));
+      const std::optional<RowView> head = living_row(owner.head_key());
+      return !head || row->version <= part_floor(*head, owner.kind);
+    });
+    return alive;
+  }
+
+  std::mt19937 random;
+
+ private:
+  Words small_change(const std::string& digit) {
+    const auto number = [&](uint32_t below) { return std::to_string(random() % below); };
+    const std::string text(random() % 400, static_cast<char>('a' + random() % 26));
+    const std::string key = "wqtbp"[random() % 5] + digit;
+    const std::vector<Words> forms = {{"HSET", "w" + digit, number(18), text},
+                                      {"HSET", "w" + digit, number(18), text, number(18), text},
+                                      {"HDEL", "w" + digit, number(18)},
+                                      {"HINCRBY", "w" + digit, "n", "1"},
+                                      {"RPUSH", "q" + digit, text, text},
+                                      {"LPOP", "q" + digit, number(4)},
+                                      {"SETRANGE", "t" + digit, number(5000), text},
+                                      {"SET", "t" + digit, text + text},
+                                      {"SETBIT", "b" + digit, number(100'000), "1"},
+                                      {"PFADD", "p" + digit, number(9999), number(9999)},
+                                      {"PEXPIRE", key, number(3000)},
+                                      {random() % 8 == 0 ? "DEL" : "PERSIST", key}};
+    return forms[random() % forms.size()];
+  }
+
+  ReplicaFeed feed_{*keyspace, config, clock, {}};
+  uint64_t last_client_ = 1000;
+  uint64_t last_id_ = 0;
+};
+
+RowMap saved_rows(BackupSession& session) {
+  const Result<BackupSession::Page> page = session.read_rows({}, kRowKeysEnd, {});
+  EXPECT_EQ(page->next, kRowKeysEnd);
+  session.close_rows();
+  return restored_rows({}, page->items);
+}
+
+std::string all_changes(BackupSession& session) {
+  std::string items;
+  for (bool has_more = true; has_more;) {
+    const BackupSession::Changes changes = *session.take_changes();
+    items += changes.items;
+    has_more = changes.has_more;
+  }
+  return items;
+}
+
+TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
+  size_t patches = 0;
+  size_t pending = 0;
+  for (uint32_t seed = 1; seed <= quick_share(soak_rounds(12)) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    ArchivedNode node(seed, seed % 4 == 1 ? 1 << 20 : 256 << 20);  // a small cache has ghosts
+    SeededRandom random(seed);
+    if (seed % 2 == 0) {
+      ASSERT_TRUE(node.keyspace->start_replication({}, LineageId::random(random)).ok());
+    }
+    if (seed % 3 == 0) node.context.watch->set_notifications(UINT32_MAX);  // no row stays partial
+    for (int i = 0; i < 300; ++i) node.write_randomly();
+    BackupSession& session = node.open();
+    const RowMap saved = saved_rows(session);
+    std::string items;
+    for (int i = 0; i < 1500 && !HasFailure(); ++i) {
+      node.write_randomly();
+      if (node.random() % (node.pending() != 0 ? 8 : 100) != 0) continue;
+      items += all_changes(session);
+      const RowMap restored = restored_rows(saved, items);
+      pending += node.pending();
+      while (node.step()) {
+      }
+      SCOPED_TRACE(i);
+      expect_same_rows(node.living(restored), node.living(node.stored_rows()));
+    }
+    patches += count_items(items, BackupItem::Kind::kPatch);
+  }
+  EXPECT_GT(patches, 500U);
+  EXPECT_GT(pending, 5U);
+}
+
+// Records as the session of a standby does. The offset is the number of commits.
+struct StandbyRecord final : CommitListener {
+  StandbyRecord() { recorder.begin_as_standby(); }
+
+  void committing(const CommitView& commit) override {
+    std::string items;
+    std::string undo;
+    recorder.begin_commit(commit.latest_stamp());
+    commit.for_each_as_written([&](const Overlay::Entry& entry) {
+      if (!entry.unchanged()) recorder.add(entry, 0, &items, &undo);
+    });
+    ++commits;
+    record.add(commits, commits, std::move(items), std::move(undo));
+  }
+  Status resume(Engine& engine, size_t max_bytes = SIZE_MAX) {
+    const auto read = [&](std::string_view key, std::string* row) {
+      return engine.get(key, ReadTier::kDisk, row);
+    };
+    recorder.resume();
+    return record.add_patch_bases(read, max_bytes);
+  }
+
+  RowRecorder recorder;
+  CommitRecord record;
+  uint64_t commits = 0;
+};
+
+// The items of the commits up to that time.
+std::string_view items_until(std::string_view items, uint64_t time_ms) {
+  std::string next;
+  for (const std::vector<BackupItem> all = *parse_backup_items(items);
+       const BackupItem& item : all) {
+    if (item.kind == BackupItem::Kind::kTime && item.number > time_ms) break;
+    put_backup_item(&next, item);
+  }
+  return items.substr(0, next.size());
+}
+
+TEST(ArchiveModel, PromotedStandbyNeedsNoRowOfTheArchive) {
+  size_t patches = 0;
+  for (uint32_t seed = 1; seed <= quick_share(soak_rounds(24)) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    StandbyRecord standby;
+    ArchivedNode node(seed);
+    node.keyspace->listeners().add(&standby);
+    for (int i = 0; i < 300; ++i) node.write_randomly();
+    standby.record.discard_up_to(standby.commits);
+    std::map<uint64_t, RowMap> moments;
+    for (int i = 0; i < 300; ++i) {
+      if (i == 200) {
+        ASSERT_TRUE(standby.resume(node.engine).ok());
+      }
+      node.write_randomly();
+      if (i % 30 == 0) moments[standby.commits] = node.stored_rows();
+    }
+    const std::string items = standby.record.take().items;
+    for (auto& [commit, stored] : moments) {
+      for (const auto& [key, row] : restored_rows({}, items_until(items, commit)))
+        ASSERT_EQ(row, stored[key]) << "commit " << commit;
+    }
+    patches += count_items(items, BackupItem::Kind::kPatch);
+  }
+  EXPECT_GT(patches, 200U);
+}
+
+class ArchiveTest : public ::testing::Test {
+ protected:
+  ArchiveTest() {
+    node_.ask({"SET", "long", std::string(5000, 'x')});
+    node_.fill({"ZADD", "ranking"}, 0, 40, 2);
+  }
+
+  StandbyRecord standby_;
+  ArchivedNode node_;
+};
+
+TEST_F(ArchiveTest, FirstChangeOfASavedRowIsAPatch) {
+  BackupSession& session = node_.open();
+  node_.ask({"SETRANGE", "long", "7", "y"});
+  EXPECT_LT(all_changes(session).size(), 100U);
+}
+
+TEST_F(ArchiveTest, OlderArchiverGetsWholeRowsAndWholeCommands) {
+  BackupSession& session = node_.open(1);
+  node_.ask({"SETRANGE", "long", "7", "y"});
+  node_.ask({"COPY", "ranking", "copy"});
+  EXPECT_EQ(node_.pending(), 0U);
+  const std::string items = all_changes(session);
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 42U);
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kPatch), 0U);
+}
+
+TEST_F(ArchiveTest, RowThatTheBackupLeavesOutIsNoBase) {
+  for (const Words& kill : {Words{"FLUSHDB"}, Words{"PEXPIRE", "long", "1"}}) {
+    node_.ask({"SET", "long", std::string(5000, 'x')});
+    node_.ask(kill);
+    node_.clock.advance_ms(10);
+    ASSERT_TRUE(expire_due(*node_.keyspace, node_.clock.wall_ms(), 1000).ok());
+    BackupSession& session = node_.open();
+    const RowMap saved = saved_rows(session);
+    node_.ask({"SET", "long", std::string(5000, 'x')});
+    expect_same_rows(node_.living(restored_rows(saved, all_changes(session))),
+                     node_.living(node_.stored_rows()));
+  }
+}
+
+TEST_F(ArchiveTest, RowOfAGainedSlotIsWholeAtItsFirstChange) {
+  node_.keyspace->listeners().add(&standby_);
+  standby_.recorder.begin_with_backup(SlotRanges::all());
+  standby_.recorder.keep_slots({});
+  for (const char* const key : {"other", "long", "long"}) node_.ask({"SETRANGE", key, "7", key});
+  const std::string items = standby_.record.take().items;
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 2U);
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kPatch), 1U);
+}
+
+TEST_F(ArchiveTest, StandbyDoesNotGoOnIfARowHasChangedOutsideItsRecord) {
+  node_.keyspace->listeners().add(&standby_);
+  node_.ask({"SETRANGE", "long", "7", "y"});
+  node_.keyspace->listeners().remove(&standby_);
+  EXPECT_TRUE(standby_.resume(node_.engine, 4000).is(StatusCode::kUnavailable));
+  node_.ask({"SETRANGE", "long", "900", "z"});
+  EXPECT_TRUE(standby_.resume(node_.engine).is(StatusCode::kUnavailable));
+}
+
+TEST_F(ArchiveTest, SpoolWhoseFirstChunksAreNotRecordedIsMadeAgain) {
+  const std::string_view keys[] = {"ranking", "copy"};
+  Tick reader(*node_.keyspace);
+  SpoolWriter spool(*node_.keyspace);
+  reader.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+  ASSERT_TRUE(spool.begin(reader, keys));
+  ASSERT_TRUE(copy_value(reader, *find_value(reader, 0, "ranking"), 0, "copy").ok());
+  node_.open();
+  Tick tick(*node_.keyspace);
+  tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+  tick.begin_write();
+  EXPECT_EQ(spool.commit(tick), SpoolWriter::Outcome::kStale);
+}
+
+TEST_F(ArchiveTest, SpoolsWaitForASlowArchiverButNotForOneThatHangs) {
+  const SpoolTable& spools = node_.keyspace->spools();
+  BackupSession& session = node_.open();
+  const auto fall_behind = [&] {
+    constexpr size_t kBytes = 200'000;
+    for (size_t i = 0; i <= BackupSession::kBrakeBytes / kBytes; ++i)
+      node_.ask({"SET", "long", std::string(kBytes, static_cast<char>(i))});
+  };
+  fall_behind();
+  EXPECT_TRUE(spools.is_braked());
+  all_changes(session);
+  EXPECT_FALSE(spools.is_braked());
+  fall_behind();
+  node_.clock.advance_ms(BackupSession::kBrakeTimeoutMs);
+  node_.ask({"SET", "short", "v"});
+  EXPECT_FALSE(spools.is_braked());
+}
+
+}  // namespace
+}  // namespace syntropy
