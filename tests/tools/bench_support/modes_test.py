@@ -112,6 +112,7 @@ class Modes(unittest.TestCase):
             "sizes": ("--sizes", "--filter", "hash"),
             "recovery": ("--recovery", "--filter", "hset-100", "--seconds", "0.2"),
             "memory": ("--memory",),
+            "archive": ("--archive", "--filter", "hset-100,rename"),
             "paired": ("--previous", BINARIES, "--paired", "--filter", "incr p1", "--requests", "0",
                        "--seconds", "0.1"),
             "peers": ("--peers", "redis,kvrocks", "--filter", "get p1"),
@@ -148,6 +149,11 @@ class Modes(unittest.TestCase):
         times = self.runs["recovery"].result()["recovery_s"]
         self.assertGreater(times["hset-100 p16"]["syntropy"][0], 0)
         self.assertEqual(self.runs["memory"].result()["restart"]["syntropy"]["keys"], 2500)
+
+    def test_writes_are_archived(self):
+        rows = self.runs["archive"].result()["archive"]
+        self.assertGreater(rows["hset-100 p16"]["syntropy"][0]["bytes"], 50)
+        self.assertGreater(rows["rename"]["syntropy"][0]["archived"], 1000)
 
     def test_two_builds_take_turns_of_the_given_length(self):
         for build in ("syntropy", "previous"):

@@ -4,6 +4,7 @@ Each turn has a new server. While the command runs, and until the server is idle
 client writes and reads a key of its own, about a thousand times a second.
 """
 
+import contextlib
 import time
 from typing import Any, Callable, NamedTuple, Optional
 
@@ -182,12 +183,15 @@ MAX_SECONDS = {"rename": MAX_QUICK_S, "rename-bitmap": MAX_QUICK_S, "ltrim": MAX
                "xtrim": MAX_QUICK_S, "reclaim": MAX_RECLAIM_S}
 
 
-def take_turn(bench: Bench, contender: Contender, name: str) -> Sample:
+def take_turn(bench: Bench, contender: Contender, name: str,
+              attach: Callable[[Server, contextlib.ExitStack], None] = lambda *_: None) -> Sample:
     """Returns "seconds" until the reply, "readable" until the check's reply, "written" until a
-    long write has ended, "longest" in ms, "growth" in MiB, and "calls"."""
-    with contender.server(bench.folder) as server:
+    long write has ended, "longest" in ms, "growth" in MiB, and "calls". `attach` is called once
+    the values are filled, and what it puts on the stack ends before the server."""
+    with contender.server(bench.folder) as server, contextlib.ExitStack() as stack:
         scene = Scene(bench, server, bench.options.elements)
         action = CASES[name](scene)
+        attach(server, stack)
         server.rest()
         # The other client's writes would keep the node from being quiet.
         load = OTHER_CLIENT._replace(commands=("GET other",)) if name == "reclaim" else OTHER_CLIENT

@@ -18,8 +18,9 @@ from bench_support import reconcile_nodes
 from bench_support.shared import report
 from bench_support.shared.generator import Generator
 from bench_support.shared.program import Flags, Options, data_folder, execute
-from bench_support.throughput import (contenders, in_memory, large_values, larger_than_memory,
-                                      memory, overview, recovery, replica, sizes, workloads)
+from bench_support.throughput import (archive, contenders, in_memory, large_values,
+                                      larger_than_memory, memory, overview, recovery, replica,
+                                      sizes, workloads)
 from bench_support.throughput.contenders import IN_MEMORY, KVROCKS, PEERS, REDIS, VALKEY
 from bench_support.throughput.turns import NOMINAL_KEYS, Bench
 
@@ -40,6 +41,7 @@ MODES = {
     "--replica": Mode(replica.measure, (VALKEY, KVROCKS), "write with a replica; fill a new one"),
     "--large-values": Mode(large_values.measure, (REDIS,),
                            "single commands on a large value, and how long other clients wait"),
+    "--archive": Mode(archive.measure, (), "writes and large values beside a backup's archiver"),
     "--recovery": Mode(recovery.measure, tuple(PEERS),
                        "the time until a server serves after kill -9 under full load"),
     "--memory": Mode(memory.measure, IN_MEMORY,
@@ -94,7 +96,7 @@ def main() -> None:
     flags.add("--seconds", 10.0, "of a turn")
     flags.add("--requests", 0, "of a turn at pipeline 1, instead of --seconds; more with pipelines")
     flags.add("--keys", NOMINAL_KEYS, "of GET and SET; all other data sets are scaled with it")
-    flags.add("--elements", 1_000_000, "of a value, with --large-values")
+    flags.add("--elements", 1_000_000, "of a value, with --large-values or --archive")
     flags.add("--memory-limit", 768, "with --larger-than-memory; 0 is none", metavar="MIB")
     flags.add("--raw-seconds", 2.0, "length of a raw measurement")
     flags.add_json()
