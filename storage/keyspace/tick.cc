@@ -142,7 +142,7 @@ void Tick::lock_out(std::string_view key) {
 
 bool Tick::will_exist(uint16_t db, std::string_view key) {
   const std::optional<bool> spooled = spool_ != nullptr ? spool_->will_exist(db, key) : std::nullopt;
-  return spooled ? *spooled : get(db, key).has_value();
+  return spooled ? *spooled : expiry_of(db, key).has_value();
 }
 
 void Tick::unlock() {
@@ -192,6 +192,7 @@ Status Tick::commit() {
     }
     key_changes() = {};
   }
+  key_changes().are_named = false;
   save_to(&command_began_);
   unlock();
   if (logged.ok() && *logged) {

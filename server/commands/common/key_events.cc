@@ -58,6 +58,7 @@ void call_handler(Call& call) {
   const bool looks = watch.publishes(reads ? kKeyMissEvent : kNewKeyEvent);
   std::set<std::string_view> absent;
   for_each_key(call.spec, call.args, [&](std::string_view key) {
+    if (!reads) call.tick.key_changes().are_named = true;
     if (reads && tracks_reads(call.client)) watch.tracking().remember(call.client.id, key);
     if (!looks || call.tick.get(call.db(), key)) return;
     absent.insert(key);

@@ -22,7 +22,14 @@ RowView row_of(std::string_view encoded) {
   return row.ok() ? *row : RowView{};
 }
 
-RowView row_of(const RowRef& block) { return block ? row_of(block->value()) : RowView{}; }
+RowView row_of(const RowRef& block) { return block ? row_of(block->leading_bytes()) : RowView{}; }
+
+bool is_named(const KeyEvent& event) { return event.client != kExpiryClient; }
+
+// Whether the rows have only to tell which keys have changed or expired.
+bool has_named_events(const KeyChanges& changes) {
+  return changes.are_named || std::ranges::any_of(changes.events, is_named);
+}
 
 bool is_dead(const RowView& row) { return row.kind == RowKind::kTombstone; }
 
@@ -63,7 +70,10 @@ Elements elements_of(const RowView& row) {
 
 class Deriver {
  public:
-  explicit Deriver(TickStore& store) : store_(store), named_(std::exchange(changes_.events, {})) {}
+  explicit Deriver(TickStore& store)
+      : store_(store),
+        are_named_(has_named_events(changes_)),
+        named_(std::exchange(changes_.events, {})) {}
 
   void run() {
     changes_.rearranged = store_.databases().rearranged();
@@ -71,24 +81,33 @@ class Deriver {
     add_expired_fields();
     for (const DueKey& due : store_.expiry().drained()) {
       if (!due.leaves_count || !turn_to(due.row_key)) continue;
-      changed_.insert(key_.key);
+      changed_.push_back(key_.key);
       add_expiry(row_of(drained_row(due)));
     }
     // A key is new before its elements come, and deleted after they have gone.
-    for (const auto look :
-         {&Deriver::look_at_birth, &Deriver::look_at_part, &Deriver::look_at_key}) {
-      store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
-        if (!turn_to(entry.current->key())) return;
-        if (!entry.base || !entry.base->is_partial()) return (this->*look)(entry);
-        // Events were first wanted during this commit, so the row before is gone.
-        changed_.insert(key_.key);
-      });
-    }
-    std::ranges::move(named_, std::back_inserter(changes_.events));
-    changes_.changed.assign(changed_.begin(), changed_.end());
+    look_at_rows(&Deriver::look_at_birth,
+                 [&](const Overlay::Entry& entry) { return !are_named_ || has_expired(entry); });
+    look_at_rows(&Deriver::look_at_part,
+                 [](const Overlay::Entry& entry) { return has_subkey(entry.current->key()); });
+    look_at_rows(&Deriver::look_at_key, [](const Overlay::Entry&) { return true; });
+    named_.insert(named_.begin(), std::make_move_iterator(changes_.events.begin()),
+                  std::make_move_iterator(changes_.events.end()));
+    changes_.events = std::move(named_);
+    std::ranges::sort(changed_);
+    changes_.changed.assign(changed_.begin(), std::unique(changed_.begin(), changed_.end()));
   }
 
  private:
+  template <class Filter>
+  void look_at_rows(void (Deriver::*look)(const Overlay::Entry&), const Filter& matters) {
+    store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
+      if (!matters(entry) || !turn_to(entry.current->key())) return;
+      if (!entry.base || !entry.base->is_partial()) return (this->*look)(entry);
+      // The row was changed in place, so the row before is gone.
+      changed_.push_back(key_.key);
+    });
+  }
+
   // False: clients don't see the row's database.
   bool turn_to(std::string_view row_key) {
     const Result<RowKeyView> key = decode_row_key(row_key);
@@ -106,14 +125,14 @@ class Deriver {
 
   // These are no events of commands, so the rows of the same commit still give theirs.
   void add_expired_fields() {
-    const auto is_named = [](const KeyEvent& event) { return event.client != kExpiryClient; };
+    if (std::ranges::all_of(named_, is_named)) return;
     const auto noted = std::stable_partition(named_.begin(), named_.end(), is_named);
     of_fields_.assign(noted, named_.end());
     named_.erase(noted, named_.end());
     for (const KeyEvent& event : of_fields_) {
       db_ = event.db;
       key_.key = event.key;
-      changed_.insert(key_.key);
+      changed_.push_back(key_.key);
       add(event.type, event.name);
     }
   }
@@ -149,7 +168,7 @@ class Deriver {
 
   void look_at_birth(const Overlay::Entry& entry) {
     if (has_expired(entry)) add_expiry(row_of(entry.base));
-    if (!named_.empty()) return;
+    if (are_named_) return;
     if (!existed(entry) && exists(entry)) add(kNewKeyEvent, "new");
     if (existed(entry) && !entry.removed())
       note_spreading(row_of(entry.base), row_of(entry.current));
@@ -170,12 +189,11 @@ class Deriver {
   }
 
   void look_at_part(const Overlay::Entry& entry) {
-    if (key_.subkey.empty()) return;
     const RowView before = row_of(entry.base);
     if (entry.removed() && before.expires_at_ms == 0) return;  // its head tells, unless it was dead
-    changed_.insert(key_.key);
+    changed_.push_back(key_.key);
     if (replaces_due_field(before, entry.current->key())) add(kHashEvent, "hexpired");
-    if (!named_.empty() || entry.removed()) return;
+    if (are_named_ || entry.removed()) return;
     compare_elements(owner_of(key_).kind, name_of(key_), take_spread_element().value_or(before),
                      row_of(entry.current));
   }
@@ -183,9 +201,9 @@ class Deriver {
   void look_at_key(const Overlay::Entry& entry) {
     const bool is_there = exists(entry);
     if (!entry.base_counted && !is_there) return;
-    changed_.insert(key_.key);
+    changed_.push_back(key_.key);
     // A live row is removed only when its slot has moved away.
-    if (!named_.empty() || entry.removed()) return;
+    if (are_named_ || entry.removed()) return;
     const RowView before = existed(entry) ? row_of(entry.base) : RowView{};
     const RowView after = row_of(entry.current);
     const bool same_expiry = key_expiry(before) == key_expiry(after);
@@ -232,9 +250,10 @@ class Deriver {
 
   TickStore& store_;
   KeyChanges& changes_ = store_.changes();
+  const bool are_named_;
   std::vector<KeyEvent> named_;
-  std::vector<KeyEvent> of_fields_;  // the sets below point into its keys
-  std::set<std::string_view> changed_;
+  std::vector<KeyEvent> of_fields_;  // the members below point into its keys
+  std::vector<std::string_view> changed_;
   std::set<std::tuple<uint16_t, std::string_view, std::string_view>> told_;
   // Of the rows that the commit spreads, by physical database, key and kind: what they had before.
   std::map<std::tuple<uint16_t, std::string_view, RowKind>, Elements> spread_;
@@ -243,6 +262,15 @@ class Deriver {
 };
 
 }  // namespace
+
+void keep_rows_for_events(TickStore& store) {
+  Overlay& overlay = store.rows().overlay();
+  if (!has_named_events(store.changes())) return overlay.make_whole();
+  overlay.join_splices();
+  overlay.for_each_as_written([now_ms = store.expiry().now_ms()](Overlay::Entry& entry) {
+    if (entry.current->is_partial() && row_of(entry.base).expired(now_ms)) entry.make_whole();
+  });
+}
 
 void derive_key_changes(TickStore& store) { Deriver(store).run(); }
 

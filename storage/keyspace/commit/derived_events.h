@@ -10,6 +10,10 @@
 
 namespace syntropy {
 
+/// Before the commit, in place of Overlay::join_splices(). A change in place leaves nothing of the old
+/// row, so this makes those rows whole that derive_key_changes() will compare or find expired.
+void keep_rows_for_events(TickStore& store);
+
 /// Completes TickStore::changes(), after the tick's rows are counted and before they are dropped.
 void derive_key_changes(TickStore& store);
 

@@ -31,6 +31,7 @@ struct KeyChanges {
   std::vector<std::string> filled;   // keys whose waiting clients may have an answer now
   bool rearranged = false;           // a database was flushed or swapped
   bool were_announced = false;       // by an earlier commit, so this one derives no events
+  bool are_named = false;            // a command has written, even if it had no event to name
 
   bool empty() const { return events.empty() && changed.empty() && filled.empty() && !rearranged; }
 };

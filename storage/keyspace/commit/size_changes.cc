@@ -11,6 +11,13 @@
 namespace syntropy {
 namespace {
 
+// The first bytes of a row don't tell the expiry of its key from that of its last field.
+bool hides_key_expiry(const RowRef& block) {
+  if (!block->is_partial()) return false;
+  const RowView row = *decode_row(block->leading_bytes());
+  return is_collection(row.kind) && has_expiring_elements(row);
+}
+
 class SizeMeter {
  public:
   explicit SizeMeter(TickStore& store) : after_(store), before_(store.shared()) {}
@@ -26,7 +33,10 @@ class SizeMeter {
     const TickRows::UseDisk disk(after_.rows());
     const bool was_ok = after_.rows().error().ok();
     before_.rows().begin_command(ReadTier::kDisk);
-    after_.rows().overlay().for_each([&](const Overlay::Entry& entry) { look_at_row(entry); });
+    after_.rows().overlay().for_each_as_written([&](Overlay::Entry& entry) {
+      if (hides_key_expiry(entry.current)) entry.make_whole();
+      look_at_row(entry);
+    });
     after_.rows().records().for_each_as_written([&](const Overlay::Entry& entry) {
       if (entry.current->key().front() != kPartSummaryPrefix) return;
       const Result<PartOwner> owner = owner_of_record(entry.current->key());
@@ -52,15 +62,15 @@ class SizeMeter {
     return value;
   }
 
-  // `row_key` outlives the meter.
-  void add_first_row(std::string_view row_key, std::string_view value, int32_t sign,
+  // `row_key` outlives the meter. The block may be partial.
+  void add_first_row(std::string_view row_key, const RowRef& block, int32_t sign,
                      SizeChanges::Key* change) {
-    const Result<RowView> row = decode_row(value);
+    const Result<RowView> row = decode_row(block->leading_bytes());
     if (!row.ok()) return;
     change->place = {database_of_row(row_key), load_be<uint16_t>(row_key.data())};
     change->keys += sign;
     if (key_expiry(*row) != 0) change->expiring += sign;
-    change->bytes += sign * size_of_row(row_key, value);
+    change->bytes += sign * size_of_row(block);
     if (has_parts(*row)) note_value({change->place.db, decode_row_key(row_key)->key, row->kind});
   }
 
@@ -73,14 +83,14 @@ class SizeMeter {
     // The sizes were first wanted during this tick.
     if (counted && entry.base->is_ghost()) changes_.unknown = true;
     SizeChanges::Key change;
-    if (counted) add_first_row(row_key, entry.base->value(), -1, &change);
-    if (counted + entry.keys_delta > 0) add_first_row(row_key, entry.current->value(), 1, &change);
+    if (counted) add_first_row(row_key, entry.base, -1, &change);
+    if (counted + entry.keys_delta > 0) add_first_row(row_key, entry.current, 1, &change);
     if (change.bytes != 0 || change.expiring != 0) changes_.keys.push_back(change);
   }
 
   void look_at_drained(const DueKey& due) {
     const RowPlace at = before_.rows().find(due.db, due.row_key);
-    if (at.row) add_first_row(due.row_key, at.row->value(), -1, &changes_.keys.emplace_back());
+    if (at.row) add_first_row(due.row_key, at.row, -1, &changes_.keys.emplace_back());
   }
 
   static bool head_counts(TickStore& store, const PartOwner& owner) {
@@ -93,11 +103,11 @@ class SizeMeter {
 
   static void add_if_listed(const Parts& parts, HlcStamp flushed, const RowRef& part,
                             PartSizes* sum) {
-    if (!part || part->value().empty()) return;
-    const Result<RowView> row = decode_row(part->value());
+    if (!part || part->value_bytes() == 0) return;
+    const Result<RowView> row = decode_row(part->leading_bytes());
     if (!row.ok() || row->version.stamp <= flushed) return;
     if (parts.life(*row, part->key()) != Life::kCounted) return;
-    *sum = {sum->parts + 1, sum->bytes + size_of_row(part->key(), part->value())};
+    *sum = {sum->parts + 1, sum->bytes + size_of_row(part)};
   }
 
   void measure_value(const ChangedValue& value) {

@@ -18,6 +18,10 @@ uint64_t id_of_value(const PartOwner& owner);
 inline int64_t size_of_row(std::string_view row_key, std::string_view value) {
   return static_cast<int64_t>(row_key.size() + value.size());
 }
+/// The block may be partial.
+inline int64_t size_of_row(const RowRef& row) {
+  return static_cast<int64_t>(row->key().size() + row->value_bytes());
+}
 
 /// After KeyCounts::measure() and before the write. May read the disk; if that fails, the result is
 /// `unknown`.

@@ -11,6 +11,7 @@
 #include "storage/base/prefetch.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/commit/database_order.h"
+#include "storage/keyspace/commit/derived_events.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -76,9 +77,8 @@ void TickCommit::drop_transient_writes() {
 Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
   rows_.release_rows();
-  // Events are derived from the rows before and after, once these are written.
   if (shared_.interest.in_events != 0) {
-    rows_.overlay().make_whole();
+    keep_rows_for_events(store_);
   } else {
     rows_.overlay().join_splices();
   }

@@ -14,10 +14,10 @@ bool fits_narrow_row(const SharedState& shared, const CollectionShape& shape) {
                                      shared.sends_whole_rows());
 }
 
-// Listeners of events and of whole commands get a copy of the row with each change. For the longest
-// streams that would take longer than to change parts.
+// Listeners of whole commands get a copy of the row with each change. For the longest streams that
+// would take longer than to change parts.
 size_t max_wide_bytes(const SharedState& shared, RowKind kind) {
-  const bool is_copied = shared.interest.in_events != 0 || shared.interest.in_whole_commands != 0;
+  const bool is_copied = shared.interest.in_whole_commands != 0;
   return kind == RowKind::kStream && !is_copied ? shared.part_limits.wide_stream_bytes
                                                 : shared.part_limits.wide_bytes;
 }

@@ -12,6 +12,7 @@
 
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/memo/row_memo.h"
+#include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -21,6 +22,7 @@
 #include "storage/types/hash.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/string_reader.h"
+#include "storage/upkeep/size_census.h"
 #include "tests/storage/keyspace/in_place_store.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
@@ -193,6 +195,100 @@ TEST_F(InPlaceTest, ListenerThatComesDuringTheCommitLearnsOfTheKey) {
   write([](Tick& tick) { put_field(tick, "hash", "25", std::string(100, 'b')); });
   store_->keyspace().listeners().remove(&listener);
   EXPECT_EQ(listener.changed, std::vector<std::string>{"hash"});
+}
+
+// Beside a listener of events and the ledger of sizes.
+class WatchedInPlaceTest : public InPlaceTest, private CommitListener {
+ protected:
+  WatchedInPlaceTest() {
+    ++store_->keyspace().interest().in_events;
+    store_->keyspace().listeners().add(this);
+    ledger_.set_wanted(true);
+    count_sizes();
+  }
+  ~WatchedInPlaceTest() override { store_->keyspace().listeners().remove(this); }
+
+  void count_sizes() {
+    ledger_.count_again();
+    for (SizeCensus census(store_->keyspace()); *census.advance(100);) continue;
+  }
+  void run_command(const TickBody& body) {
+    write([&](Tick& tick) {
+      tick_ = &tick;
+      tick.key_changes().are_named = true;
+      body(tick);
+    });
+  }
+
+  SizeLedger& ledger_ = store_->keyspace().sizes();
+  size_t committed_bytes_ = 0;  // what the last command held when it was written
+  std::vector<std::string> changed_;
+  std::vector<std::string_view> events_;
+
+ private:
+  void committing(const CommitView&) override {
+    if (tick_ != nullptr) committed_bytes_ = std::exchange(tick_, nullptr)->pending_bytes();
+  }
+  void committed(const CommitView& commit, bool) override {
+    changed_ = commit.key_changes().changed;
+    events_.clear();
+    for (const KeyEvent& event : commit.key_changes().events) events_.push_back(event.name);
+  }
+
+  Tick* tick_ = nullptr;
+};
+
+TEST_F(WatchedInPlaceTest, SmallChangeOfACommandCopiesNoRow) {
+  const std::pair<std::string, TickBody> changes[] = {
+      {"hash", [](Tick& tick) { put_field(tick, "hash", "25", "shorter"); }},
+      {"hash", [](Tick& tick) { put_field(tick, "hash", "new", "field"); }},
+      {"string", [](Tick& tick) { tick.set_expiry(0, "string", tick.now_ms() + 60'000); }}};
+  for (const auto& [key, change] : changes) {
+    run_command([&, &key = key, &change = change](Tick& tick) {
+      change(tick);
+      EXPECT_TRUE(tick.will_exist(0, key));
+    });
+    EXPECT_LT(committed_bytes_, 1000U) << key;
+    EXPECT_EQ(changed_, std::vector{key});
+    EXPECT_TRUE(events_.empty()) << key;
+  }
+  const auto followed = std::pair(ledger_.bytes(), ledger_.keys(true));
+  count_sizes();
+  EXPECT_EQ(followed, std::pair(ledger_.bytes(), ledger_.keys(true)));
+}
+
+TEST_F(WatchedInPlaceTest, NextCommitOfTheTickDerivesItsEventsAgain) {
+  write([&](Tick& tick) {
+    tick.key_changes().are_named = true;
+    ASSERT_TRUE(tick.commit().ok());
+    store_->begin(tick);
+    tick.begin_write();
+    put_field(tick, "hash", "25", "other");
+  });
+  EXPECT_EQ(events_, std::vector<std::string_view>{"hset"});
+}
+
+TEST_F(WatchedInPlaceTest, KeyThatIsDueBeforeItsChangeIsCommittedHasExpired) {
+  run_command([](Tick& tick) { tick.set_expiry(0, "hash", tick.now_ms() + 10); });
+  run_command([&](Tick& tick) {
+    put_field(tick, "hash", "25", std::string(100, 'b'));
+    clock_.advance_ms(20);
+    store_->begin(tick);
+  });
+  EXPECT_EQ(events_, std::vector<std::string_view>{"expired"});
+}
+
+TEST_F(WatchedInPlaceTest, KeyWhoseFieldsAllExpireHasNoExpiryOfItsOwn) {
+  const std::string value(3000, 'v');
+  run_command([](Tick& tick) { tick.erase(0, "hash"); });
+  run_command([&](Tick& tick) {
+    ElementChange field{"f", ElementChange::What::kPut, value, tick.now_ms() + 90'000};
+    tick.change_elements(0, "hash", RowKind::kHash, {&field, 1});
+  });
+  for (const uint64_t expiry_ms : {clock_.wall_ms() + 60'000, uint64_t{0}}) {
+    run_command([&](Tick& tick) { tick.set_expiry(0, "hash", expiry_ms); });
+    EXPECT_EQ(ledger_.keys(true), expiry_ms != 0 ? 1U : 0U);
+  }
 }
 
 // Each commit gives two rows one number.

@@ -330,20 +330,15 @@ TEST_F(WideRowsTest, CappedStreamStaysOneRowBeyondTheLimitOfOtherTypes) {
 }
 
 TEST_F(WideRowsTest, NextChangeSpreadsSuchAStreamIfAListenerWouldCopyIt) {
-  KeyInterest& interest = keyspace_->interest();
-  for (std::atomic<uint32_t>* const listeners :
-       {&interest.in_events, &interest.in_whole_commands}) {
-    const std::string key = std::to_string(random_.next());
-    const auto add = [&](uint64_t ms) {
-      run([&](Tick& tick) { Stream(tick, 0, key).add({ms, 0}, {{"f", std::string(1000, 'v')}}); });
-    };
-    for (uint64_t ms = 1; ms <= 100; ++ms) add(ms);
-    EXPECT_FALSE(is_in_parts(key));
-    *listeners = 1;
-    add(101);
-    *listeners = 0;
-    EXPECT_TRUE(is_in_parts(key));
-  }
+  const auto add = [&](uint64_t ms) {
+    run([&](Tick& tick) { Stream(tick, 0, "log").add({ms, 0}, {{"f", std::string(1000, 'v')}}); });
+  };
+  keyspace_->interest().in_events = 1;
+  for (uint64_t ms = 1; ms <= 100; ++ms) add(ms);
+  EXPECT_FALSE(is_in_parts("log"));
+  keyspace_->interest().in_whole_commands = 1;
+  add(101);
+  EXPECT_TRUE(is_in_parts("log"));
 }
 
 // Scores are few, so that names often decide.
