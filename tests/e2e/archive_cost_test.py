@@ -4,6 +4,8 @@
 import contextlib
 import itertools
 import os
+import signal
+import subprocess
 import threading
 
 from backup_test import BackupCase, at, moment, now_ms, run
@@ -48,6 +50,16 @@ class OneNode(BackupCase):
         with RefusingRelay(self.source, lambda command: b"ERR syntax error"
                            if b"FORMAT" in command else None) as older:
             self.assertGreater(self.archived_bytes_of_a_change(older), 5000)
+
+    def test_a_stopped_archiver_tells_what_has_ended_its_archive_before(self):
+        archiver = self.archive(self.source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                text=True)
+        archiver.send_signal(signal.SIGSTOP)
+        run(self.client, "CLIENT KILL TYPE normal SKIPME yes", "SET missed 1")
+        archiver.terminate()
+        archiver.send_signal(signal.SIGCONT)
+        self.assertRegex(archiver.communicate()[0],
+                         rf"backup 1 ends at .* UTC: .*{self.source.port}")
 
     def test_a_moment_within_a_long_write_has_the_whole_value(self):
         run(self.client, ["ZADD", "a", *(word for i in range(20_000) for word in (i, i))],

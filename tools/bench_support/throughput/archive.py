@@ -4,8 +4,10 @@ In each round, a build has one turn alone and one with its own archiver, which s
 """
 
 import contextlib
+import datetime
 import glob
 import os
+import re
 import subprocess
 import tempfile
 import time
@@ -25,10 +27,16 @@ from bench_support.throughput.workloads import BULLMQ, Case, matches
 DEFAULT_FILTER = "hset,rpush,xadd,expire,pfadd,incr,rename,zunionstore"
 
 
+def ends_of_archives(output: str) -> list[float]:
+    """The moments that an archiver has printed, in Unix time."""
+    return [datetime.datetime.fromisoformat(text + "+00:00").timestamp()
+            for text in re.findall(r" ends at (\S+ \S+) UTC", output)]
+
+
 @contextlib.contextmanager
 def archiving(server: Server, parent: str) -> Iterator[Sample]:
     """Archives the server until the context ends. Then the result gets the "archived" bytes of the
-    changes, and the "gaps": how often the archiver has needed a new backup."""
+    changes, and the "gaps": how often an archive has ended before that."""
     tool = os.path.join(os.path.dirname(server.binary), "syntropy")
     figures: Sample = {}
     with (tempfile.TemporaryDirectory(dir=parent) as folder,
@@ -40,14 +48,14 @@ def archiving(server: Server, parent: str) -> Iterator[Sample]:
                 time.sleep(0.05)
             yield figures
         finally:
+            stopped = time.time()
             archiver.terminate()
             output = archiver.communicate()[0]
         if archiver.returncode != 0:
             raise BenchError(f"{tool}: {output}")
         changes = glob.glob(os.path.join(folder, "*.changes"))
         figures["archived"] = sum(map(os.path.getsize, changes))
-        figures["gaps"] = sum(" ends at " in line and "was stopped" not in line
-                              for line in output.splitlines())
+        figures["gaps"] = sum(end < stopped - 0.1 for end in ends_of_archives(output))
 
 
 def take_turns(bench: Bench, server: Server, case: Case, repeat: int) -> Sample:

@@ -34,7 +34,7 @@ class BackupRun {
     Status done = take_patiently();
     if (!done.ok() || !options_.archives) return done;
     while (done.ok()) done = is_backup_wanted() ? take_patiently() : idle();
-    return is_stopped_ ? end_archive("the archiver was stopped") : done;
+    return is_stopped_ ? end_archive() : done;
   }
 
  private:
@@ -64,8 +64,10 @@ class BackupRun {
   }
 
   // `until_ms`: it is told only if the archive ends before that.
-  Status end_archive(const std::string& why, uint64_t until_ms = UINT64_MAX) {
+  Status end_archive(uint64_t until_ms = UINT64_MAX) {
     if (Status finished = current_->finish(); !finished.ok()) return finished;
+    std::string why = current_->trouble();
+    if (why.empty()) why = is_stopped_ ? "the archiver was stopped" : "a new backup was due";
     if (newest().last_ms() < until_ms) {
       tell_(fmt::format("the archive of backup {} ends at {}: {}", number_,
                         moment_text(newest().last_ms()), why));
@@ -169,7 +171,7 @@ class BackupRun {
     if (current_) {
       // It is complete only up to the last millisecond, and must reach the new backup's.
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
-      taken = end_archive(current_->trouble(), backup.time_ms - 1);
+      taken = end_archive(backup.time_ms - 1);
     }
     current_ = std::move(next);
     note_taken(backup.number, frozen->held_us);
