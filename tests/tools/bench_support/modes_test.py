@@ -152,7 +152,9 @@ class Modes(unittest.TestCase):
 
     def test_writes_are_archived(self):
         rows = self.runs["archive"].result()["archive"]
-        self.assertGreater(rows["hset-100 p16"]["syntropy"][0]["bytes"], 50)
+        sample = rows["hset-100 p16"]["syntropy"][0]
+        self.assertGreater(sample["bytes"], 5)  # the few values repeat, so they compress well
+        self.assertEqual(sample["gaps"], 0)
         self.assertGreater(rows["rename"]["syntropy"][0]["archived"], 1000)
 
     def test_two_builds_take_turns_of_the_given_length(self):
