@@ -41,6 +41,7 @@ syntropy_test(
     execution/reply_gate_test.cc
     dispatch/locked_keys_test.cc
     commands/archive_model_test.cc
+    commands/sorted_parts_model_test.cc
     dispatch/watched_write_test.cc
   LINK memory_engine syntropy_backup syntropy_node syntropy::jemalloc)
 

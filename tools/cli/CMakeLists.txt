@@ -58,7 +58,8 @@ add_library(
   backup/restore_state.cc
   backup/restore_target.cc
   backup/s3_client.cc
-  backup/s3_store.cc)
+  backup/s3_store.cc
+  backup/sorted_parts.cc)
 target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy::lzf syntropy::xxhash Boost::headers
                                              CURL::libcurl)
 syntropy_use_precompiled(syntropy_backup precompiled_common)

@@ -61,8 +61,8 @@ Status write_restored(const RestoreRequest& request, RestoreState& state, Restor
       if (Status loaded = target.load_library(code); !loaded.ok()) return loaded;
     }
   }
-  const Status written = state.for_each([&](uint16_t db, Tick& tick, const StoredValue& value) {
-    return target.write(db, request.new_name.value_or(std::string(value.key)), tick, value);
+  const Status written = state.for_each([&](uint16_t db, const RestoredValue& value) {
+    return target.write(db, request.new_name.value_or(std::string(value.key)), value);
   });
   return written.ok() ? target.flush() : written;
 }

@@ -86,7 +86,7 @@ class ArchiveCopyTest : public ::testing::Test {
     RestoreState state(*copy, *point, selection, [](auto...) { return Status(); });
     Status done = state.load(dir_.path());
     if (done.ok()) {
-      done = state.for_each([this](uint16_t, Tick&, const StoredValue& value) {
+      done = state.for_each([this](uint16_t, const RestoredValue& value) {
         keys_.emplace(value.key);
         return Status();
       });

@@ -5,35 +5,17 @@
 #include <filesystem>
 
 #include "storage/engine/rocks/rocks_engine.h"
-#include "storage/merge/row_merger.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"
 #include "tools/cli/backup/local_store.h"
+#include "tools/cli/backup/row_loader.h"
+#include "tools/cli/backup/sorted_parts.h"
 
 namespace syntropy {
 namespace {
 
-constexpr size_t kTempBatchBytes = size_t{1} << 20;
 constexpr size_t kTempCacheBytes = size_t{32} << 20;
-
-// Merges rows into a keyspace, many in one commit.
-class PartAssembler {
- public:
-  explicit PartAssembler(Keyspace& keyspace) : tick_(keyspace) {}
-
-  Status add(const BackupItem& row) {
-    tick_.begin_command(0, ReadTier::kDisk);
-    tick_.begin_write();
-    const Status merged = RowMerger(tick_).merge_row(row.key, row.value).status();
-    tick_.release_savepoints();
-    return merged.ok() && tick_.pending_bytes() >= kTempBatchBytes ? commit() : merged;
-  }
-  Status commit() { return tick_.commit(); }
-
- private:
-  Tick tick_;
-};
 
 }  // namespace
 
@@ -144,10 +126,10 @@ std::vector<std::string> RestoreState::libraries() const {
   return code;
 }
 
-std::optional<uint16_t> RestoreState::database_of(const RowKeyView& key) const {
-  const std::string& numbers = shards_[shard_of_slot_[key.slot]].databases;
-  if (key.db >= numbers.size() / sizeof(uint16_t)) return std::nullopt;
-  return load_le<uint16_t>(&numbers[key.db * sizeof(uint16_t)]);
+std::optional<uint16_t> RestoreState::database_of(uint16_t slot, uint16_t physical_db) const {
+  const std::string& numbers = shards_[shard_of_slot_[slot]].databases;
+  if (physical_db >= numbers.size() / sizeof(uint16_t)) return std::nullopt;
+  return load_le<uint16_t>(&numbers[physical_db * sizeof(uint16_t)]);
 }
 
 Status RestoreState::visit_if_selected(const BackupItem& item, const RowVisitor& visit) {
@@ -155,7 +137,7 @@ Status RestoreState::visit_if_selected(const BackupItem& item, const RowVisitor&
   if (Status checked = check_backup_row(item.key, item.value); !checked.ok()) return checked;
   const RowKeyView key = *decode_row_key(item.key);
   const RowView row = *decode_row(item.value);
-  const std::optional<uint16_t> db = database_of(key);
+  const std::optional<uint16_t> db = database_of(key.slot, key.db);
   if (!db || (selection_.db && selection_.db != db) ||
       (selection_.key && *selection_.key != key.key))
     return {};
@@ -189,7 +171,7 @@ Result<RestoreState::Survey> RestoreState::survey() {
   const Status read =
       walk("checking", [&](const BackupItem&, const RowKeyView& key, const RowView& row) {
         if (key.subkey.empty() && !row.expired(then_ms))
-          ++(row.expired(begun_ms) ? found.expired : found.keys[*database_of(key)]);
+          ++(row.expired(begun_ms) ? found.expired : found.keys[*database_of(key.slot, key.db)]);
         return Status();
       });
   if (!read.ok()) return read;
@@ -208,54 +190,42 @@ Result<std::string> RestoreState::write_store() {
   const Result<std::unique_ptr<Engine>> store = open_store("whole");
   const auto keyspace = store.ok() ? open_keyspace(**store) : store.status();
   if (!keyspace.ok()) return keyspace.status();
-  PartAssembler assembler(**keyspace);
+  RowLoader loader(**keyspace);
   std::string row_key;
-  Status done = walk("reading the backup",
-                     [&](const BackupItem& item, const RowKeyView& key, const RowView&) {
-                       row_key.clear();
-                       encode_row_key(*database_of(key), key.key, key.subkey, &row_key);
-                       return assembler.add({.key = row_key, .value = item.value});
-                     });
+  Status done = walk(
+      "reading the backup", [&](const BackupItem& item, const RowKeyView& key, const RowView&) {
+        row_key.clear();
+        encode_row_key(*database_of(key.slot, key.db), key.key, key.subkey, &row_key);
+        return loader.add(row_key, item.value);
+      });
   for (const auto& [key, row] : library_rows()) {
-    if (done.ok()) done = assembler.add({.key = key, .value = row});
+    if (done.ok()) done = loader.add(key, row);
   }
-  if (done.ok()) done = assembler.commit();
+  if (done.ok()) done = loader.commit();
   if (done.ok()) done = (*store)->sync();
   if (!done.ok()) return done;
   return temp_ + "/whole";
 }
 
 Status RestoreState::for_each(const Visitor& visit) {
-  const Result<std::unique_ptr<Engine>> store = open_store("parts");
+  const Result<std::unique_ptr<Engine>> store = open_store("merged");
   const auto keyspace = store.ok() ? open_keyspace(**store) : store.status();
   if (!keyspace.ok()) return keyspace.status();
-  PartAssembler assembler(**keyspace);
+  Result<std::unique_ptr<Engine>> sorted = open_store("sorted");
+  if (!sorted.ok()) return sorted.status();
+  SortedParts parts(std::move(*sorted), **keyspace, [this] { return now_ms(); });
   Tick reader(**keyspace);  // for a value in one row it only tells the time
   reader.begin_command(now_ms(), ReadTier::kDisk);
-  Status done =
-      walk("restoring", [&](const BackupItem& item, const RowKeyView& key, const RowView& row) {
-        if (row.expired(reader.now_ms())) return Status();
-        if (!key.subkey.empty() || has_parts(row)) return assembler.add(item);
-        return visit(*database_of(key), reader, {key.db, key.key, row});
-      });
-  if (done.ok()) done = assembler.commit();
-  return done.ok() ? visit_assembled(**keyspace, visit) : done;
-}
-
-Status RestoreState::visit_assembled(Keyspace& keyspace, const Visitor& visit) {
-  const auto at = keyspace.engine().iterate({}, std::string(kRowKeysEnd), nullptr);
-  Tick tick(keyspace);
-  for (at->seek({}); at->valid(); at->next()) {
-    if (has_subkey(at->key())) continue;
-    const RowKeyView key = *decode_row_key(at->key());
-    tick.begin_command(now_ms(), ReadTier::kDisk);
-    const std::optional<StoredValue> value = find_value(tick, key.db, key.key);
-    Status done = value ? visit(*database_of(key), tick, *value) : tick.error();
-    tick.end_shared();
-    if (done.ok()) done = pulse_("restoring large values", key.slot, kSlotCount);
-    if (!done.ok()) return done;
-  }
-  return at->status();
+  Status walked = walk("restoring", [&](const BackupItem& item, const RowKeyView& key,
+                                        const RowView& row) {
+    if (row.expired(reader.now_ms())) return Status();
+    if (!key.subkey.empty() || has_parts(row)) return parts.add(item.key, item.value);
+    return visit(*database_of(key.slot, key.db), RestoredValue::of(reader, {key.db, key.key, row}));
+  });
+  if (!walked.ok()) return walked;
+  return parts.for_each(pulse_, [&](const RestoredValue& value) {
+    return visit(*database_of(slot_of(value.key), value.physical_db), value);
+  });
 }
 
 }  // namespace syntropy

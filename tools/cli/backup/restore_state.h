@@ -1,7 +1,7 @@
 // RestoreState: the keys and functions as of one restore point.
 //
 // The last archived version of a row replaces the backup's row. The changes are sorted in a temporary
-// store (archived_rows.h), and values in parts are assembled in another one. So memory doesn't grow with the backup.
+// store (archived_rows.h), and values in parts in others (sorted_parts.h). So memory doesn't grow with the backup.
 //
 // Errors: those of tools/cli/backup/backup_reader.h, of the temporary stores, and of the callbacks.
 //
@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "storage/keyspace/purge.h"
-#include "storage/types/stored_value.h"
 #include "tools/cli/backup/archived_rows.h"
 #include "tools/cli/backup/backup_reader.h"
+#include "tools/cli/backup/restored_value.h"
 
 namespace syntropy {
 
@@ -35,8 +35,8 @@ struct RestoreSelection {
 
 class RestoreState {
  public:
-  /// The value can be read through the tick during the call. A collection may turn out to be empty.
-  using Visitor = std::function<Status(uint16_t db, Tick& tick, const StoredValue& value)>;
+  /// `db` is the number that clients use. The value is valid during the call.
+  using Visitor = std::function<Status(uint16_t db, const RestoredValue& value)>;
 
   struct Survey {
     std::map<uint16_t, uint64_t>
@@ -90,10 +90,9 @@ class RestoreState {
   Status apply(size_t index, const BackupItem& item);
   HlcStamp flush_stamp(const RowKeyView& key) const;
   std::map<std::string_view, std::string_view> library_rows() const;
-  std::optional<uint16_t> database_of(const RowKeyView& key) const;
+  std::optional<uint16_t> database_of(uint16_t slot, uint16_t physical_db) const;
   Status walk(std::string_view work, const RowVisitor& visit);
   Status visit_if_selected(const BackupItem& item, const RowVisitor& visit);
-  Status visit_assembled(Keyspace& keyspace, const Visitor& visit);
 
   const BackupFolder& folder_;
   const RestorePoint point_;

@@ -9,7 +9,6 @@
 #include <thread>
 
 #include "server/protocol/resp/quoting.h"
-#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
@@ -213,29 +212,30 @@ Result<bool> RestoreTarget::send_step(uint16_t db, const std::vector<RespCommand
                      [&](const RespReply& reply) { return was_taken(commands[0][1], reply); });
 }
 
-Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
-                            const StoredValue& value) {
-  const uint64_t expires_at_ms = key_expiry(value.row);
+Status RestoreTarget::write(uint16_t db, const std::string& key, const RestoredValue& value) {
+  const uint64_t expires_at_ms = value.expires_at_ms;
   size_t steps = 0;
   Result<bool> taken = true;
-  const ValueContent rest = export_value(tick, value, kCommandBytes, [&](const ValueContent& step) {
-    if (!taken.ok() || !*taken) return;
-    taken = steps++ == 0 ? begin_steps(db, key, step) : send_step(db, commands_to_add(key, step));
-  });
+  const Result<ValueContent> rest =
+      value.export_pieces(kCommandBytes, [&](const ValueContent& step) {
+        if (!taken.ok() || !*taken) return;
+        taken =
+            steps++ == 0 ? begin_steps(db, key, step) : send_step(db, commands_to_add(key, step));
+      });
   if (!taken.ok() || !*taken) return taken.status();
-  if (!tick.error().ok()) {
-    note_failure(key, tick.error().message());
+  if (!rest.ok()) {
+    note_failure(key, rest.status().message());
   } else if (steps != 0) {
     // The expiry comes last. Otherwise a later step could create the key again, without one.
-    std::vector<RespCommand> last = commands_to_add(key, rest);
+    std::vector<RespCommand> last = commands_to_add(key, *rest);
     if (expires_at_ms != 0) last.push_back({"PEXPIREAT", key, std::to_string(expires_at_ms)});
     taken = send_step(db, last);
     if (!taken.ok() || !*taken) return taken.status();
     if (Status done = ask(db, {"DEL", marker_of(key)}).status(); !done.ok()) return done;
     ++counts_.written;
-  } else if (!rest.is_empty()) {
+  } else if (!rest->is_empty()) {
     const RespCommand& command = batches_[db].emplace_back(
-        restore_command(key, rest, expires_at_ms, existing_ == Existing::kReplace));
+        restore_command(key, *rest, expires_at_ms, existing_ == Existing::kReplace));
     batched_bytes_ += key.size() + command[3].size() + kKeyCostBytes;
   }
   return batched_bytes_ >= kCommandBytes ? flush() : Status();

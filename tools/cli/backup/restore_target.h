@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "server/protocol/rdb/rdb_value.h"
-#include "storage/types/stored_value.h"
+#include "tools/cli/backup/restored_value.h"
 #include "tools/cli/resp_router.h"
 
 namespace syntropy {
@@ -49,7 +49,7 @@ class RestoreTarget {
   /// it is the last call. A user that is refused counts as failed.
   Status set_users(const std::vector<std::string>& lines);
   /// Writes the value at `key`, at the latest in flush().
-  Status write(uint16_t db, const std::string& key, Tick& tick, const StoredValue& value);
+  Status write(uint16_t db, const std::string& key, const RestoredValue& value);
   Status flush();
   const Counts& counts() const { return counts_; }
 
