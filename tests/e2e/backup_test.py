@@ -194,20 +194,24 @@ class SingleNode(BackupCase):
 
     def test_a_passing_refusal_is_repeated_with_what_builds_on_it(self):
         write_all_types(self.client)
+        run(self.client, "ACL SETUSER shop on nopass +get")
         self.create(self.source)
         refusals = itertools.cycle([b"CLUSTERDOWN The cluster is down", b"TRYAGAIN later",
                                     b"LOADING data", b"CLUSTERDOWN Hash slot not served"])
+        refused = {b"RESTORE", b"HSET", b"RPUSH", b"SET", b"DBSIZE", b"FUNCTION", b"ACL"}
         seen = set()
 
         def refuse_once(command):
-            if command[0] in (b"RESTORE", b"HSET", b"RPUSH", b"SET") and command not in seen:
+            if command[0] in refused and command not in seen:
                 seen.add(command)
                 return next(refusals)
             return None
 
         with RefusingRelay(self.target, refuse_once) as relay:
-            self.restore(relay)
-        self.assertLessEqual({b"RESTORE", b"HSET", b"RPUSH"}, {command[0] for command in seen})
+            self.restore(relay, "--users")
+        self.assertLessEqual(refused - {b"SET"}, {command[0] for command in seen})
+        for asked in (["FCALL", "answer", 0], ["ACL", "GETUSER", "shop"]):
+            self.assertEqual(self.copy.call(*asked), self.client.call(*asked))
         self.assert_same(self.source, self.target)
         expiries = ["HPEXPIRETIME", "hash600", "FIELDS", 600, *(i / 7 for i in range(600))]
         self.assertEqual(self.copy.call(*expiries), self.client.call(*expiries))

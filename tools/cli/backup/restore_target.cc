@@ -16,7 +16,7 @@ namespace {
 constexpr size_t kCommandBytes = size_t{1} << 20;
 constexpr size_t kKeyCostBytes = 128;  // added for each key, which bounds their number
 constexpr size_t kMostToldFailures = 10;
-constexpr auto kRefusalPatience = std::chrono::seconds(60);
+constexpr auto kRefusalTimeout = std::chrono::seconds(60);
 constexpr auto kFirstPause = std::chrono::milliseconds(10);
 constexpr auto kMaxPause = std::chrono::milliseconds(1000);
 
@@ -26,6 +26,40 @@ bool is_passing_refusal(const RespReply& reply) {
   return reply.is_error("CLUSTERDOWN The cluster is down") ||
          reply.is_error("CLUSTERDOWN Hash slot not served") || reply.is_error("TRYAGAIN ") ||
          reply.is_error("LOADING ");
+}
+
+// The pauses before a refused command is sent again.
+class RefusalBackoff {
+ public:
+  /// `address` must outlive this.
+  explicit RefusalBackoff(const NodeAddress& address) : address_(address) {}
+
+  /// kUnavailable, with the text of the refusal, once the time is up.
+  Status pause(const RespReply& refusal) {
+    if (std::chrono::steady_clock::now() >= deadline_) {
+      return Status::unavailable(fmt::format("{} has refused writes for {} s: {}", address_.text(),
+                                             kRefusalTimeout.count(), refusal.text));
+    }
+    std::this_thread::sleep_for(pause_);
+    pause_ = std::min(2 * pause_, kMaxPause);
+    return {};
+  }
+
+ private:
+  const NodeAddress& address_;
+  const std::chrono::steady_clock::time_point deadline_ =
+      std::chrono::steady_clock::now() + kRefusalTimeout;
+  std::chrono::milliseconds pause_ = kFirstPause;
+};
+
+// For a command without a key. Calls `ask` until its reply is no passing refusal.
+template <class Ask>
+Result<RespReply> ask_until_taken(const NodeAddress& address, const Ask& ask) {
+  for (RefusalBackoff backoff(address);;) {
+    Result<RespReply> reply = ask();
+    if (!reply.ok() || !is_passing_refusal(*reply)) return reply;
+    if (Status paused = backoff.pause(*reply); !paused.ok()) return paused;
+  }
 }
 
 // The commands to send again: each refused one, and the later ones of its key, which build on it.
@@ -90,7 +124,8 @@ Result<uint64_t> RestoreTarget::key_count(uint16_t db) {
   if (!nodes.ok()) return nodes.status();
   uint64_t keys = 0;
   for (size_t node = 0; node < (*nodes)->node_count(); ++node) {
-    const Result<RespReply> reply = (*nodes)->ask_node(node, {"DBSIZE"});
+    const Result<RespReply> reply =
+        ask_until_taken(address_, [&] { return (*nodes)->ask_node(node, {"DBSIZE"}); });
     if (!reply.ok()) return reply.status();
     if (reply->is_error()) return Status::unavailable(address_.text() + ": " + reply->text);
     keys += static_cast<uint64_t>(reply->integer);
@@ -105,7 +140,8 @@ Status RestoreTarget::load_library(const std::string& code) {
   if (existing_ == Existing::kReplace) command.insert(command.end() - 1, "REPLACE");
   std::string refusal;
   for (size_t node = 0; node < (*nodes)->node_count(); ++node) {
-    const Result<RespReply> reply = (*nodes)->ask_node(node, command);
+    const Result<RespReply> reply =
+        ask_until_taken(address_, [&] { return (*nodes)->ask_node(node, command); });
     if (!reply.ok()) return reply.status();
     const bool is_kept = existing_ == Existing::kKeep && reply->is_error("ERR Library ") &&
                          reply->text.ends_with("already exists");
@@ -130,10 +166,14 @@ Status RestoreTarget::set_users(const std::vector<std::string>& lines) {
     command.insert(command.begin() + 3, "reset");
     commands.insert(command[2] == own ? commands.end() : commands.begin(), std::move(command));
   }
-  const Result<std::vector<RespReply>> replies = node->pipeline(commands);
-  if (!replies.ok()) return replies.status();
-  for (size_t i = 0; i < commands.size(); ++i) {
-    if ((*replies)[i].is_error()) note_failure("user " + commands[i][2], (*replies)[i].text);
+  for (const RespCommand& command : commands) {
+    const Result<RespReply> reply = ask_until_taken(address_, [&]() -> Result<RespReply> {
+      Result<std::vector<RespReply>> replies = node->pipeline({command});
+      if (!replies.ok()) return replies.status();
+      return std::move(replies->front());
+    });
+    if (!reply.ok()) return reply.status();
+    if (reply->is_error()) note_failure("user " + command[2], reply->text);
   }
   return {};
 }
@@ -157,16 +197,10 @@ Result<std::vector<RespReply>> RestoreTarget::ask_all(uint16_t db,
                                                       const std::vector<RespCommand>& commands) {
   const Result<RespRouter*> nodes = router(db);
   Result<std::vector<RespReply>> replies = nodes.ok() ? (*nodes)->ask(commands) : nodes.status();
-  const auto deadline = std::chrono::steady_clock::now() + kRefusalPatience;
-  for (auto pause = kFirstPause; replies.ok(); pause = std::min(2 * pause, kMaxPause)) {
+  for (RefusalBackoff backoff(address_); replies.ok();) {
     const std::vector<size_t> refused = refused_commands(commands, *replies);
     if (refused.empty()) break;
-    if (std::chrono::steady_clock::now() >= deadline) {
-      return Status::unavailable(fmt::format("{} has refused writes for {} s: {}", address_.text(),
-                                             kRefusalPatience.count(),
-                                             (*replies)[refused.front()].text));
-    }
-    std::this_thread::sleep_for(pause);
+    if (Status paused = backoff.pause((*replies)[refused.front()]); !paused.ok()) return paused;
     std::vector<RespCommand> repeated;
     repeated.reserve(refused.size());
     for (const size_t i : refused) repeated.push_back(commands[i]);

@@ -5,8 +5,7 @@
 // later restore doesn't take what an interrupted one has left for a key that exists.
 //
 // Errors are those of RespRouter. A key that a node refuses is counted, and is no error. While the
-// cluster is down, a slot moves or a node loads, the commands of keys are repeated: kUnavailable after
-// a minute.
+// cluster is down, a slot moves or a node loads, commands are repeated: kUnavailable after a minute.
 //
 // Thread safety: one thread.
 #pragma once
