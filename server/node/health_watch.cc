@@ -68,6 +68,7 @@ void HealthWatch::report(std::string sentence) const {
 }
 
 void HealthWatch::committing(const CommitView& commit) {
+  commit_began_ms_ = server_.clock.wall_ms();
   const std::vector<HlcStamp>& stamps = commit.databases().changes().flush_stamp;
   if (stamps.empty()) return;
   std::vector<uint16_t> flushed;
@@ -85,10 +86,22 @@ void HealthWatch::committing(const CommitView& commit) {
 }
 
 void HealthWatch::committed(const CommitView& commit, bool written) {
-  if (!commit.has_writes() || flush_.empty()) return;
+  if (!commit.has_writes()) return;
+  commit_began_ms_ = kNoCommit;
+  if (flush_.empty()) return;
   server_.health->deletions().excuse();
   std::string sentence = std::exchange(flush_, {});
   if (written) report(std::move(sentence));
+}
+
+// An archive dates a commit before the counts show it. So the counts may lack a commit that is under way,
+// or one that comes later in this millisecond. The sample's time lies before both.
+void HealthWatch::watch_deletions(uint64_t wall_ms) {
+  const uint64_t counted_ms = std::min(wall_ms, commit_began_ms_.load()) - 1;
+  if (const auto deletion = server_.health->deletions().note(key_sample(server_, counted_ms))) {
+    report(fmt::format("A mass deletion has removed {} keys since {}", deletion->keys,
+                       moment_text(deletion->before_ms)));
+  }
 }
 
 void HealthWatch::tend() {
@@ -102,10 +115,7 @@ void HealthWatch::tend() {
       board->note_places(places_of(view_cluster(cluster->membership(), cluster->now())), wall_ms);
     });
   }
-  if (const auto deletion = server.health->deletions().note(key_sample(server, wall_ms))) {
-    report(fmt::format("A mass deletion has removed {} keys since {}", deletion->keys,
-                       moment_text(deletion->before_ms)));
-  }
+  watch_deletions(wall_ms);
   const HealthFacts facts = health_facts(server);
   for (const HealthEvent& event : server.health->note_problems(find_problems(facts), wall_ms)) {
     spdlog::log(event.level >= Severity::kNotice ? spdlog::level::info : spdlog::level::warn,

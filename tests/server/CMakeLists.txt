@@ -43,6 +43,7 @@ syntropy_test(
     commands/archive_model_test.cc
     commands/sorted_parts_model_test.cc
     dispatch/watched_write_test.cc
+    node/health_watch_test.cc
   LINK memory_engine syntropy_backup syntropy_node syntropy::jemalloc)
 
 # GCC has no macro that tells.
