@@ -15,7 +15,8 @@ namespace syntropy {
 
 class HealthWatch final : public CommitListener {
  public:
-  /// Make it before the first tick and the first backup, and destroy it after the last. `server` must outlive this.
+  /// Make it before the first tick, and destroy it after the last. It then learns of each commit before
+  /// any backup session does. `server` must outlive this.
   explicit HealthWatch(const ServerContext& server);
   ~HealthWatch() override;
   HealthWatch(const HealthWatch&) = delete;
