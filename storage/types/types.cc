@@ -13,6 +13,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
 #include "storage/types/list.h"
+#include "storage/types/piece_collector.h"
 #include "storage/types/streams/stream_import.h"
 #include "storage/types/string_reader.h"
 
@@ -228,31 +229,18 @@ Result<RowKind> kind_for(const ValueContent& content) {
 ValueContent collect(Tick& tick, const StoredValue& value,
                      decltype(export_unsorted)& export_elements, size_t piece_bytes,
                      const std::function<void(const ValueContent&)>& take) {
-  constexpr size_t kElementCostBytes = 128;  // added for each element, which bounds their number
   const ValueType type = type_of(value.row.kind);
-  ValueContent piece;
-  piece.type = type.shape;
-  if (type.is_own) piece.own_type = type.name;
+  PieceCollector pieces(type, piece_bytes, take);
   if (type.shape == ValueShape::kStream) {
-    piece.stream = StreamReader(tick, value).content();
-    return piece;
+    ValueContent whole = std::move(pieces).finish();
+    whole.stream = StreamReader(tick, value).content();
+    return whole;
   }
-  size_t bytes = 0;
   export_elements(tick, value, [&](const ExportedElement& element) {
-    if (type.shape == ValueShape::kString) {
-      piece.text = element.value;
-      return true;
-    }
-    if (bytes >= piece_bytes) {
-      take(piece);
-      piece.elements.clear();
-      bytes = 0;
-    }
-    bytes += element.name.size() + element.value.size() + kElementCostBytes;
-    piece.elements.push_back(element.copy());
+    pieces.add(element);
     return true;
   });
-  return piece;
+  return std::move(pieces).finish();
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "storage/base/slot.h"
 #include "storage/row/part.h"
 #include "storage/row/score.h"
+#include "storage/types/piece_collector.h"
 #include "tools/cli/backup/row_loader.h"
 
 namespace syntropy {
@@ -110,26 +111,16 @@ Status SortedParts::for_each(const BackupPulse& pulse, const Visitor& visit) {
 Status SortedParts::visit_exported(PartCursor& parts, const Visitor& visit) const {
   const auto export_pieces = [&](size_t piece_bytes,
                                  const RestoredValue::PieceVisitor& take) -> Result<ValueContent> {
-    constexpr size_t kElementCostBytes = 128;  // added for each element, which bounds their number
     const uint64_t now_ms = now_ms_();
-    ValueContent piece;
-    piece.type = type_of(parts.kind()).shape;
-    size_t bytes = 0;
+    PieceCollector pieces(type_of(parts.kind()), piece_bytes, take);
     DigitsBuffer digits;
     for (; parts.valid(); parts.next()) {
       const RowView part = parts.row();
       if (part.expired(now_ms)) continue;
-      if (bytes >= piece_bytes) {
-        take(piece);
-        piece.elements.clear();
-        bytes = 0;
-      }
-      const ExportedElement element = export_element(parts.kind(), parts.name(), part, &digits);
-      bytes += element.name.size() + element.value.size() + kElementCostBytes;
-      piece.elements.push_back(element.copy());
+      pieces.add(export_element(parts.kind(), parts.name(), part, &digits));
     }
     if (!parts.status().ok()) return parts.status();
-    return piece;
+    return std::move(pieces).finish();
   };
   const StoredValue& head = parts.head();
   if (head.row.expired(now_ms_())) return {};
