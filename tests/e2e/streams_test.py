@@ -28,13 +28,14 @@ class StreamCase(WaitingCase):
                     "PEXPIRE s 1", "PEXPIRE s 200", *more_commands)
         short, long = "x", "x" * 100_000
         for value, command in itertools.product((short, long), commands):
-            client.call("XADD", "s", "*", "a", value)
+            last_ms = int(plain(client.call("XADD", "s", "*", "a", value)).split("-")[0])
             run(client, "XGROUP SETID s g $")
             consumer, reader = self.waiters(server, GROUP_READ, "XREAD BLOCK 99000 STREAMS s $")
             run(client, command)
             self.assertRegex(plain(consumer.read()),
                              "^WRONGTYPE " if command == "SET s v" else "^NOGROUP ", command)
-            for again in ("DEL s", "XADD s * a b", "XGROUP CREATE s g $"):
+            # The reader waits for a greater ID. In the same millisecond, * would not give one.
+            for again in ("DEL s", f"XADD s {last_ms + 1} a b", "XGROUP CREATE s g $"):
                 run(client, again)
             self.assertEqual(len(ids(plain(reader.read()))), 1)
 
