@@ -19,7 +19,7 @@ namespace {
 
 constexpr TimeMs kStoreRetryMs = 200;
 constexpr TimeMs kStrangerLogMs = 1000;
-constexpr TimeMs kSecureMs = 500;  // for replicas to have what came with a move
+constexpr TimeMs kSecureMs = 5000;  // for replicas to sync what came with a move
 
 Status no_guarantee(std::string_view why) {
   return Status::unavailable(
@@ -90,22 +90,21 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                     .pumped = [this] { obey_membership(); },
                     .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); },
                     .shipping = [this] { relay_.send_marks(log(), gate(), true); }}),
-      mover_(
-          parts.keyspace, parts.trees, parts.transport, parts.work, parts.clock, parts.random,
-          options.mover,
-          {.membership = [this]() -> Membership& { return *membership_; },
-           .locate = [this](const NodeId& node) { return locate(node); },
-           .name = [this](const NodeId& node) { return node_name(*membership_, node); },
-           .leading = [this] { return !membership_->primary() && replication_.leading(); },
-           .hold = [this](const SlotRanges& slots,
-                          auto held) { hold_slots(slots, std::move(held)); },
-           .release = [this] { release_slots(); },
-           .complete = [this](TimeMs most_ms, auto done) { await_shard(most_ms, std::move(done)); },
-           .persist = [this] { return persist_for_move(); },
-           .may_be_read = [this](const SlotRanges& slots) { return fence_.may_be_read(slots); },
-           .secure = [this](auto done) { secure(std::move(done)); },
-           .commit = [this](auto done) { await_commit(std::move(done)); },
-           .pumped = [this] { obey_membership(); }}),
+      mover_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.clock, parts.random,
+             options.mover,
+             {.membership = [this]() -> Membership& { return *membership_; },
+              .locate = [this](const NodeId& node) { return locate(node); },
+              .name = [this](const NodeId& node) { return node_name(*membership_, node); },
+              .leading = [this] { return !membership_->primary() && replication_.leading(); },
+              .hold = [this](const SlotRanges& slots,
+                             auto held) { hold_slots(slots, std::move(held)); },
+              .release = [this] { release_slots(); },
+              .complete = [this](auto... arguments) { await_shard(std::move(arguments)...); },
+              .persist = [this] { return persist_for_move(); },
+              .may_be_read = [this](const SlotRanges& slots) { return fence_.may_be_read(slots); },
+              .secure = [this](auto done) { secure(std::move(done)); },
+              .commit = [this](auto done) { await_commit(std::move(done)); },
+              .pumped = [this] { obey_membership(); }}),
       joining_(joining_after_load(stored, *membership_)),
       shard_(membership_->shard()) {
   seeding_.begin(*membership_, options.formation);
@@ -708,14 +707,18 @@ void ClusterNode::release_slots() {
   replication_.release();
 }
 
-void ClusterNode::await_shard(TimeMs most_ms, std::function<void(const Status&)> done) {
+void ClusterNode::await_shard(SlotMover::Copy copy, TimeMs most_ms,
+                              std::function<void(const Status&)> done) {
   const Status away = Status::unavailable(
       "a node of this shard is away: wait for it, or remove it with CLUSTER FORGET");
   const std::optional<std::vector<NodeId>> others = others_of_shard(*membership_, now());
   if (!others || !replication_.followed_by(*others)) return done(away);
   if (most_ms == 0) return done(Status());
-  replication_.wait(log().offset(), others->size(), now() + most_ms,
-                    [done, away](bool met, uint64_t) { done(met ? Status() : away); });
+  const auto finish = [done, away](bool met, uint64_t) { done(met ? Status() : away); };
+  if (copy == SlotMover::Copy::kSynced && replication_.replicas_report_syncs()) {
+    return replication_.wait_for_syncs(log().offset(), others->size(), now() + most_ms, finish);
+  }
+  replication_.wait(log().offset(), others->size(), now() + most_ms, finish);
 }
 
 // True when what was given is stored, told to those who serve clients, and all that they have
@@ -730,7 +733,7 @@ void ClusterNode::secure(std::function<void(const Status&)> done) {
     const Status synced = keyspace_.engine().sync();
     post([this, synced, done] {
       if (!synced.ok()) return done(synced);
-      await_shard(kSecureMs, done);
+      await_shard(SlotMover::Copy::kSynced, kSecureMs, done);
       obey_membership();
     });
   });

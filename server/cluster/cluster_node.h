@@ -171,7 +171,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void stop_log();
   void hold_slots(const SlotRanges& slots, std::function<void(const Status&)> held);
   void release_slots();
-  void await_shard(TimeMs most_ms, std::function<void(const Status&)> done);
+  void await_shard(SlotMover::Copy copy, TimeMs most_ms, std::function<void(const Status&)> done);
   bool persist_for_move();
   void secure(std::function<void(const Status&)> done);
   void await_commit(std::function<void(const Status&)> done);

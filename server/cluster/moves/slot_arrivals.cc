@@ -35,7 +35,7 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
     return import.session.accept(flushed, /*takes_rows=*/!membership.group().is_strict());
   }
   Status whole;
-  events_.complete(0, [&whole](const Status& all) { whole = all; });
+  events_.complete(Copy::kAcknowledged, 0, [&whole](const Status& all) { whole = all; });
   if (!whole.ok()) return refuse("in the target's shard: " + std::string(whole.message()), true);
   if (slots.empty() || own.slots.intersects(slots)) {
     return refuse("the target owns some of the slots already", false);

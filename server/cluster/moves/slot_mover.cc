@@ -294,7 +294,8 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
         };
         if (!is_move || membership().group().is_strict()) return events_.commit(go_on);
         // See invariant 5.
-        events_.complete(options_.exports.silence_ms / 2, [this, go_on](const Status& all) {
+        const TimeMs timeout_ms = options_.exports.silence_ms / 2;
+        events_.complete(Copy::kSynced, timeout_ms, [this, go_on](const Status& all) {
           transport_.post([go_on, all] { go_on(all); });
         });
         events_.pumped();
@@ -309,7 +310,8 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
     pump(transport_.now());
     events_.pumped();
   };
-  events_.complete(0, [this, told, slots = moving.session->slots()](const Status& all) {
+  const SlotRanges slots = moving.session->slots();
+  events_.complete(Copy::kAcknowledged, 0, [this, told, slots](const Status& all) {
     if (!all.ok()) return transport_.post([told, all] { told(all); });
     events_.hold(
         slots, [this, told](const Status& held) { transport_.post([told, held] { told(held); }); });
@@ -330,7 +332,8 @@ void SlotMover::give(Export& moving, TimeMs now) {
     moving.storing = !events_.persist() || !membership().has_settled_slots();
     if (!moving.storing) moving.session->given(Status(), now);
   } else if (!std::exchange(moving.completing, true)) {
-    events_.complete(kCompleteMs, [this, serial = moving.serial](const Status& all) {
+    const uint64_t serial = moving.serial;
+    events_.complete(Copy::kAcknowledged, kCompleteMs, [this, serial](const Status& all) {
       transport_.post([this, serial, all] { complete(serial, all); });
     });
   }

@@ -27,8 +27,8 @@
 //      and the move come to nothing, it would take them, when they come back, for purged.
 //   4. A strict shard sends only committed rows. It confirms and grants only what its committed config
 //      says (membership/shard/shard_slots.h), and it takes no spare rows of other nodes.
-//   5. A shard that merges moves only rows that all its nodes have. After a failover the target offers
-//      them to the successor one by one, which would tear a transaction that the successor lacks.
+//   5. A shard that merges moves only rows that all its nodes have synced. After a failover the target
+//      offers them to the successor one by one, which would tear a transaction that the successor lacks.
 //
 // Thread safety: the loop's, but for what SlotMoves says otherwise.
 #pragma once
@@ -69,6 +69,11 @@ class SlotMover final : public SlotMoves {
     uint64_t rows_per_step = 128;  // removed, or written anew, in one commit: clients wait
     size_t log_length = 1000;      // moves remembered
   };
+  /// How a replica must hold the log.
+  enum class Copy : uint8_t {
+    kAcknowledged,  // as durable as its appendfsync says
+    kSynced,        // on its disk; acknowledged is enough while a replica can't report its syncs
+  };
   struct Events {
     std::function<Membership&()> membership;
     std::function<Peer(const NodeId&)> locate;
@@ -81,13 +86,13 @@ class SlotMover final : public SlotMoves {
     std::function<void()> release;
     /// Tells when all other nodes of this shard have all of its log; kUnavailable: one of them can't
     /// say so within `most_ms`. 0: whether they are there at all; told at once.
-    std::function<void(TimeMs most_ms, std::function<void(const Status&)>)> complete;
+    std::function<void(Copy, TimeMs most_ms, std::function<void(const Status&)>)> complete;
     /// Whether what membership has to remember is durable, and told to those who serve clients: no
     /// request that they judged by what was before is executed any more.
     std::function<bool()> persist;
     /// Whether a request that was admitted while this node owned one of the slots may still be running.
     std::function<bool(const SlotRanges&)> may_be_read;
-    /// Tells when all that this node's log has is on disk here and held by all of this shard.
+    /// Tells when all that this node's log has is on disk here, and a Copy::kSynced on all replicas.
     std::function<void(std::function<void(const Status&)>)> secure;
     /// Tells when no failover can take back what the log has now; at once unless the shard is strict.
     std::function<void(std::function<void(const Status&)>)> commit;

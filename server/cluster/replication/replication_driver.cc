@@ -722,6 +722,13 @@ bool ReplicationDriver::followed_by(const std::vector<NodeId>& nodes) const {
   });
 }
 
+bool ReplicationDriver::replicas_report_syncs() const {
+  return std::ranges::all_of(replicas_, [](const auto& replica) {
+    const PrimarySession& session = *replica.second.session;
+    return !session.following() || session.promise().term != 0;
+  });
+}
+
 void ReplicationDriver::tell_outcomes() {
   for (OffsetWaits* const waits : {&acks_, &syncs_}) {
     for (const AckTracker::Outcome& outcome : waits->tracker.take_outcomes()) {

@@ -178,6 +178,8 @@ class ReplicationDriver final : private CommitListener {
   LogProgress progress() const;
   /// Whether each of these nodes follows this one by the log.
   bool followed_by(const std::vector<NodeId>& nodes) const;
+  /// Whether wait_for_syncs() can count each replica that follows. One without a term reports no sync.
+  bool replicas_report_syncs() const;
   /// Any thread.
   uint64_t good_replicas(TimeMs now, uint64_t max_lag_ms) const;
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -44,6 +45,22 @@ class SlotMoverTest : public testing::ClusterScene {
     }
   }
 
+  /// Moves the slots while a client adds keys, until they are given. Calls `check` after each event.
+  void move_under_writes(const std::function<void()>& check) {
+    const std::vector<std::string> keys = keys_in(slots_, 400);
+    fill();
+    move();
+    const auto is_over = [&] {
+      check();
+      return is_given() || HasFailure();
+    };
+    while (!run_until(is_over, 2)) {
+      ASSERT_LT(keys_.size(), keys.size()) << "the move doesn't end";
+      const std::string& key = keys[keys_.size()];
+      if (node(0).serves(slot_of(key)) && put(node(0), key).ok()) keys_.push_back(key);
+    }
+  }
+
   const SlotRanges slots_{{100, 199}};
   std::vector<std::string> keys_;
 };
@@ -76,6 +93,20 @@ TEST_F(SlotMoverTest, NoRowGoesThatAReplicaOfItsOwnerLacks) {
   for (const std::string& key : keys_) EXPECT_FALSE(has_row(node(1), key)) << key;
   network_.heal(node(0).host(), node(3).host());
   EXPECT_TRUE(run_until([&] { return moved(); }, kLongMs));
+}
+
+// The replica may be promoted after a power cut. The target would hand back the rows that it has lost.
+TEST_F(SlotMoverTest, NoRowGoesThatAReplicaOfItsOwnerHasNotSynced) {
+  move_under_writes([&] {
+    for (const std::string& key : keys_) {
+      ASSERT_TRUE(!has_row(node(1), key) || has_durable(node(3), key)) << key;
+    }
+  });
+}
+
+TEST_F(SlotMoverTest, SlotsAreGivenWhenAReplicaOfTheTargetHasSyncedTheirRows) {
+  move_under_writes([] {});
+  expect_durable(4, "when the slots were given");
 }
 
 // From then on its owner doesn't look any more whether the target has them.
