@@ -214,6 +214,16 @@ TEST_F(RollingUpgradeTest, StringsMoveToAShardWithAnOldNodeAndStayInTheirFormat)
   EXPECT_TRUE(put_hash(0, keys_in({{200, 300}}, 1)[0]).ok()) << "after the move";
 }
 
+TEST_F(RollingUpgradeTest, SlotsComeAndGoThoughAnOldReplicaReportsNoSyncs) {
+  join_as_replica(FormatLevel::kStrings, 1);
+  ASSERT_TRUE(put(node(0), keys_[0]).ok());
+  ASSERT_EQ(move_to_end(0, 1).state, "success");
+  ASSERT_TRUE(run_until([&] { return at_rest() && !has_row(node(0), keys_[0]); }, kSettleMs));
+  EXPECT_TRUE(has_row(node(6), keys_[0]));
+  EXPECT_EQ(move_to_end(1, 0).state, "success");
+  EXPECT_TRUE(has_row(node(0), keys_[0]));
+}
+
 TEST_F(RollingUpgradeTest, ReplicaHasCaughtUpOnlyWithAllThatItMissed) {
   const auto caught_up = [&] {
     return std::ranges::any_of(node(0).cluster().replication().replicas,
