@@ -171,8 +171,13 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
   }
   const RowView zero{RowKind::kString, counter.version, 0, "0"};
   std::string& payload = buffer_;
-  const HlcStamp stamp =
-      store_.stamp_above(std::max(store_.write_floor(rows_.located()), counter.version.stamp));
+  HlcStamp floor = std::max(store_.write_floor(rows_.located()), counter.version.stamp);
+  // Earlier increments may be above the clock. counter_add() would pass them without telling the clock.
+  if (row && shared_.versions.ahead() > shared_.versions.last()) {
+    if (const Result<HlcStamp> newest = newest_stamp_of(*row); newest.ok())
+      floor = std::max(floor, *newest);
+  }
+  const HlcStamp stamp = store_.stamp_above(floor);
   const WriterId writer = shared_.versions.writer();
   Result<int64_t> sum =
       is_linked() ? counter_add_since(row ? *row : zero, counter.kind, {stamp, writer}, delta, &payload)

@@ -107,6 +107,23 @@ TEST(ClockOfAStore, IsNotSetBackByTheBoundOfAWriteThatCameToNothing) {
   EXPECT_GT(stamp_of(*store.row("after")), stamp_of(*store.row("before")));
 }
 
+// The clock doesn't follow such a stamp, so it would give each increment the same one.
+TEST(ClockOfAStore, KnowsEachIncrementOfACounterThatIsFarAhead) {
+  PurgeStore store(100);
+  store.lead();
+  const Version ahead{hlc_stamp(store.clock.wall_ms() + kHourMs, 0), 7};
+  const std::string row = encoded({RowKind::kString, ahead, 0, "5"});
+  const auto merge = [&](Tick& tick) {
+    EXPECT_TRUE(*RowMerger(tick).merge_row(row_key_of("n"), row));
+  };
+  ASSERT_TRUE(store.run(merge).ok());
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_TRUE(store.run([](Tick& tick) { EXPECT_TRUE(tick.increment(0, "n", 1).ok()); }).ok());
+    const std::string counter = *store.row("n");
+    EXPECT_LE(*newest_stamp_of(*decode_row(counter)), store.keyspace().latest_stamp()) << i;
+  }
+}
+
 TEST(ClockOfAStore, FollowsWhateverIsStampedInARow) {
   for (int part = 0; part < 3; ++part) {
     SCOPED_TRACE(part);
