@@ -62,13 +62,23 @@ bool would_erase_growth(const RowView& late, const RowView& own) {
   return own.version < late.version && would_erase_growth(last_write(late), own);
 }
 
+// Whether the counter `own` has nothing from before `late` began, except totals that `late` replaces.
+bool has_begun_beside(const RowView& own, const RowView& late) {
+  const Counter counter = *parse_counter(own);
+  const std::vector<CounterEntry> lates = parse_counter(late)->entries;
+  return counter.base == 0 && std::ranges::all_of(counter.entries, [&](const CounterEntry& entry) {
+           return entry.stamp > late.version.stamp ||
+                  std::ranges::find(lates, entry.writer, &CounterEntry::writer) != lates.end();
+         });
+}
+
 // Rule 1. After a purge, a value begins with a version of writer 0 (TickStore::origin_version()). After
 // an expiry it does too, but at a whole millisecond.
 bool may_add_up(const RowView& own, const RowView& late) {
   const HlcStamp origin = late.version.stamp;
   if (!accumulates(own.kind) || own.kind != late.kind || own.version >= late.version) return false;
   if (late.version.writer != 0 || hlc_counter(origin) == 0) return false;
-  if (own.kind == RowKind::kCounter && parse_counter(own)->base != 0) return false;
+  if (own.kind == RowKind::kCounter && !has_begun_beside(own, late)) return false;
   const Version expiry = expiry_version_of(own);
   return last_write(own).stamp > origin && (expiry == own.version || expiry > late.version);
 }

@@ -4,7 +4,8 @@
 // expiries keep their row's version, so an older write would erase them. The primary prevents that
 // with writes of its own. Its replicas get those through the log, and need no rule.
 //
-//   1. Two counters or HyperLogLogs that have both begun from nothing add up.
+//   1. Two counters or HyperLogLogs that have both begun from nothing add up. A counter with a total that
+//      the other side has deleted and purged falls under rule 2 instead.
 //   2. A value that has grown here after a late SET, DEL or flush is written anew, and stays whole.
 //      So is such a counter in a hash.
 //   3. An expiry that has passed acts as a deletion at its time. Later writes stay.

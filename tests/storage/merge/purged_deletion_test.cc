@@ -6,6 +6,7 @@
 #include <ranges>
 #include <string>
 
+#include "storage/merge/row_purger.h"
 #include "storage/merge/set_aside.h"
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
@@ -115,6 +116,28 @@ TEST_P(PurgedDeletionTest, CounterStaysWholeAndTheDeletionIsSetAside) {
 
 TEST_P(PurgedDeletionTest, SoDoesACounterThatHasBegunFromNothing) {
   EXPECT_EQ(write_after_deletion(add(7), add(1)), "8, set aside");
+}
+
+// To add the two up would bring the deleted 7 back, and hide that there was a deletion.
+TEST_P(PurgedDeletionTest, CounterThatHasBegunAgainIsNotAddedToTheDeletedOne) {
+  const testing::Change first = testing::MergingNode(300).run(add(7));
+  primary_.merge(first);
+  other_.merge(first);
+  other_.clock().advance_ms(1000);
+  other_.run([](Tick& tick) { tick.erase(0, "k"); });
+  if (GetParam()) {
+    other_.run([&](Tick& tick) {
+      const HlcStamp watermark = hlc_stamp(other_.clock().wall_ms() + 1, 0);
+      ASSERT_TRUE(*RowPurger(tick).purge_row(testing::row_key(0, "k"), watermark));
+      RowPurger(tick).raise_purge_watermark(watermark);
+    });
+  }
+  LogRecordBuilder record;
+  for (const auto& [key, value] : other_.run(add(100)).rows) record.add_row(key, value);
+  primary_.clock().advance_ms(2000);
+  primary_.run(add(1));
+  ASSERT_TRUE(LogApplier(primary_.keyspace()).take_over(*record.take()).ok());
+  EXPECT_EQ(state(), "8, set aside");
 }
 
 TEST_P(PurgedDeletionTest, LongStringKeepsAllItsPieces) {
