@@ -84,7 +84,8 @@ void Simulation::look() {
       (void)node->keyspace().all_heard(UINT64_MAX);
     }
     if (world_.options().trace) world_.trace_change(*node);
-    if (world_.options().long_rows && node->disk().chained_bytes() != 0) ++world_.figures().chained;
+    uint64_t& chained = world_.figures().chained;  // to ask a disk reads all its rows
+    if (world_.options().long_rows && chained == 0) chained = node->disk().chained_bytes() != 0;
     if (world_.settings().purge && world_.random().one_in(20)) (void)node->engine().compact({}, {});
   }
 }

@@ -69,7 +69,7 @@ struct SimulationFigures {
   uint64_t absent = 0;  // deletions of keys that weren't there
   uint64_t flushes = 0;
   uint64_t compared = 0;  // looks at a replica that had just been found equal to its primary
-  uint64_t chained = 0;   // looks at a node that had patch chains; counted only with long rows
+  uint64_t chained = 0;   // runs in which a node had patch chains; only with long rows
   uint64_t promotions = 0;
   uint64_t moves = 0;       // of slots, that were begun
   uint64_t moved = 0;       // and came to their end
