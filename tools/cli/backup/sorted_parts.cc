@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "storage/base/slot.h"
+#include "storage/row/local_keys.h"
 #include "storage/row/part.h"
 #include "storage/row/score.h"
 #include "storage/types/piece_collector.h"
