@@ -100,6 +100,8 @@ class Failover(BackupCase):
         for writer in writers:
             writer.start()
         try:
+            wait_until(lambda: answered and answered[-1] > answered[0] + 150, SETTLE_TIMEOUT_S,
+                       "the writes span the moments that are restored below")
             self.await_archived()
             members.primary().kill()
             killed, count = now_ms(), len(answered)

@@ -21,7 +21,8 @@ MAX_VALUE_BYTES = 64 * 1024
 REFUSALS = 20
 RESUME_TIMEOUT_S = 60
 DATABASES = 3
-ROUNDS = 4000  # of writes to a redis-server: many more than fit
+MAX_ROUNDS = DISK_BYTES // MAX_VALUE_BYTES  # of writes to a redis-server: more than fit
+ROUNDS_AHEAD = 20  # how far that server may be ahead of the node
 MOST_LINKS = 100  # about one a second while the disk takes nothing
 
 
@@ -140,17 +141,26 @@ class DiskFull(E2ETest):
 
         def is_up():
             return info(here)["master_link_status"] == "up"
+
+        def has_caught_up():
+            return is_up() and info(here)["slave_repl_offset"] == info(there)["master_repl_offset"]
+
+        def is_refused():
+            """Waits until the node has all writes, or has dropped the link."""
+            wait_until(lambda: has_caught_up() or not is_up(), RESUME_TIMEOUT_S, "writes arrive")
+            return not is_up()
+
         wait_until(is_up, RESUME_TIMEOUT_S, "the copy is whole")
-        for number in range(ROUNDS):
+        for number in range(MAX_ROUNDS):
             self.write_everywhere(there, number)
-            if number % 20 == 0 and not is_up():
+            if number % ROUNDS_AHEAD == 0 and is_refused():
                 break
-        self.assertFalse(is_up(), "the disk never became full")
+        else:
+            self.fail("the disk never became full")
         for number in range(100):
             self.write_everywhere(there, number)
         os.remove(self.ballast)
-        wait_until(lambda: is_up() and info(here)["slave_repl_offset"] ==
-                   info(there)["master_repl_offset"], RESUME_TIMEOUT_S, "it has caught up")
+        wait_until(has_caught_up, RESUME_TIMEOUT_S, "it has caught up")
         self.assertLess(int(info(there, "stats")["sync_partial_ok"]), MOST_LINKS)
         for database in range(DATABASES):
             for connection in (here, there):
@@ -164,7 +174,7 @@ class DiskFull(E2ETest):
 
     def write_everywhere(self, connection, number):
         """Writes that show when they are done twice, or elsewhere."""
-        commands = [("SET", f"filler:{number % 100}", self.random.randbytes(MAX_VALUE_BYTES))]
+        commands = [("SET", f"filler:{number}", self.random.randbytes(MAX_VALUE_BYTES))]
         for database in range(DATABASES):
             commands += [("SELECT", database), ("INCR", f"count:{number % 50}"),
                          ("APPEND", f"text:{number % 50}", "x")]
