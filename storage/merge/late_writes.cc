@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/base/slot.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/large/parts.h"
@@ -267,7 +268,7 @@ void LateWrites::after_row(std::string_view row_key, std::string_view row_value,
 Status LateWrites::before_purge(std::string_view row_key, HlcStamp watermark) {
   const Result<RowKeyView> key = decode_row_key(row_key);
   if (!has_all_rules_ || !key.ok() || !key->subkey.empty() ||
-      key->db >= store_.shared().databases.count) {
+      key->db >= store_.shared().databases.count || !owns(key->key)) {
     return {};
   }
   const std::optional<RowView> own = stored(key->db, row_key);
@@ -298,6 +299,10 @@ Status LateWrites::before_value(const RowKeyView& key, std::string_view row_key,
   const bool is_one_value = own.version == late.version;
   if (is_alive && (is_one_value ? deletion_by_expiry(late, own, now_ms_).has_value()
                                 : would_erase_growth(late, own))) {
+    if (!owns(key.key)) {
+      note_loser(row_key, own);
+      return {};
+    }
     note_loser(row_key, late);
     return RowPurger(tick_).restamp_row(row_key, *newest_stamp_of(late)).status();
   }
@@ -374,7 +379,7 @@ Status LateWrites::before_element(const PartOwner& owner, std::string_view name,
     if (may_add_up(*own, late) && is_spread(*first))
       return RowMerger(tick_).merge_row(row_key, with_version(*own, late.version)).status();
     if (would_erase_growth(late, *own)) {
-      note_loser(row_key, late);
+      if (owns(owner.key)) note_loser(row_key, late);
       return renew_counter(owner, name, *own);
     }
   }
@@ -405,6 +410,10 @@ Status LateWrites::renew_counters(const PartOwner& owner, Version deletion) {
 
 Status LateWrites::renew_counter(const PartOwner& owner, std::string_view name,
                                  const RowView& counter) {
+  if (!owns(owner.key)) {
+    note_loser(owner.part_key(name), counter);
+    return {};
+  }
   const std::string sum = std::to_string(*counter_value_saturated(counter));
   ElementChange put{name, ElementChange::What::kPut, sum, counter.expires_at_ms};
   RowPlace& at = store_.rows().locate(owner.db, owner.head_key());
@@ -442,6 +451,8 @@ Status LateWrites::pass_expiry(std::string_view row_key, const RowView& from, Ro
   const Status set = set_row_expiry(&to, set_at, from.expires_at_ms, &payload);
   return set.ok() ? merge(row_key, to) : set;
 }
+
+bool LateWrites::owns(std::string_view key) const { return own_slots_.contains(slot_of(key)); }
 
 // Whether a client has made the write, and the writer of `other` hasn't seen it.
 bool LateWrites::is_apart(Version write, Version other) const {
@@ -497,7 +508,7 @@ Status LateWrites::before_flush(uint16_t physical_db, HlcStamp stamp) {
     const Result<RowView> row = decode_row(rows.value());
     const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
     if (!newest.ok()) return newest.status();
-    if (*newest <= stamp || !rows.key().subkey.empty()) continue;
+    if (*newest <= stamp || !rows.key().subkey.empty() || !owns(rows.key().key)) continue;
     if (row->kind == RowKind::kHash || would_erase_growth(all_up_to(stamp), *row))
       keys.emplace_back(rows.key().key, row->kind);
   }

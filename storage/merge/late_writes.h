@@ -23,6 +23,10 @@
 // At a linked site, a value that is written anew would erase what other sites add to it meanwhile. There,
 // rule 2 is another one: the increments that have begun after the SET or DEL stay (storage/row/merge.h).
 //
+// Rows of a slot that another shard owns go to that shard later. One that was written anew here would erase
+// the owner's later writes. So there, rule 2 sets the grown value aside instead, and a flush takes it. Rule 8
+// doesn't apply there: the sender lacks such a row because the owner has it.
+//
 // Rules 2 to 6 and 8 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
 // write_set_aside().
 //
@@ -34,6 +38,7 @@
 #include <string_view>
 #include <utility>
 
+#include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/set_aside.h"
@@ -49,9 +54,10 @@ class LateWrites {
   static constexpr uint64_t kMaxSiteEntries = 10'000;
 
   /// The tick is the writer's, has begun to write, and outlives this. `parted_at` as in RowSender.
-  /// Without it, rule 5 covers only conflicts with a value that has grown.
-  LateWrites(Tick& tick, HlcStamp parted_at, Sender sender = Sender::kOwnSite)
-      : tick_(tick), parted_at_(parted_at), sender_(sender) {}
+  /// Without it, rule 5 covers only conflicts with a value that has grown. `own_slots`: this shard's.
+  LateWrites(Tick& tick, HlcStamp parted_at, Sender sender = Sender::kOwnSite,
+             SlotRanges own_slots = SlotRanges::all())
+      : tick_(tick), parted_at_(parted_at), sender_(sender), own_slots_(std::move(own_slots)) {}
 
   /// Passes over an ill-formed row, which the merge reports.
   Status before_row(std::string_view row_key, std::string_view row_value);
@@ -85,6 +91,7 @@ class LateWrites {
   Status renew_counter(const PartOwner& owner, std::string_view name, const RowView& counter);
   Status rebase_counters(const PartOwner& owner, Version cleared);
   Status pass_expiry(std::string_view row_key, const RowView& from, RowView to);
+  bool owns(std::string_view key) const;
   bool is_apart(Version write, Version other) const;
   void note_conflict(std::string_view row_key, const RowView& own, const RowView& late);
   void note_loser(std::string_view row_key, const RowView& row);
@@ -99,6 +106,7 @@ class LateWrites {
   Tick& tick_;
   const HlcStamp parted_at_;
   const Sender sender_;
+  const SlotRanges own_slots_;
   const bool is_linked_ = tick_.is_linked();
   TickStore& store_ = tick_.store_to_write();
   const uint64_t now_ms_ = store_.shared().clock.wall_ms();

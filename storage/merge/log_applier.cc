@@ -185,6 +185,11 @@ Status check_above_flush(Keyspace& keyspace, std::span<const PurgedRow> rows, Hl
   return {};
 }
 
+LateWrites late_writes_of(Tick& tick, const RowSender& sender) {
+  return {tick, sender.parted_at, LateWrites::Sender::kOwnSite,
+          sender.own_slots.value_or(SlotRanges::all())};
+}
+
 // Before the purges, which would take single pieces from a long string that stays.
 Status merge_purged_deletions(std::string_view records, LateWrites& late) {
   return for_each_item(records, [&](const LogItem& item) {
@@ -214,7 +219,7 @@ Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, 
       !sender.purged_further && sender.purged < tick.store().databases().purged_up_to();
   if (sender.slot_owner == RowSender::SlotOwner::kThisShard && may_be_outdated) {
     const Result<RowKeyView> key = decode_row_key(item.row_key);
-    Status merged = key.ok() && sender.own_slots.contains(key->slot)
+    Status merged = key.ok() && sender.own_slots && sender.own_slots->contains(key->slot)
                         ? late.before_outdated_row(item.row_key, item.row_value, sender.restarted_at)
                         : Status();
     if (merged.ok())
@@ -291,12 +296,12 @@ Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender
   const Status shielded = commit(std::nullopt, [&](Tick& tick) {
     return for_each_item(records, [&](const LogItem& item) {
       const bool is_flush = item.kind == LogItem::Kind::kFlush && sender.same_shard;
-      return is_flush ? LateWrites(tick, 0).before_flush(item.db, item.stamp) : Status();
+      return is_flush ? late_writes_of(tick, sender).before_flush(item.db, item.stamp) : Status();
     });
   });
   if (!shielded.ok()) return shielded;
   const Status merged = commit(std::nullopt, [&](Tick& tick) {
-    LateWrites late(tick, sender.parted_at);
+    LateWrites late = late_writes_of(tick, sender);
     Status taken = sender.purged_further ? merge_purged_deletions(records, late) : Status();
     if (!taken.ok()) return taken;
     taken = for_each_row(tick, records, [&](const LogItem& item) {
@@ -314,7 +319,7 @@ Result<std::vector<BundleOutcome>> LogApplier::take_bundles(const BundleBatch& b
   Result<std::vector<BundleOutcome>> outcomes = std::vector<BundleOutcome>();
   Status done = commit(std::nullopt, [&](Tick& tick) {
     if (Status role = log().check_writer(); !role.ok()) return role;
-    LateWrites late(tick, sender.parted_at);
+    LateWrites late = late_writes_of(tick, sender);
     outcomes = merge_bundles(tick, batch, log().position(), sender.parted_at, [&](const EncodedRow& row) {
       return take_over_item(tick, {.row_key = row.first, .row_value = row.second}, sender, late);
     });

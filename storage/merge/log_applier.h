@@ -76,9 +76,9 @@ struct RowSender {
   /// Its watermark. If this node's is no greater, the sender has no row that a purged one had deleted,
   /// so every row is taken. This node may lack an old row because it was promoted during a copy.
   HlcStamp purged = 0;
-  /// The slots that this shard owns, if the sender is one of its nodes. Of any other slot, this node may have
-  /// a part of a collection, and what that part lacks is not purged.
-  SlotRanges own_slots = {};
+  /// The slots that this shard owns, if the sender follows this node. Of any other slot, this node may have
+  /// a part of a collection, and what that part lacks is not purged. Nor is such a row written anew.
+  std::optional<SlotRanges> own_slots = {};
 
   bool operator==(const RowSender&) const = default;
 };

@@ -56,9 +56,9 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     sender_ = {.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown};
   } else {
     sender_.purged = message.purged;
-    sender_.own_slots = SlotRanges::all().difference(rows_.foreign());
     sender_.purged_further = message.purged > rows_.purged_for_sure();
   }
+  sender_.own_slots = SlotRanges::all().difference(rows_.foreign());
   if (plan_.hand_over == FollowPlan::HandOver::kNothing) return begin();
   if (plan_.common) {
     // Either side may be the one that began a lineage there.

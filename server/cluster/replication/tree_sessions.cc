@@ -70,7 +70,8 @@ class TreeSessions::Answers final : public RowAnswers {
   Status freeze(std::string_view flushes) override {
     // A flush of another shard was none of the rows here.
     if (!flushes.empty() && sender_.slot_owner != RowSender::SlotOwner::kUnknown) {
-      const Status taken = sessions_.applier_.take_over(flushes).status();
+      const Status taken =
+          sessions_.applier_.take_over(flushes, {.own_slots = sender_.own_slots}).status();
       if (!taken.ok()) return taken;
     }
     // A replica that takes this one's place has to outrun its clock, also after hours without a write.

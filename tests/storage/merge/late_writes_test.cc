@@ -29,8 +29,8 @@ class LateWritesTest : public ::testing::TestWithParam<bool> {
     LogRecordBuilder record;
     for (const auto& [db, stamp] : late.flushes) record.add_flush(db, stamp);
     for (const auto& [key, value] : late.rows) record.add_row(key, value);
-    ASSERT_TRUE(
-        LogApplier(new_.keyspace()).take_over(*record.take(), {.parted_at = parted_at_}).ok());
+    const RowSender sender{.parted_at = parted_at_, .own_slots = own_slots_};
+    ASSERT_TRUE(LogApplier(new_.keyspace()).take_over(*record.take(), sender).ok());
     new_.check_derived();
     old_.merge({new_.rows(), new_.flushes()});
     EXPECT_EQ(old_.standing_rows(), new_.standing_rows());
@@ -72,9 +72,23 @@ class LateWritesTest : public ::testing::TestWithParam<bool> {
     return text;
   }
 
+  // The sums of the counters that are set aside.
+  std::string counters_set_aside() {
+    std::string text;
+    new_.run([&](Tick& tick) {
+      const SetAsideEntry entry = *read_set_aside(tick, list_set_aside(tick)->at(0).id);
+      for (const auto& [key, value] : entry.rows) {
+        const RowView row = *decode_row(value);
+        if (row.kind == RowKind::kCounter) text += std::to_string(*counter_value(row)) + " ";
+      }
+    });
+    return text;
+  }
+
   testing::MergingNode old_{100};
   testing::MergingNode new_{200};
   HlcStamp parted_at_ = 0;
+  SlotRanges own_slots_ = SlotRanges::all();
 };
 
 TEST_P(LateWritesTest, CountersThatBeganAfterDifferentPurgesAddUp) {
@@ -97,6 +111,34 @@ TEST_P(LateWritesTest, OlderFlushErasesNoIncrements) {
   write_apart(
       add(5, "m"), [](Tick& tick) { tick.flush_db(0); }, add(300));
   EXPECT_EQ(state(), "305 300 - ");
+}
+
+// A value that was written anew would erase the later writes of the slot's owner.
+TEST_P(LateWritesTest, CountersOfAnotherShardLoseAgainstAnOlderDeletion) {
+  own_slots_.clear();
+  write_apart(
+      add(5), [](Tick& tick) { tick.erase(0, "n") && tick.erase(0, "h"); }, add(300));
+  EXPECT_EQ(state(), "- - - set aside");
+  EXPECT_EQ(counters_set_aside(), "305 305 ");
+}
+
+TEST_P(LateWritesTest, CountersOfAnotherShardLoseAgainstAnOlderValue) {
+  own_slots_.clear();
+  const Body replace = [](Tick& tick) {
+    set("1")(tick);
+    ElementChange put{"n", ElementChange::What::kPut, "1"};
+    tick.change_elements(0, "h", RowKind::kHash, {&put, 1});
+  };
+  write_apart(add(5), replace, add(300));
+  EXPECT_EQ(state(), "1 1 - set aside");
+  EXPECT_EQ(counters_set_aside(), "305 305 ");
+}
+
+TEST_P(LateWritesTest, CountersOfAnotherShardAreNotWrittenAnewForAFlush) {
+  own_slots_.clear();
+  write_apart(
+      add(5), [](Tick& tick) { tick.flush_db(0); }, add(300));
+  EXPECT_EQ(state(), "- - - ");
 }
 
 TEST_P(LateWritesTest, ExpiryThatHasPassedTakesNoLaterWrite) {

@@ -73,13 +73,13 @@ class PurgedDeletionTest : public ::testing::TestWithParam<bool> {
   }
 
   // The other node lacks all rows. It names the parts before their heads.
-  void tell_purges(HlcStamp watermark) {
+  void tell_purges(HlcStamp watermark, const SlotRanges& own_slots = SlotRanges::all()) {
     LogRecordBuilder record;
     const testing::Rows rows = primary_.rows();
     for (const auto& [key, value] : rows | std::views::reverse) record.add_purge(watermark, key);
     record.add_purge_watermark(watermark);
-    EXPECT_TRUE(
-        LogApplier(primary_.keyspace()).take_over(*record.take(), {.purged_further = true}).ok());
+    const RowSender sender{.purged_further = true, .own_slots = own_slots};
+    EXPECT_TRUE(LogApplier(primary_.keyspace()).take_over(*record.take(), sender).ok());
   }
 
   // A string without its zero bytes, the fields "a" and "b" of a hash, or the names in another value.
@@ -202,6 +202,27 @@ TEST_F(PurgedFurtherTest, OwnElementBelowTheWatermarkStays) {
   primary_.run(add_to_field("b", 1));
   tell_purges(hlc_stamp(primary_.clock().wall_ms() + 1000, 0));
   EXPECT_EQ(state(), "b1");
+}
+
+// The other node lacks the row because the slot's owner has it. The primary will offer its row to that
+// owner, so a new version would erase the owner's later increments, and a clearing its older fields.
+class RowOfAnotherShardTest : public PurgedDeletionTest {
+ protected:
+  void expect_unchanged(const Body& before_watermark, const Body& after_watermark) {
+    primary_.merge(other_.run(before_watermark));
+    const HlcStamp watermark = hlc_stamp(other_.clock().wall_ms() + 1, 0);
+    other_.clock().advance_ms(10);
+    primary_.merge(other_.run(after_watermark));
+    const testing::Rows rows = primary_.rows();
+    tell_purges(watermark, /*own_slots=*/{});
+    EXPECT_EQ(primary_.rows(), rows);
+  }
+};
+
+TEST_F(RowOfAnotherShardTest, CounterKeepsItsVersion) { expect_unchanged(set("67"), add(-1)); }
+
+TEST_F(RowOfAnotherShardTest, HashKeepsItsOldFields) {
+  expect_unchanged(add_to_field("a", 5), add_to_field("b", 1));
 }
 
 TEST_F(PurgedFurtherTest, ElementAboveTheWatermarkStays) {
