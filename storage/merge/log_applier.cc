@@ -14,6 +14,7 @@
 #include "storage/merge/late_writes.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
+#include "storage/merge/set_aside.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -214,6 +215,8 @@ Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, 
     return is_of_site ? take_over_site_row(tick, item.row_key, item.row_value) : Status();
   }
   if (owns_slots) return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
+  if (const std::optional<LineageId> lineage = resolved_lineage_of(item.row_key))
+    return merge_resolved_offset(tick, *lineage, item.row_value);
   if (Status ready = late.before_row(item.row_key, item.row_value); !ready.ok()) return ready;
   const bool may_be_outdated =
       !sender.purged_further && sender.purged < tick.store().databases().purged_up_to();

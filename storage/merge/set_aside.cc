@@ -7,6 +7,7 @@
 
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_records.h"
 
@@ -21,12 +22,17 @@ constexpr std::string_view kLineageName = "\0lineage/"sv;
 
 std::string joined(std::string_view a, std::string_view b) { return std::string(a).append(b); }
 
+std::string shard_row_key(std::string_view name) {
+  std::string row_key;
+  encode_row_key(kLibraryDb, joined(kLibraryPrefix, name), {}, &row_key);
+  return row_key;
+}
+
 // Unset: there is no such row, or it is deleted.
 Result<std::optional<std::string>> read_shard_row(Tick& tick, std::string_view name) {
   TickRows& rows = tick.store().rows();
   const TickRows::UseDisk disk(rows);
-  std::string row_key;
-  encode_row_key(kLibraryDb, joined(kLibraryPrefix, name), {}, &row_key);
+  const std::string row_key = shard_row_key(name);
   const RowPlace at = rows.find(kLibraryDb, row_key);
   if (!at.known) return rows.outcome();
   if (!at.row) return std::optional<std::string>();
@@ -194,6 +200,25 @@ Status raise_resolved_offset(Tick& tick, const LineageId& lineage, uint64_t offs
   const Result<uint64_t> resolved = read_resolved_offset(tick, lineage);
   if (!resolved.ok() || *resolved >= offset) return resolved.status();
   return write_library(tick, joined(kLineageName, lineage.bytes()), encode_u64(offset));
+}
+
+std::optional<LineageId> resolved_lineage_of(std::string_view row_key) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  if (!key.ok() || key->db != kLibraryDb || !key->subkey.empty()) return std::nullopt;
+  const std::string prefix = joined(kLibraryPrefix, kLineageName);
+  if (!key->key.starts_with(prefix)) return std::nullopt;
+  return LineageId::from_bytes(key->key.substr(prefix.size()));
+}
+
+Status merge_resolved_offset(Tick& tick, const LineageId& lineage, std::string_view row_value) {
+  const Result<uint64_t> own = read_resolved_offset(tick, lineage);
+  if (!own.ok()) return own.status();
+  const Result<RowView> row = decode_row(row_value);
+  const Result<uint64_t> theirs = row.ok() ? decode_u64(row->payload) : row.status();
+  if (!theirs.ok()) return theirs.status();
+  const std::string row_key = shard_row_key(joined(kLineageName, lineage.bytes()));
+  const Status merged = RowMerger(tick).merge_row(row_key, row_value).status();
+  return merged.ok() ? raise_resolved_offset(tick, lineage, std::max(*own, *theirs)) : merged;
 }
 
 }  // namespace syntropy

@@ -12,7 +12,7 @@
 // replaced hands the entry over as a bundle (bundle.h), and its successor can decline it.
 //
 // A second kind of row says up to where a lineage's units have been dealt with. Several nodes may hand
-// over the same units, and each is listed once.
+// over the same units, and each is listed once. So this offset never falls, whichever row is the newer one.
 //
 //   name := 00 "lineage/" id:20      its value is an offset:u64 (little-endian)
 //
@@ -74,6 +74,10 @@ Status write_set_aside(Tick& tick, const SetAsideEntry& entry);
 /// The units of the lineage below this offset are merged or set aside. 0: none are.
 Result<uint64_t> read_resolved_offset(Tick& tick, const LineageId& lineage);
 Status raise_resolved_offset(Tick& tick, const LineageId& lineage, uint64_t offset);
+/// The lineage whose resolved offset has this row key. Unset: it is the key of another row, or of none.
+std::optional<LineageId> resolved_lineage_of(std::string_view row_key);
+/// Merges such a row of a former primary, and keeps the greater offset. Errors as RowMerger::merge_row().
+Status merge_resolved_offset(Tick& tick, const LineageId& lineage, std::string_view row_value);
 
 /// Whether that is the key of an entry.
 bool is_set_aside_key(const UnitKey& key);

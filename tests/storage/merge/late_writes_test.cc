@@ -182,6 +182,32 @@ TEST_P(LateWritesTest, DeletionIsStampedAboveAnIncrementFromAClockFarAhead) {
 
 INSTANTIATE_TEST_SUITE_P(SmallAndLarge, LateWritesTest, ::testing::Bool());
 
+// Two primaries have dealt with the transactions of one lineage, each up to another offset.
+TEST(ResolvedOffsetTest, NeverFallsWhicheverRowIsNewer) {
+  const LineageId lineage = *LineageId::from_bytes(std::string(LineageId::kBytes, 'x'));
+  const auto resolve = [&](uint64_t offset) {
+    return [=](Tick& tick) { ASSERT_TRUE(raise_resolved_offset(tick, lineage, offset).ok()); };
+  };
+  for (const bool is_old_ahead : {false, true}) {
+    for (const bool has_old_more : {false, true}) {
+      testing::MergingNode old_primary(100);
+      testing::MergingNode primary(200);
+      (is_old_ahead ? old_primary : primary).clock().advance_ms(1000);
+      old_primary.run(resolve(has_old_more ? 9 : 5));
+      primary.run(resolve(has_old_more ? 5 : 9));
+      LogRecordBuilder record;
+      for (const auto& [key, value] : old_primary.rows()) record.add_row(key, value);
+      ASSERT_TRUE(LogApplier(primary.keyspace()).take_over(*record.take(), {.parted_at = 1}).ok());
+      old_primary.merge({primary.rows(), {}});
+      EXPECT_EQ(old_primary.rows(), primary.rows());
+      primary.run([&](Tick& tick) {
+        EXPECT_EQ(*read_resolved_offset(tick, lineage), 9u) << is_old_ahead << has_old_more;
+        EXPECT_TRUE(list_set_aside(tick)->empty());
+      });
+    }
+  }
+}
+
 // The old primary was forgotten, and the new one has purged beyond its last writes to the hash "h".
 class OutdatedCollectionTest : public ::testing::Test {
  protected:
