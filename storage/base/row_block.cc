@@ -42,6 +42,7 @@ RowBlock* RowBlock::make_in(size_t footprint, size_t front_bytes, uint64_t hash,
     auto* const annex = new (address - sizeof(Annex)) Annex;
     annex->memo_room = static_cast<uint16_t>(front_bytes - sizeof(Annex));
   }
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the block knows where its memory begins
   auto* const block = new (address) RowBlock(hash, key.size(), value_bytes);
   ByteWriter(block->at(sizeof(RowBlock))).write_bytes(key);
   return block;

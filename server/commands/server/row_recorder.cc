@@ -72,7 +72,7 @@ void RowRecorder::add(const Overlay::Entry& entry, HlcStamp flushed, std::string
   const bool may_patch =
       was_long && row.value_bytes() >= kMinPatchedBytes && has_base(*base, flushed);
   const std::string_view patch = may_patch ? make_patch(*base, row) : std::string_view();
-  if (!patch.empty()) {
+  if (may_patch && !patch.empty()) {
     put_backup_item(items, {BackupItem::Kind::kPatch, backup_row_name(*base), row.key(), patch});
   } else if (row.is_partial()) {
     put_backup_row(items, row.key(), row.make_whole()->value());

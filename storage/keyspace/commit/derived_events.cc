@@ -61,7 +61,7 @@ std::string_view elements_in(const RowView& row) {
 
 using Elements = std::map<std::string_view, RowView>;  // by name
 
-Elements elements_of(const RowView& row) {
+Elements elements_by_name(const RowView& row) {
   Elements elements;
   ElementReader reader(elements_in(row));
   for (ElementView element; reader.next(&element);) elements[element.name] = element.row();
@@ -177,7 +177,7 @@ class Deriver {
   // The elements of a row that is spread get new parts, but they are no news.
   void note_spreading(const RowView& before, const RowView& after) {
     if (before.kind == after.kind && is_spread(after) && !is_spread(before))
-      spread_[{key_.db, key_.key, after.kind}] = elements_of(before);
+      spread_[{key_.db, key_.key, after.kind}] = elements_by_name(before);
   }
 
   // Takes the element of the part at hand out of `spread_`. nullopt: it isn't there.
