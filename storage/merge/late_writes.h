@@ -24,8 +24,8 @@
 // rule 2 is another one: the increments that have begun after the SET or DEL stay (storage/row/merge.h).
 //
 // Rows of a slot that another shard owns go to that shard later. One that was written anew here would erase
-// the owner's later writes. So there, rule 2 sets the grown value aside instead, and a flush takes it. Rule 8
-// doesn't apply there: the sender lacks such a row because the owner has it.
+// the owner's later writes. So there, rule 2 sets the grown value aside instead, and a late flush removes the
+// value. Rule 8 doesn't apply there: the sender may lack such a row only because the owner has it.
 //
 // Rules 2 to 6 and 8 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
 // write_set_aside().
