@@ -31,6 +31,8 @@ class IoPool {
 
   size_t size() const { return threads_.size(); }
   size_t active() const { return active_.load(std::memory_order_relaxed); }
+  /// `index` is below size().
+  IoThread& thread(size_t index) { return *threads_[index]; }
 
   void start();
   /// Looks at the load since the last call, and moves connections where needed. Twice a second.

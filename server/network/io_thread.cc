@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <cassert>
 #include <cerrno>
 #include <ctime>
 
@@ -95,6 +96,20 @@ void IoThread::start() {
   });
 }
 
+void IoThread::start_without_thread(EventLoop::Scheduler scheduler) {
+  constexpr std::chrono::hours kNoLimit{24};
+  tick_time_ = kNoLimit;
+  loop_.set_scheduler(std::move(scheduler));
+  start_timer();
+}
+
+bool IoThread::step() {
+  assert(!thread_.joinable());
+  loop_.run(/*wait=*/false);
+  serve_ready();
+  return has_work();
+}
+
 void IoThread::begin_stop(std::chrono::steady_clock::time_point deadline) {
   loop_.post([this, deadline] {
     if (stopping_) return;
@@ -131,11 +146,19 @@ void IoThread::serve() {
         std::this_thread::sleep_for(std::chrono::microseconds(stall_until - now));
       }
     }
-    if (!ready_.empty() || (!stopping_ && server_.watch->waiters().has_ready())) run_tick();
-    parked_.send_forwards();
-    relay_.send();
+    serve_ready();
   }
   durability_.idle();
+}
+
+bool IoThread::has_work() const {
+  return !ready_.empty() || (!stopping_ && server_.watch->waiters().has_ready());
+}
+
+void IoThread::serve_ready() {
+  if (has_work()) run_tick();
+  parked_.send_forwards();
+  relay_.send();
 }
 
 void IoThread::refresh_config() {
@@ -157,7 +180,7 @@ void IoThread::run_tick() {
   const ScriptGate::Pass pass(server_.scripting->gate);
   turn.shut_out = !pass.is_valid();
   if (turn.shut_out) parked_.note_long_script();
-  TickBudget budget(current_.size(), turn.last);
+  TickBudget budget(current_.size(), turn.last, tick_time_);
   if (!stopping_ && !turn.shut_out) dispatcher_.blocked_clients().serve(turn);
   size_t served = 0;
   while (served < current_.size() && !budget.spent(turn.last) && turn.takes_clients()) {

@@ -48,6 +48,12 @@ class IoThread {
   ~IoThread();
 
   void start();
+  /// Instead of start(), for an owner that has its own time, as the simulation. `scheduler` runs the
+  /// timers and the posted calls. The owner calls step() after those, and when a client has used its
+  /// socket. A tick has no time limit, so the same calls give the same result.
+  void start_without_thread(EventLoop::Scheduler scheduler);
+  /// One round of the loop, which doesn't wait. Returns whether another round has work at once.
+  bool step();
   /// Executes nothing more, sends what was answered and closes the connections; those that don't
   /// take their replies are closed at `deadline`.
   void begin_stop(std::chrono::steady_clock::time_point deadline);
@@ -75,6 +81,8 @@ class IoThread {
   };
 
   void serve();
+  bool has_work() const;
+  void serve_ready();
   void run_tick();
   void receive_together(size_t first);
   size_t execute_together(size_t first, TickBudget& budget, Turn& turn);
@@ -130,6 +138,7 @@ class IoThread {
   std::vector<ConnectionPtr> current_;  // those of this tick
   std::vector<char> buffer_;
   std::vector<Arrival> arrivals_;  // of current_, one after the other
+  std::chrono::milliseconds tick_time_ = TickBudget::kTime;
   bool stopping_ = false;
   std::chrono::steady_clock::time_point stop_deadline_;
   std::thread thread_;

@@ -19,11 +19,22 @@ constexpr size_t kKeptRequestBytes = size_t{16} << 10;
 // The primary works on the first clients of a tick while this thread reads the others.
 constexpr size_t kClientsPerBatch = 16;
 
-std::string_view reason_to_close(const LeaderMark& former, const std::optional<LeaderMark>& next) {
-  if (!next || next->term() <= former.term()) return "no other primary has taken over";
-  if (!next->succeeds(former)) return "the new primary is not the direct successor of theirs";
-  if (next->start > former.reported) return "the last messages of their primary are lost";
-  return "their requests or subscriptions can't go on at the new primary";
+RelayOutcome outcome_of(const Resumption::Plan& plan) {
+  if (!plan.replies.empty()) return RelayOutcome::kAnswered;
+  return plan.requests.empty() ? RelayOutcome::kMoved : RelayOutcome::kRepeated;
+}
+
+// The outcome, and its words for the log.
+std::pair<RelayOutcome, std::string_view> reason_to_close(const LeaderMark& former,
+                                                          const std::optional<LeaderMark>& next) {
+  if (!next || next->term() <= former.term())
+    return {RelayOutcome::kNoSuccessor, "no other primary has taken over"};
+  if (!next->succeeds(former))
+    return {RelayOutcome::kIndirect, "the new primary is not the direct successor of theirs"};
+  if (next->start > former.reported)
+    return {RelayOutcome::kReportLost, "the last messages of their primary are lost"};
+  return {RelayOutcome::kNotRepeatable,
+          "their requests or subscriptions can't go on at the new primary"};
 }
 
 }  // namespace
@@ -261,8 +272,13 @@ void RelayPort::review_suspended() {
         (next->term() > one.former.term() || routing->relay_link != relay.link());
     if (!is_decided && may_wait && now_ms < one.until_ms) return false;
     const auto plan = is_decided ? relay.resumption().plan(one.former, *next) : std::nullopt;
-    if (plan && resume(one.connection, *plan, *routing)) return true;
-    ++closed[reason_to_close(one.former, next)];
+    if (plan && resume(one.connection, *plan, *routing)) {
+      outcomes_.insert(outcome_of(*plan));
+      return true;
+    }
+    const auto [outcome, why] = reason_to_close(one.former, next);
+    outcomes_.insert(outcome);
+    ++closed[why];
     lose_guest(one.connection, /*closes=*/true);
     return true;
   });

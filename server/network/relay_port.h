@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "server/dispatch/relay_message.h"
 #include "server/network/connection.h"
 #include "server/network/guest_port.h"
+#include "server/network/relay_outcome.h"
 #include "server/network/reply_sender.h"
 #include "server/system/event_loop.h"
 
@@ -54,6 +56,8 @@ class RelayPort {
   void begin_stop();
   /// Hands the batches to the links.
   void send();
+  /// The outcomes that clients have had since the last call.
+  std::set<RelayOutcome> take_outcomes() { return std::exchange(outcomes_, {}); }
 
  private:
   using Kind = RelayMessage::Kind;
@@ -89,7 +93,8 @@ class RelayPort {
   RelayedConnections clients_;            // that are passed on
   std::map<uint64_t, LeaderMark> marks_;  // by link
   std::vector<Suspended> suspended_;      // while there are any, a review is scheduled
-  size_t batched_clients_ = 0;            // whose requests are in the outbox
+  std::set<RelayOutcome> outcomes_;
+  size_t batched_clients_ = 0;  // whose requests are in the outbox
   bool is_stopping_ = false;
 };
 

@@ -62,9 +62,9 @@ class TickBudget {
   static constexpr uint32_t kLeastCommands = 256;
   static constexpr std::chrono::milliseconds kLeastTime{1};
 
-  /// For so many clients.
-  TickBudget(size_t clients, Time now)
-      : most_(clients == 1 ? kCommands : kMostCommands), end_(now + kTime) {}
+  /// For so many clients, who have `time` together.
+  TickBudget(size_t clients, Time now, std::chrono::milliseconds time = kTime)
+      : most_(clients == 1 ? kCommands : kMostCommands), end_(now + time) {}
 
   struct Share {
     uint32_t commands;

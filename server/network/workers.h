@@ -7,6 +7,8 @@
 #include <atomic>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <functional>
+#include <memory>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -22,19 +24,27 @@ class Workers {
       : stats_(stats), threads_(threads), pool_(threads) {
     for (size_t i = 0; i < threads; ++i) free_slots_.push_back(first_slot + i);
   }
+  /// Runs `job` once, later.
+  using Executor = std::function<void(std::function<void()> job)>;
+  /// Without threads: `executor` runs the jobs, one at a time, with that slot of `stats`.
+  Workers(ServerStats& stats, size_t slot, Executor executor)
+      : stats_(stats), threads_(1), free_slots_{slot}, executor_(std::move(executor)), pool_(0) {}
   ~Workers() { stop(); }
 
   /// Runs `job(ThreadStats&)` on one of the threads, soon.
   template <class Job>
   void post(Job job) {
     ++jobs_;
-    boost::asio::post(pool_, [this, job = std::move(job)]() mutable {
+    auto run = [this, job = std::move(job)]() mutable {
       const size_t slot = take_slot();
       job(stats_.slot(slot));
       std::lock_guard lock(mutex_);
       free_slots_.push_back(slot);
       --jobs_;
-    });
+    };
+    if (!executor_) return boost::asio::post(pool_, std::move(run));
+    // A job may be one that can't be copied.
+    executor_([shared = std::make_shared<decltype(run)>(std::move(run))] { (*shared)(); });
   }
   /// Destroys `garbage`, which holds `bytes` of memory. Giving 100 MB back to the system takes tens of
   /// milliseconds, so an idle worker does that. Without one, the caller does.
@@ -63,6 +73,7 @@ class Workers {
   std::atomic<size_t> jobs_{0};
   std::mutex mutex_;
   std::vector<size_t> free_slots_;  // as many as threads
+  const Executor executor_;         // empty: the pool runs the jobs
   boost::asio::thread_pool pool_;
 };
 

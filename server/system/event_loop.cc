@@ -54,6 +54,7 @@ void EventLoop::remove(int socket) {
 }
 
 void EventLoop::post(std::function<void()> call) {
+  if (scheduler_) return scheduler_({}, std::move(call));
   bool wake = false;
   {
     const std::lock_guard lock(mutex_);
@@ -68,6 +69,7 @@ void EventLoop::post(std::function<void()> call) {
 }
 
 void EventLoop::post_after(std::chrono::milliseconds delay, std::function<void()> call) {
+  if (scheduler_) return scheduler_(delay, std::move(call));
   delayed_.emplace(std::chrono::steady_clock::now() + delay, std::move(call));
 }
 

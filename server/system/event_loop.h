@@ -24,6 +24,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <utility>
 #include <vector>
 
 #include "server/system/descriptor.h"
@@ -41,6 +42,8 @@ class EventLoop {
   };
   /// Is told of a socket in run(); must not add or remove sockets then.
   using SocketHandler = std::function<void(void* tag, SocketEvent event)>;
+  /// Runs `call` once, when `delay` has passed. Calls that are due together keep their order.
+  using Scheduler = std::function<void(std::chrono::milliseconds delay, std::function<void()> call)>;
 
   /// Descriptors are made here: std::system_error when the process has none left.
   explicit EventLoop(SocketHandler on_socket);
@@ -59,6 +62,9 @@ class EventLoop {
   void post(std::function<void()> call);
   /// The same, not before `delay` has passed.
   void post_after(std::chrono::milliseconds delay, std::function<void()> call);
+  /// For an owner that has its own time. From now on `scheduler` runs what is posted, and run() only
+  /// tells of sockets. No other thread may use the loop.
+  void set_scheduler(Scheduler scheduler) { scheduler_ = std::move(scheduler); }
 
   /// Tells and runs what is ready. If that is nothing and `wait`, waits for something. Returns
   /// whether anything was told or run.
@@ -78,6 +84,7 @@ class EventLoop {
   const Descriptor wake_;
   std::array<epoll_event, 128> events_;
   std::multimap<Time, std::function<void()>> delayed_;
+  Scheduler scheduler_;  // empty: the loop runs its calls itself
 
   std::atomic<bool> has_posted_{false};
   std::mutex mutex_;       // guards the two below

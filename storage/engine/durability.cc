@@ -17,13 +17,22 @@ constexpr uint64_t kShortSyncUs = 500;
 
 }  // namespace
 
-Durability::Durability(Engine& engine, Clock& clock, SyncPolicy policy, Events events)
-    : engine_(engine), clock_(clock), events_(std::move(events)), policy_(policy), thread_([this] {
-        name_this_thread("sync");
-        run();
-      }) {}
+Durability::Durability(Engine& engine, Clock& clock, SyncPolicy policy, Events events,
+                       Syncer syncer)
+    : engine_(engine),
+      clock_(clock),
+      events_(std::move(events)),
+      syncer_(std::move(syncer)),
+      policy_(policy) {
+  if (syncer_) return;
+  thread_ = std::thread([this] {
+    name_this_thread("sync");
+    run();
+  });
+}
 
 Durability::~Durability() {
+  if (syncer_) return;
   {
     std::lock_guard lock(mutex_);
     stopping_ = true;
@@ -67,6 +76,7 @@ Result<Durability::Point> Durability::end_tick(bool wrote) {
 }
 
 void Durability::await(Point point, size_t replies, Done done) {
+  if (syncer_) return ask_syncer(std::move(done));
   bool wake = false;
   {
     std::lock_guard lock(mutex_);
@@ -100,6 +110,7 @@ Status Durability::finish_tick(bool wrote) {
 
 std::optional<Status> Durability::sync_here(Point point) {
   Lock lock(mutex_);
+  if (syncer_) return std::nullopt;
   if (syncing_ || !waiters_.empty() || last_sync_us_ > kShortSyncUs) return std::nullopt;
   sync(lock);
   const Status health = engine_.health();
@@ -150,6 +161,23 @@ void Durability::sync(Lock& lock) {
   const Status synced = engine_.sync();
   const uint64_t ended_us = clock_.monotonic_us();
   if (was_healthy && events_.synced) events_.synced(ended_us - started_us, synced);
+  note_sync(covers, started_us, synced);
+  lock.lock();
+  last_sync_us_ = ended_us - started_us;
+  syncing_ = false;
+  sync_ended_.notify_one();
+}
+
+void Durability::ask_syncer(Done done) {
+  oldest_unsynced_us_.store(0);
+  syncer_([this, covers = written_.load(), started_us = clock_.monotonic_us(),
+           done = std::move(done)](const Status& synced) {
+    note_sync(covers, started_us, synced);
+    done(synced);
+  });
+}
+
+void Durability::note_sync(Point covers, uint64_t started_us, const Status& synced) {
   if (synced.ok()) {
     synced_.store(covers);
     last_sync_ms_.store(clock_.wall_ms(), std::memory_order_relaxed);
@@ -159,10 +187,6 @@ void Durability::sync(Lock& lock) {
     oldest_unsynced_us_.store(started_us);
   }
   last_sync_ok_.store(synced.ok(), std::memory_order_relaxed);
-  lock.lock();
-  last_sync_us_ = ended_us - started_us;
-  syncing_ = false;
-  sync_ended_.notify_one();
 }
 
 // Calls those who waited for a point up to `synced`, and, when there is a failure, all others.

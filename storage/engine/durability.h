@@ -57,8 +57,12 @@ class Durability {
   /// Ok: everything up to the point is durable.
   using Done = std::function<void(const Status&)>;
 
-  /// `events` are called from the thread that syncs.
-  Durability(Engine& engine, Clock& clock, SyncPolicy policy, Events events);
+  /// Syncs everything that was written before the call, and then calls `done`.
+  using Syncer = std::function<void(Done done)>;
+
+  /// `events` are called from the thread that syncs. With a `syncer` there is no such thread, and there
+  /// are no events: the owner calls await_sync() once a second, and recovers the engine.
+  Durability(Engine& engine, Clock& clock, SyncPolicy policy, Events events, Syncer syncer = {});
   ~Durability();  // ends the thread; syncs what is left unless the policy is kNever
   Durability(const Durability&) = delete;
   Durability& operator=(const Durability&) = delete;
@@ -128,12 +132,15 @@ class Durability {
   void run();
   void gather(Lock& lock);
   void sync(Lock& lock);
+  void ask_syncer(Done done);
+  void note_sync(Point covers, uint64_t started_us, const Status& synced);
   void heal(Lock& lock);
   void answer(Lock& lock, Point synced, const Status& failure);
 
   Engine& engine_;
   Clock& clock_;
   const Events events_;
+  const Syncer syncer_;
   std::atomic<SyncPolicy> policy_;
   std::atomic<int> busy_{0};            // I/O threads
   std::atomic<bool> gathering_{false};  // the thread waits for them to become idle
