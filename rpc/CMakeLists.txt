@@ -31,6 +31,7 @@ syntropy_library(
           crypto.cc
           frame.cc
           handshake.cc
+          host_cache.cc
           link.cc
           meet_log.cc
           node_login.cc

@@ -167,25 +167,25 @@ void AsioSockets::set_options(Tcp::socket& socket) {
 
 // --- Dialing -------------------------------------------------------------------------------------
 
-void AsioSockets::dial(ConnectionId id, const PeerAddress& address) {
-  const auto connection = std::make_shared<Connection>(id, Tcp::socket(context_));
-  connection->remote = address;
-  connections_.emplace(id, connection);
-  resolver_.resolve(address.host, [this, id](const ResolvedHost& hosts) {
-    asio::post(context_, [this, id, hosts] {
-      const auto found = connections_.find(id);
-      if (found != connections_.end()) connect(ConnectionPtr(found->second), hosts);
-    });
+void AsioSockets::look_up(const std::string& name) {
+  resolver_.resolve(name, [this, name](const ResolvedHost& answer) {
+    asio::post(context_, [this, name, answer] { bus_->looked_up(name, answer); });
   });
 }
 
-void AsioSockets::connect(const ConnectionPtr& connection, const ResolvedHost& hosts) {
+void AsioSockets::dial(ConnectionId id, const PeerAddress& address,
+                       const std::vector<std::string>& ips) {
+  const auto connection = std::make_shared<Connection>(id, Tcp::socket(context_));
+  connection->remote = address;
+  connections_.emplace(id, connection);
+  asio::post(context_, [this, connection, ips] { connect(connection, ips); });
+}
+
+void AsioSockets::connect(const ConnectionPtr& connection, const std::vector<std::string>& ips) {
   if (connection->closed) return;
-  if (!hosts.ok())
-    return dial_failed(connection, Unreachable::kNoAnswer, std::string(hosts.status().message()));
   if (connection->remote.port == 0)
     return dial_failed(connection, Unreachable::kNoAnswer, "not an address of a bus");
-  asio::async_connect(connection->socket, endpoints_of(*hosts, connection->remote.port),
+  asio::async_connect(connection->socket, endpoints_of(ips, connection->remote.port),
                       [this, connection](const error_code& failed, const Tcp::endpoint& reached) {
                         if (!failed) connection->remote = address_of(reached);
                         on_dialed(connection, failed);

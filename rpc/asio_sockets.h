@@ -40,7 +40,9 @@ class AsioSockets final : public Wire {
   TimeMs wall_ms() const override;
   void random(char* out, size_t size) override;
   void set_alarm(TimeMs at) override;
-  void dial(ConnectionId id, const PeerAddress& address) override;
+  void look_up(const std::string& name) override;
+  void dial(ConnectionId id, const PeerAddress& address,
+            const std::vector<std::string>& ips) override;
   void write(ConnectionId id, std::string bytes) override;
   void set_patient(ConnectionId id) override;
   int release(ConnectionId id) override;
@@ -59,7 +61,7 @@ class AsioSockets final : public Wire {
 
   void accept(const std::shared_ptr<Door>& door);
   void admit(Tcp::socket socket);
-  void connect(const ConnectionPtr& connection, const ResolvedHost& hosts);
+  void connect(const ConnectionPtr& connection, const std::vector<std::string>& ips);
   void await_first_byte(const ConnectionPtr& connection);
   void on_dialed(const ConnectionPtr& connection, const boost::system::error_code& error);
   void dial_failed(const ConnectionPtr& connection, Unreachable kind, std::string why);

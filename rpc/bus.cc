@@ -199,6 +199,11 @@ ConnectionId Bus::accepted(const PeerAddress& remote, const std::string& local_h
   return link.id;
 }
 
+void Bus::looked_up(const std::string& name, const ResolvedHost& answer) {
+  const Scope scope(*this);
+  hosts_.on_answer(name, answer, wire_.now());
+}
+
 void Bus::connected(ConnectionId id, const PeerAddress& remote, const std::string& local_host) {
   const Scope scope(*this);
   Link* const link = find(id);
@@ -345,6 +350,7 @@ void Bus::tick() {
   const Scope scope(*this);
   armed_ = kNoAlarm;
   const TimeMs now = wire_.now();
+  hosts_.tick(now);
   if (next_deadline_ <= now) {
     std::vector<Link*> due;
     for (const auto& [id, link] : links_) {

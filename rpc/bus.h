@@ -24,6 +24,7 @@
 
 #include "rpc/back_off.h"
 #include "rpc/bus_counters.h"
+#include "rpc/host_cache.h"
 #include "rpc/link.h"
 #include "rpc/transport.h"
 #include "rpc/wire.h"
@@ -58,6 +59,7 @@ class Bus : public Transport {
   void set_reading(StreamId stream, bool reading) override;
   void close_stream(StreamId stream) override;
   std::optional<ReleasedStream> release_stream(StreamId stream) override;
+  HostCache* host_cache() override { return &hosts_; }
   std::vector<LinkInfo> links() const override;
   TransportStats stats() const override;
 
@@ -65,6 +67,7 @@ class Bus : public Transport {
 
   /// Somebody has connected. The number of the connection; the wire starts to read from it.
   ConnectionId accepted(const PeerAddress& remote, const std::string& local_host);
+  void looked_up(const std::string& name, const ResolvedHost& answer);
   void connected(ConnectionId id, const PeerAddress& remote, const std::string& local_host);
   void dial_failed(ConnectionId id, Unreachable kind, const Status& why);
   void received(ConnectionId id, std::string_view bytes);
@@ -91,6 +94,7 @@ class Bus : public Transport {
   Link& add(bool outbound, uint8_t purpose, const Peer& target);
   BackOff& back_off_of(const Peer& peer) { return peer.id ? back_off_ : any_node_back_off_; }
   void begin_dial(Link& link);
+  void dial_resolved(ConnectionId id, const ResolvedHost& ips);
   void pump(Link& link);
   void handshake_frame(Link& link, const FrameView& frame);
   void become_ready(Link& link);
@@ -122,6 +126,7 @@ class Bus : public Transport {
   BackOff back_off_;
   BackOff
       any_node_back_off_;  // of dials without an id, which succeed where another node has moved in
+  HostCache hosts_{[this](const std::string& name) { wire_.look_up(name); }};
   TransportHandler* handler_ = nullptr;
 
   std::map<ConnectionId, std::unique_ptr<Link>> links_;

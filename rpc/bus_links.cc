@@ -38,11 +38,21 @@ Link& Bus::add(bool outbound, uint8_t purpose, const Peer& target) {
 }
 
 void Bus::begin_dial(Link& link) {
-  link.state = Link::State::kDialing;
+  link.state = Link::State::kResolving;
   link.deadline = wire_.now() + limits_.handshake_ms;
   lower_deadline(link.deadline);
   BusCounters::add(counters_.dials);
-  wire_.dial(link.id, link.target.address);
+  hosts_.resolve(link.target.address.host, wire_.now(),
+                 [this, id = link.id](const ResolvedHost& ips) { dial_resolved(id, ips); });
+}
+
+void Bus::dial_resolved(ConnectionId id, const ResolvedHost& ips) {
+  Link* const link = find(id);
+  if (link == nullptr) return;
+  assert(link->state == Link::State::kResolving);
+  if (!ips.ok()) return close(*link, ips.status());
+  link->state = Link::State::kDialing;
+  wire_.dial(id, link->target.address, *ips);
 }
 
 // The reverse of add() and of become_ready().
@@ -70,7 +80,9 @@ void Bus::unregister(Link& link) {
 
 void Bus::drop(Link& link) {
   if (link.closed()) return;
-  if (link.state != Link::State::kPaused) wire_.close(link.id);
+  const bool is_on_wire =
+      link.state != Link::State::kPaused && link.state != Link::State::kResolving;
+  if (is_on_wire) wire_.close(link.id);
   BusCounters::add(counters_.dropped_unreachable, link.messages.size());
   unregister(link);
 }
@@ -157,6 +169,9 @@ void Bus::expire(Link& link) {
   switch (link.state) {
     case Link::State::kPaused:
       return begin_dial(link);
+    case Link::State::kResolving:
+      return close(link, Status::unavailable("cannot resolve " + link.target.address.host +
+                                             ": DNS doesn't answer"));
     case Link::State::kDialing:
       return close(link, Status::unavailable("no answer within " +
                                              std::to_string(limits_.handshake_ms) + " ms"));
@@ -173,7 +188,7 @@ void Bus::expire(Link& link) {
 void Bus::lower_deadline(TimeMs deadline) { next_deadline_ = std::min(next_deadline_, deadline); }
 
 void Bus::rearm() {
-  const TimeMs due = std::min(next_deadline_, user_alarm_);
+  const TimeMs due = std::min({next_deadline_, user_alarm_, hosts_.next_deadline()});
   if (due == armed_) return;
   armed_ = due;
   wire_.set_alarm(due);

@@ -63,6 +63,7 @@ struct ShownLink {
 struct Link {
   enum class State : uint8_t {
     kPaused,     // a stream that waits for the end of its address' pause
+    kResolving,  // it waits for the addresses of a name
     kDialing,    // the wire connects
     kHandshake,  // connected
     kReady,
@@ -88,7 +89,7 @@ struct Link {
   Remote remote;  // the id is known after the handshake
   uint64_t peer_instance = 0;
 
-  TimeMs deadline = 0;  // kPaused: when to dial; kDialing, kHandshake: when to give up
+  TimeMs deadline = 0;  // kPaused: when to dial; until it is ready: when to give up
   TimeMs used = 0;      // when the last message was sent or received
   uint64_t uses = 0;    // the greater, the later was that
   TimeMs heard = 0;     // when the last message was received

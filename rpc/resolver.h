@@ -1,7 +1,7 @@
 // Resolver: looks up host names without holding up its caller.
 //
 // Each name has a thread of its own while it is looked up, so a name that gets no answer delays no other,
-// nor the end of the process. Nothing is cached: each dial asks again.
+// nor the end of the process. Nothing is cached here: see host_cache.h.
 //
 // Thread safety: any thread.
 #pragma once

@@ -38,6 +38,8 @@
 
 namespace syntropy {
 
+class HostCache;
+
 struct PeerAddress {
   std::string host;   // an IP address; to dial, also a name
   uint16_t port = 0;  // of the bus
@@ -215,6 +217,10 @@ class Transport {
   /// Gives an open stream to the caller, for use on other threads. Not within a call of the handler.
   /// Nullopt: it stays, because it has no plain socket or has bytes to send.
   virtual std::optional<ReleasedStream> release_stream(StreamId /*stream*/) { return std::nullopt; }
+
+  /// By which it dials names (rpc/host_cache.h). After a call of it, set_alarm() must follow.
+  /// Null: this transport has none.
+  virtual HostCache* host_cache() { return nullptr; }
 
   /// In the order in which the connections were made. Any thread.
   virtual std::vector<LinkInfo> links() const = 0;

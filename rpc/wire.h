@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "membership/base/entry.h"
 #include "rpc/transport.h"
@@ -29,8 +30,12 @@ class Wire {
   /// Calls Bus::tick() at `at`; replaces the alarm set before. Transport::kNoAlarm: none.
   virtual void set_alarm(TimeMs at) = 0;
 
-  /// Begins to connect. Answered by connected() or dial_failed(), unless closed before.
-  virtual void dial(ConnectionId connection, const PeerAddress& address) = 0;
+  /// Asks DNS. Answered by looked_up().
+  virtual void look_up(const std::string& name) = 0;
+  /// Begins to connect to the first of `ips` that answers; they are those of `address`, and at least
+  /// one. Answered by connected() or dial_failed(), unless closed before.
+  virtual void dial(ConnectionId connection, const PeerAddress& address,
+                    const std::vector<std::string>& ips) = 0;
   /// Sends `bytes`; the next call comes after written().
   virtual void write(ConnectionId connection, std::string bytes) = 0;
   /// The connection is a stream's: its reader may pause for as long as it likes.

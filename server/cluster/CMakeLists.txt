@@ -11,6 +11,7 @@ syntropy_library(
   SOURCES cluster_node.cc
           duplicate_node_check.cc
           health_log.cc
+          known_hosts.cc
           make_routing.cc
           membership_log.cc
           replication/oldest_reader.cc

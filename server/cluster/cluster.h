@@ -30,6 +30,7 @@
 #include "membership/formation/formation.h"
 #include "membership/membership.h"
 #include "rpc/node_login.h"
+#include "rpc/resolver.h"
 #include "rpc/transport.h"
 #include "server/cluster/moves/slot_moves.h"
 #include "server/cluster/replication/replication_status.h"
@@ -42,6 +43,7 @@
 namespace syntropy {
 
 class RelayLinks;
+struct ShardStanding;
 
 class Cluster {
  public:
@@ -110,6 +112,11 @@ class Cluster {
   virtual std::vector<FormationProblem> seed_problems() const { return {}; }
   /// Any thread. Null: this node passes no clients on.
   virtual RelayLinks* relay_links() { return nullptr; }
+  /// Any thread. Calls `done` with the addresses of a host, as the bus would dial it (rpc/host_cache.h):
+  /// for an IP address at once, and else on the loop, unless the node stops first.
+  virtual void resolve(const std::string& host, Resolver::Done done) { done(std::vector{host}); }
+  /// Any thread. How this node stood in its shard a moment ago. Null: it isn't known yet.
+  virtual std::shared_ptr<const ShardStanding> standing() const { return nullptr; }
 
   // --- on the loop -------------------------------------------------------------------------------
 

@@ -296,6 +296,7 @@ void ClusterNode::report_progress() {
 void ClusterNode::on_alarm(TimeMs now) {
   membership_->set_wall_ms(clock_.wall_ms());
   refresh(now);
+  hosts_.tend([this] { return member_hosts(*membership_); });
   seeding_.tick(now);
   duplicates_.tick(now);
   set_aside_.look();

@@ -40,6 +40,7 @@
 #include "server/cluster/cluster.h"
 #include "server/cluster/duplicate_node_check.h"
 #include "server/cluster/health_log.h"
+#include "server/cluster/known_hosts.h"
 #include "server/cluster/moves/slot_mover.h"
 #include "server/cluster/quorum_watch.h"
 #include "server/cluster/replication/replication_driver.h"
@@ -125,6 +126,10 @@ class ClusterNode final : public Cluster, private TransportHandler {
   TransportStats traffic() const override { return transport_.stats(); }
   std::vector<FormationProblem> seed_problems() const override { return seeding_.problems(); }
   RelayLinks* relay_links() override { return &relay_; }
+  void resolve(const std::string& host, Resolver::Done done) override {
+    hosts_.resolve(host, std::move(done));
+    post([this] { rearm(); });
+  }
   Status hand_over(const HandOverRequest& request) override {
     return succession_.begin(*membership_, replication_.progress(), request);
   }
@@ -200,6 +205,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   Succession succession_{transport_};
   RelayLinks relay_{transport_, options_.relay, [this] { obey_membership(); }};
   SetAsideWatch set_aside_{keyspace_, work_};
+  KnownHosts hosts_{transport_, keyspace_.engine(), work_, "cluster/hosts"};
   DuplicateNodeCheck duplicates_{transport_, options_.address.host, options_.listening};
 
   StateStore::Keep joining_;          // until the log has changed its role

@@ -7,6 +7,7 @@
 #include <boost/asio/post.hpp>
 #include <cerrno>
 #include <cstring>
+#include <mutex>
 #include <utility>
 
 #include "rpc/crypto.h"
@@ -30,11 +31,25 @@ std::string answered_with(std::string_view error) {
 
 }  // namespace
 
+// By which another thread reaches the pool's loop while the link lives. The pool may end before the bus.
+struct ProxyLink::Mailbox {
+  std::mutex mutex;
+  boost::asio::io_context* loop = nullptr;
+};
+
 ProxyLink::ProxyLink(ProxyPool& pool, const ProxyPool::LinkKey& key)
     : pool_(pool),
       key_(key),
       socket_(pool.loop_),
-      matcher_(secure_random_hex(kTokenDigits), /*shared=*/std::get<1>(key) == 0) {}
+      mailbox_(std::make_shared<Mailbox>()),
+      matcher_(secure_random_hex(kTokenDigits), /*shared=*/std::get<1>(key) == 0) {
+  mailbox_->loop = &pool.loop_;
+}
+
+ProxyLink::~ProxyLink() {
+  const std::lock_guard lock(mailbox_->mutex);
+  mailbox_->loop = nullptr;
+}
 
 void ProxyLink::open(std::optional<NodeId> member) {
   member_ = member;
@@ -76,10 +91,11 @@ void ProxyLink::dial() {
   const auto go_on = [weak = weak_from_this(), ports, uses_tls](const ResolvedHost& hosts) {
     if (const auto self = weak.lock()) self->connect(hosts, ports, uses_tls);
   };
-  resolver_.resolve(address.substr(0, colon),
-                    [&loop = pool_.loop_, go_on](const ResolvedHost& hosts) {
-                      boost::asio::post(loop, [go_on, hosts] { go_on(hosts); });
-                    });
+  Cluster& cluster = *pool_.server_.cluster;
+  cluster.resolve(address.substr(0, colon), [box = mailbox_, go_on](const ResolvedHost& hosts) {
+    const std::lock_guard lock(box->mutex);
+    if (box->loop != nullptr) boost::asio::post(*box->loop, [go_on, hosts] { go_on(hosts); });
+  });
 }
 
 void ProxyLink::connect(const ResolvedHost& hosts, std::deque<uint16_t> ports, bool uses_tls) {

@@ -31,6 +31,7 @@ namespace syntropy {
 class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
  public:
   ProxyLink(ProxyPool& pool, const ProxyPool::LinkKey& key);
+  ~ProxyLink();
 
   /// `member`: the node at the link's address; nullopt if it is no member. May close the link.
   void open(std::optional<NodeId> member);
@@ -52,6 +53,8 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
     bool written = false;  // the kernel may have some of it
   };
 
+  struct Mailbox;
+
   void open_here();
   void dial();
   /// `ports` are tried one after the other.
@@ -70,7 +73,7 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
   State state_ = State::kConnecting;
   boost::asio::ip::tcp::socket socket_;
   boost::asio::steady_timer next_port_{socket_.get_executor()};
-  Resolver resolver_;
+  const std::shared_ptr<Mailbox> mailbox_;
   SocketStream stream_;
   std::optional<Handshake> login_;
   std::string hello_;          // the login's first frame

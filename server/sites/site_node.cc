@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
+
+#include "server/sites/group/invitation.h"
 
 namespace syntropy {
 namespace {
@@ -25,6 +28,17 @@ PeerCondition condition_of_refusal(std::optional<RefusalKind> kind) {
       return PeerCondition::kRefused;
   }
   return PeerCondition::kDown;
+}
+
+std::set<std::string> peer_hosts(const SiteList& list) {
+  std::set<std::string> hosts;
+  for (const Site& site : list.sites) {
+    if (site.id == list.self || site.is_retired()) continue;
+    for (const std::string& text : site.addresses) {
+      if (const auto address = parse_site_address(text)) hosts.insert(address->host);
+    }
+  }
+  return hosts;
 }
 
 }  // namespace
@@ -118,6 +132,7 @@ void SiteNode::pump() {
   if (now >= tick_at_) {
     tick_at_ = now + options_.retry_ms / kTicksPerRetry;
     if (list_) upkeep_.tick(*list_, now);
+    if (list_) hosts_.tend([this] { return peer_hosts(*list_); });
   }
   links_.pump(now);
   if (now >= report_at_) publish_report(now);

@@ -21,6 +21,7 @@
 #include <optional>
 #include <string>
 
+#include "server/cluster/known_hosts.h"
 #include "server/sites/log_spill.h"
 #include "server/sites/site_report.h"
 #include "server/sites/site_upkeep.h"
@@ -91,6 +92,7 @@ class SiteNode final : private TransportHandler, private CommitListener {
   MarkBook marks_;
   LinkContext context_;
   LogSpill spill_;
+  KnownHosts hosts_{context_.transport, context_.keyspace().engine(), context_.work, "site/hosts"};
   LinkTable links_{context_};
   SiteUpkeep upkeep_{context_, links_};
   std::shared_ptr<const SiteList> list_;  // as of the last pump; null: the store isn't linked

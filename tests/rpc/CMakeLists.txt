@@ -4,6 +4,7 @@ syntropy_test(
           codec_test.cc
           frame_test.cc
           handshake_test.cc
+          host_cache_test.cc
           hostile_peer_test.cc
           meet_log_test.cc
           memory_network_test.cc

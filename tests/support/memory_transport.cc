@@ -12,6 +12,7 @@ class MemoryTransport::Sockets final : public Wire {
   Sockets(MemoryNetwork& network, std::string host, std::function<TimeMs()> now)
       : network_(network), host_(std::move(host)), now_(std::move(now)) {}
 
+  void use_dns(MemoryDns& dns) { dns_ = &dns; }
   void begin(Bus& bus) { bus_ = &bus; }
 
   void end() {
@@ -52,8 +53,17 @@ class MemoryTransport::Sockets final : public Wire {
     });
   }
 
-  void dial(ConnectionId id, const PeerAddress& address) override {
-    const MemorySocketPtr socket = network_.dial(host_, address);
+  void look_up(const std::string& name) override {
+    const auto tell = [alive = std::weak_ptr(alive_), this, name](const ResolvedHost& answer) {
+      if (!alive.expired() && bus_ != nullptr) bus_->looked_up(name, answer);
+    };
+    if (dns_ != nullptr) return dns_->look_up(host_, name, tell);
+    network_.at(network_.now(), [tell, name] { tell(std::vector{name}); });
+  }
+
+  void dial(ConnectionId id, const PeerAddress& address,
+            const std::vector<std::string>& ips) override {
+    const MemorySocketPtr socket = network_.dial(host_, {ips.front(), address.port});
     socket->on_connected = [this, id, weak = std::weak_ptr(socket)] {
       if (const auto self = weak.lock()) bus_->connected(id, self->remote(), self->local().host);
     };
@@ -93,6 +103,7 @@ class MemoryTransport::Sockets final : public Wire {
   MemoryNetwork& network_;
   const std::string host_;
   const std::function<TimeMs()> now_;
+  MemoryDns* dns_ = nullptr;
   Bus* bus_ = nullptr;  // while it runs
   std::vector<PeerAddress> listening_;
   std::map<ConnectionId, MemorySocketPtr> sockets_;
@@ -112,6 +123,8 @@ MemoryTransport::MemoryTransport(const BusOptions& options, std::unique_ptr<Sock
     : Bus(options, *sockets), sockets_(std::move(sockets)) {}
 
 MemoryTransport::~MemoryTransport() { stop(); }
+
+void MemoryTransport::use_dns(MemoryDns& dns) { sockets_->use_dns(dns); }
 
 Status MemoryTransport::listen(const PeerAddress& address) { return sockets_->listen(address); }
 uint16_t MemoryTransport::port() const { return sockets_->port(); }

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "rpc/bus.h"
+#include "tests/support/memory_dns.h"
 #include "tests/support/memory_network.h"
 
 namespace syntropy {
@@ -20,6 +21,9 @@ class MemoryTransport final : public Bus {
                                                const BusOptions& options,
                                                std::function<TimeMs()> now = {});
   ~MemoryTransport() override;
+
+  /// Names are looked up in `dns`, which must outlive this. Without one, each name is a host.
+  void use_dns(MemoryDns& dns);
 
   Status listen(const PeerAddress& address) override;
   uint16_t port() const override;

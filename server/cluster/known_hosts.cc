@@ -1,0 +1,67 @@
+#include "server/cluster/known_hosts.h"
+
+#include <spdlog/spdlog.h>
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "rpc/host_cache.h"
+#include "storage/row/local_keys.h"
+
+namespace syntropy {
+
+KnownHosts::KnownHosts(Transport& transport, Engine& engine, StoreWork& work, std::string_view name)
+    : transport_(transport), engine_(engine), work_(work), key_(meta_key(name)) {
+  // Without the record, the node only needs DNS for its first dials.
+  if (!engine_.get(key_, ReadTier::kDisk, &stored_).ok()) stored_.clear();
+  if (HostCache* const cache = transport_.host_cache()) cache->restore(stored_);
+}
+
+void KnownHosts::tend(const std::function<std::set<std::string>()>& hosts) {
+  constexpr TimeMs kTendMs = 200;
+  HostCache* const cache = transport_.host_cache();
+  if (cache == nullptr || transport_.now() < tend_at_) return;
+  tend_at_ = transport_.now() + kTendMs;
+  cache->keep(hosts());
+  const std::vector<std::string> stale = cache->stale_names();
+  if (!std::exchange(is_stale_, !stale.empty()) && is_stale_)
+    spdlog::warn("DNS gives no address for {}, so its last good answer is used", stale.front());
+  std::string record = cache->record();
+  if (record != stored_ && !is_storing_ && engine_.health().ok()) store(std::move(record));
+}
+
+void KnownHosts::resolve(const std::string& host, Resolver::Done done) {
+  if (!is_host_name(host)) return done(std::vector{host});
+  transport_.post([this, host, done = std::move(done)] {
+    HostCache* const cache = transport_.host_cache();
+    if (cache == nullptr) return done(std::vector{host});
+    cache->resolve(host, transport_.now(), done);
+  });
+}
+
+void KnownHosts::store(std::string record) {
+  is_storing_ = true;
+  const auto end = [this, record](const Status& done) {
+    transport_.post([this, record, is_stored = done.ok()] {
+      is_storing_ = false;
+      if (is_stored) stored_ = record;
+    });
+  };
+  work_.change([this, record = std::move(record), end] {
+    const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
+    batch->put(key_, record);
+    const Status written = engine_.write(*batch);
+    written.ok() ? work_.when_synced(end) : end(written);
+  });
+}
+
+std::set<std::string> member_hosts(const Membership& membership) {
+  std::set<std::string> hosts;
+  for (const MemberRecordPtr& member : membership.members()) {
+    hosts.insert(fact_or_default<AddressFact>(member->value(EntryKey::kAddress)).host);
+  }
+  return hosts;
+}
+
+}  // namespace syntropy
