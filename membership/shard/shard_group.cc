@@ -165,7 +165,7 @@ void ShardGroup::tick(TimeMs now) {
   wake_at_ = UINT64_MAX;
   if (!known_.reads_terms || (known_.primary && epoch_ == 0)) {
     resign();
-    took_over_ = false;
+    took_over_ = recovers_ = false;
   } else if (known_.primary) {
     count_for_slots(now);
   } else if (progress_.leading || is_strict()) {
@@ -265,7 +265,9 @@ bool ShardGroup::stands_back() {
 void ShardGroup::count_for_term(TimeMs now) {
   ShardConfig config = voters();
   const bool is_reset = config != state_.config && !state_.config.empty();
-  if (is_behind(config) && config.slots.served.empty() && config.slots.leaving.empty()) {
+  if (recovers_) {
+    if (is_strict()) config.mode = Consistency::kSwitching;
+  } else if (is_behind(config) && config.slots.served.empty() && config.slots.leaving.empty()) {
     // Without slots no replica can take this node's place, and no client has been told anything.
     config.mode = Consistency::kSwitching;
   } else if (is_behind(config)) {
@@ -356,7 +358,7 @@ ShardConfig ShardGroup::voters() const {
     return took_over_ ? is_in_reach(node) : !has_left(node);
   };
   ShardConfig config = state_.config;
-  if (config.has_majority(can_vote)) return config;
+  if (!recovers_ && config.has_majority(can_vote)) return config;
   config.members = known_nodes(took_over_).members;
   config.former.clear();
   // The config may be an old one, with slots that another shard has by now.
@@ -367,7 +369,7 @@ ShardConfig ShardGroup::voters() const {
 void ShardGroup::win(ShardConfig voters) {
   assert(role_ == Role::kCandidate && term_ > state_.promised);
   role_ = Role::kLeader;
-  took_over_ = false;
+  took_over_ = recovers_ = false;
   defers_until_ = 0;
   state_.promised = term_;
   voters.stamp = {term_, 0};

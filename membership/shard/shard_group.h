@@ -34,8 +34,8 @@
 // mode_switch.h says how a shard becomes strict, and shard_slots.h how it keeps its slots.
 //
 // Three cases start from the nodes that gossip knows of, and may lose what only other nodes hold:
-// a shard without a config, a config of which half has left, and CLUSTER FAILOVER TAKEOVER without
-// a majority. While a node of the shard can't read terms, there is no term at all.
+// a shard without a config, a config of which half has left, and an operator's take_over() without
+// a majority or recover(). While a node of the shard can't read terms, there is no term at all.
 //
 // Invariants
 //   1. The promised term and the stamp of the config never fall while the node stays in its shard.
@@ -117,6 +117,12 @@ class ShardGroup {
   /// This replica asks for its primary's place under `epoch`. 0: it doesn't. Returns false if that is
   /// no change.
   bool seek(uint64_t epoch);
+  /// An operator has chosen this primary to go on with the nodes that are in reach. They all hand over
+  /// what they have before the shard is strict again, so it doesn't matter whose log is ahead.
+  void recover() {
+    resign();
+    took_over_ = recovers_ = true;
+  }
   /// An operator has made this node the primary, whatever the members say.
   void take_over() { took_over_ = true; }
   /// The node's disk is older than what the node has told.
@@ -234,6 +240,7 @@ class ShardGroup {
   Role role_ = Role::kFollower;
   Term term_ = 0;       // that this node asks for or leads in; 0: it is a follower
   Term highest_ = 0;    // that it has heard of
+  bool recovers_ = false;  // from recover() until the node has won
   uint64_t epoch_ = 0;  // of seek()
   bool took_over_ = false;
   std::map<NodeId, Answered> promised_;  // the other nodes that have promised term_
