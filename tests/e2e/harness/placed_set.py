@@ -13,6 +13,9 @@ from harness.replica_set import SET_NAME, wait_formed
 
 TYPE_A = b"\0\1"
 NAME_ERROR = 3
+# Runs a command with the resolv.conf of its working folder.
+WITH_OWN_DNS = ("unshare", "--mount", "sh", "-c",
+                'mount --bind resolv.conf /etc/resolv.conf && exec "$@"', "-")
 
 
 class DnsQuestion(socketserver.BaseRequestHandler):
@@ -32,6 +35,21 @@ class DnsQuestion(socketserver.BaseRequestHandler):
         sender.sendto(packet[:2] + head + packet[12:end + 5] + record, self.client_address)
 
 
+class DnsServer(socketserver.UDPServer):
+    """Serves in `place` from the start. `addresses` maps names to addresses."""
+
+    def __init__(self, place):
+        with place.inside():
+            super().__init__((place.address, 53), DnsQuestion)
+        self.place = place
+        self.addresses = {}
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def close(self):
+        self.shutdown()
+        self.server_close()
+
+
 class NamedServer(PlacedServer):
     """Like a pod, it asks the test's DNS server, and its name leads to where it started last."""
 
@@ -44,9 +62,7 @@ class NamedServer(PlacedServer):
         os.chmod(home / "secret", 0o600)
 
     def command_line(self):
-        return ["unshare", "--mount", "sh", "-c",
-                'mount --bind resolv.conf /etc/resolv.conf && exec "$@"', "-",
-                *super().command_line()]
+        return [*WITH_OWN_DNS, *super().command_line()]
 
     def launch(self):
         self.host = self.dns.addresses[self.name] = self.place.address
@@ -61,10 +77,7 @@ class PlacedSet(PlacedCluster):
         self.shards = shards or 1
         self.network = Network()
         self.near, self.far, hub = map(self.network.add, ("near", "far", "dns"))
-        with hub.inside():
-            self.dns = socketserver.UDPServer((hub.address, 53), DnsQuestion)
-        self.dns.addresses = {}
-        threading.Thread(target=self.dns.serve_forever, daemon=True).start()
+        self.dns = DnsServer(hub)
         names = [f"node{index}.example" for index in range(3 * self.shards)]
         args = ["--seeds", ",".join(names), "--cluster-secret-file", "secret",
                 *(("--cluster-shards", shards) if shards else ("--replica-set", SET_NAME)),
@@ -85,6 +98,5 @@ class PlacedSet(PlacedCluster):
         wait_formed(self.nodes, self.shards)
 
     def close(self):
-        self.dns.shutdown()
-        self.dns.server_close()
+        self.dns.close()
         super().close()

@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""Disks, links and names fail under a replica set, a set with a witness and a strict cluster, while
+clients write. No acknowledged write is lost, writes go on, and probes tell the truth. Needs root.
+
+As a test it plays a few rows of faults/rows.py. With --table it plays all, also on etcd:
+
+    tests/e2e/faults_test.py --table [--modes set,witness,strict,etcd] [--only WORD] [--logs FOLDER]
+"""
+
+import argparse
+import os
+import pathlib
+import re
+import sys
+import tempfile
+import time
+import unittest
+
+from faults import disks, rows
+from faults.etcd import EtcdGroup
+from faults.groups import SyntropyGroup
+from faults.scene import play
+from harness import netns
+from harness.case import main
+from harness.server import LOG_TAIL_BYTES, server_under_test
+
+WHY_NOT = netns.missing() or disks.why_syncs_cannot_be_delayed()
+ETCD = os.environ.get("SYNTROPY_E2E_ETCD")
+HEADINGS = {"set": "set", "witness": "set with a witness", "strict": "strict cluster",
+            "etcd": "etcd"}
+
+
+def new_group(mode):
+    return EtcdGroup(ETCD) if mode == "etcd" else SyntropyGroup(server_under_test(), mode)
+
+
+@unittest.skipIf(WHY_NOT, WHY_NOT)
+class Faults(unittest.TestCase):
+    def check(self, name, mode):
+        (row,) = (row for row in rows.ROWS if row.name == name)
+        with tempfile.TemporaryDirectory() as logs:
+            outcome = play(row, new_group(mode), logs)
+            for log in sorted(pathlib.Path(logs).iterdir()) if outcome.failures else ():
+                tail = log.read_text(errors="replace")[-LOG_TAIL_BYTES:]
+                print(f"--- {log.name}\n{tail}---", file=sys.stderr)
+        self.assertEqual(outcome.failures, [])
+
+    def test_a_primary_whose_fsync_hangs_is_replaced(self):
+        self.check("the primary's fsync hangs", "set")
+
+    def test_primary_and_witness_go_on_while_the_fsync_of_the_replica_hangs(self):
+        self.check("a replica's fsync hangs", "witness")
+
+    def test_a_member_whose_last_write_is_damaged_elects_nobody(self):
+        self.check("a flipped bit in the last write of a log", "set")
+
+
+def cell(outcome):
+    parts = [] if outcome.pause_s is None else [f"{outcome.pause_s:.2f}"]
+    parts += outcome.notes
+    parts += [f"**{failure.splitlines()[0][:80]}**" for failure in outcome.failures[:1]]
+    return "; ".join(parts)
+
+
+def table(options):
+    """The exit code: 1 if a check of Syntropy has failed. What etcd does is only shown."""
+    lines = [("seconds without a write", *(HEADINGS[mode] for mode in options.modes)),
+             ("---",) * (1 + len(options.modes))]
+    failed = 0
+    for row in options.rows:
+        cells = dict.fromkeys(options.modes, "n/a")
+        for mode in (mode for mode in options.modes if mode in row.modes):
+            began = time.monotonic()
+            folder = re.sub(r"\W+", "_", f"{row.name} {mode}")
+            logs = options.logs and os.path.join(options.logs, folder)
+            outcome = play(row, new_group(mode), logs)
+            cells[mode] = cell(outcome)
+            failed += mode != "etcd" and bool(outcome.failures)
+            print(f"{mode}, {row.name}: {cells[mode]} (it took {time.monotonic() - began:.0f} s)",
+                  *outcome.failures, sep="\n  failed: ", file=sys.stderr, flush=True)
+        lines.append((row.name, *cells.values()))
+    print("\n".join(f"| {' | '.join(line)} |" for line in lines))
+    print(f"\nRuns of Syntropy with a failed check: {failed}. --logs FOLDER keeps the nodes' logs."
+          if failed else "\nAll checks of Syntropy hold.")
+    return int(failed > 0)
+
+
+def arguments():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--table", action="store_true")
+    parser.add_argument("--modes", type=lambda text: text.split(","),
+                        default=rows.MODES if ETCD else rows.SYNTROPY, help=",".join(rows.MODES))
+    parser.add_argument("--only", action="append", help="a part of a row's name; may be repeated")
+    parser.add_argument("--logs", help="a folder for the nodes' logs")
+    options = parser.parse_args()
+    words = options.only or [""]
+    options.rows = [row for row in rows.ROWS if any(word in row.name for word in words)]
+    for mode in set(options.modes) - set(rows.MODES):
+        parser.error(f"--modes takes {', '.join(rows.MODES)}, not '{mode}'")
+    if "etcd" in options.modes and not ETCD:
+        parser.error("there is no etcd: SYNTROPY_E2E_ETCD names the program")
+    if not options.rows:
+        parser.error(f"no row has {options.only} in its name. The rows are:\n"
+                     + "\n".join(row.name for row in rows.ROWS))
+    return options
+
+
+if __name__ == "__main__":
+    if "--table" in sys.argv:
+        if WHY_NOT:
+            sys.exit(f"faults_test: {WHY_NOT}")
+        sys.exit(table(arguments()))
+    main()
