@@ -7,6 +7,7 @@
 
 #include "membership/base/facts.h"
 #include "storage/base/last_stamp.h"
+#include "storage/engine/logged/log_format.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -17,6 +18,7 @@ namespace {
 std::string state_record_key() { return meta_key("cluster/state"); }
 std::string joining_record_key() { return meta_key("cluster/joining"); }
 std::string lost_clock_record_key() { return meta_key("cluster/lost-clock"); }
+std::string known_damage_record_key() { return meta_key("cluster/damaged-logs"); }
 std::string shard_record_key() { return meta_key("cluster/shard"); }
 
 Result<ShardState> read_shard_state(Engine& engine) {
@@ -25,6 +27,23 @@ Result<ShardState> read_shard_state(Engine& engine) {
   if (read.is(StatusCode::kNotFound)) return ShardState();
   if (!read.ok()) return read;
   return decode_shard_state(bytes);
+}
+
+// Empty if there is no such record.
+Result<std::string> read_record(Engine& engine, const std::string& key) {
+  std::string bytes;
+  const Status read = engine.get(key, ReadTier::kDisk, &bytes);
+  if (read.is(StatusCode::kNotFound)) return std::string();
+  return read.ok() ? Result<std::string>(std::move(bytes)) : read;
+}
+
+// Whether a start has dropped synced commits since the state was saved.
+Result<bool> has_new_damage(Engine& engine) {
+  const Result<std::string> counted = read_record(engine, damaged_logs_record_key());
+  if (!counted.ok()) return counted.status();
+  const Result<std::string> known = read_record(engine, known_damage_record_key());
+  if (!known.ok()) return known.status();
+  return *counted != *known;
 }
 
 // 0 if there is no such record.
@@ -62,6 +81,10 @@ Result<std::optional<StateStore::Stored>> StateStore::load() const {
   Result<ShardState> shard = read_shard_state(engine_);
   if (!shard.ok()) return shard.status();
   membership->shard = std::move(*shard);
+  // The dropped commits may have held writes that this node has acknowledged, or its promises.
+  const Result<bool> is_damaged = has_new_damage(engine_);
+  if (!is_damaged.ok()) return is_damaged.status();
+  if (*is_damaged) membership->shard.recovering = true;
   Stored stored{std::move(*membership)};
   read = engine_.get(joining_record_key(), ReadTier::kDisk, &bytes);
   if (read.is(StatusCode::kNotFound)) return std::optional<Stored>(std::move(stored));
@@ -116,7 +139,12 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
 }
 
 Status StateStore::save(const MembershipState& membership, Keep joining) {
+  // Only a start raises the count, so only the first save reads it.
+  const Result<std::string> damage =
+      has_saved_ ? std::string() : read_record(engine_, damaged_logs_record_key());
+  if (!damage.ok()) return damage.status();
   const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
+  if (!damage->empty()) batch->put(known_damage_record_key(), *damage);
   batch->put(state_record_key(), encode(membership));
   batch->put(lost_clock_record_key(), encode_u64(membership.lost_clock));
   batch->put(shard_record_key(), encode(membership.shard));
@@ -126,6 +154,7 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
     batch->put(joining_record_key(), std::string(1, static_cast<char>(joining)));
   }
   const Status written = engine_.write(*batch);
+  has_saved_ = has_saved_ || written.ok();
   return written.ok() ? engine_.sync() : written;
 }
 

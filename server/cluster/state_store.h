@@ -7,6 +7,8 @@
 //   cluster/shard       state (membership/shard/shard_state.h); nothing is remembered if it is missing
 //   cluster/joining     keep:u8      there while the store has yet to be made ready to follow a
 //                                    primary: a LogApplier::Keep
+//   cluster/damaged-logs  count:u64  the engine's count of damaged logs when the state was saved. If the
+//                                    engine has counted more since, the node loads as recovering
 //
 // Thread safety: one thread.
 #pragma once
@@ -46,6 +48,7 @@ class StateStore {
 
  private:
   Engine& engine_;
+  bool has_saved_ = false;
 };
 
 }  // namespace syntropy

@@ -132,8 +132,17 @@ struct EngineStats {
   bool write_stalled = false;
   uint64_t recoveries = 0;    // from a failure, since the start
   bool dropped_tail = false;  // the start dropped a tail of the log that had never been synced
+  bool has_damaged_log = false;  // the start dropped commits that were synced, or may have been
   /// Further figures by name, for INFO; names in snake_case without ':' or blanks.
   std::vector<std::pair<std::string, std::string>> more;
+};
+
+/// How long the disk takes for the write-ahead log. No time counts that a slow but sound disk needs for the
+/// bytes, so a large commit doesn't look like a stall.
+struct DiskActivity {
+  uint64_t waiting_ms = 0;    // of the oldest append or sync that is under way; 0: there is none
+  uint64_t syncs = 0;         // that have ended since the start
+  uint64_t last_sync_ms = 0;  // that the last of them took
 };
 
 /// A file of the store that cannot be read in some places.
@@ -181,6 +190,8 @@ class Engine {
 
   /// Ok, or why the engine is degraded. Cheap when ok.
   virtual Status health() const = 0;
+  /// Cheap, and takes no lock, so it answers while the disk hangs.
+  virtual DiskActivity disk_activity() const { return {}; }
   /// Whether writes are being slowed down, or soon will be. Work that can wait should. Cheap.
   virtual bool is_behind() const { return false; }
   /// Whether a small change of this long, stored row is costly now: the engine would write all of the row

@@ -76,6 +76,17 @@ Status MemorySegments::copy(uint64_t, const std::string& dir) {
   return Status::io_error("segments in memory cannot be copied to " + dir);
 }
 
+void MemorySegments::write_mark(std::string_view bytes, bool is_durable) {
+  const std::lock_guard lock(mutex_);
+  mark_ = bytes;
+  if (is_durable) durable_mark_ = bytes;
+}
+
+std::string MemorySegments::read_mark() {
+  const std::lock_guard lock(mutex_);
+  return mark_;
+}
+
 void MemorySegments::fail_next_append(Status status) {
   const std::lock_guard lock(mutex_);
   next_append_ = std::move(status);
@@ -114,6 +125,8 @@ void MemorySegments::lose_unsynced(Random& random) {
     }
     segment.synced = segment.bytes.size();
   }
+  if (random.one_in(2)) mark_ = durable_mark_;
+  durable_mark_ = mark_;
   ++syncs_;
 }
 

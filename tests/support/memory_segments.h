@@ -24,6 +24,9 @@ class MemorySegments final : public SegmentFiles {
   Status sync(uint64_t segment) override;
   void remove(uint64_t segment) override;
   Status copy(uint64_t segment, const std::string& dir) override;
+  void write_mark(std::string_view bytes, bool is_durable) override;
+  std::string read_mark() override;
+  void remove_mark() override { write_mark({}, /*is_durable=*/false); }
   std::string path(uint64_t segment) const override { return "segment " + std::to_string(segment); }
 
   // The next such call fails with `status`. An append leaves half of its bytes.
@@ -36,7 +39,7 @@ class MemorySegments final : public SegmentFiles {
   void mend();
 
   /// The loss of power. Of the unsynced bytes of each segment a random part stays, which may have a
-  /// hole of zeros. No file may be open.
+  /// hole of zeros. The synced mark may go back. No file may be open.
   void lose_unsynced(Random& random);
   /// A disk with what is synced, and nothing else.
   std::unique_ptr<MemorySegments> synced_copy() const;
@@ -57,6 +60,8 @@ class MemorySegments final : public SegmentFiles {
 
   mutable std::mutex mutex_;  // guards all below
   std::map<uint64_t, Segment> segments_;
+  std::string mark_;
+  std::string durable_mark_;
   Status next_append_;
   Status next_sync_;
   Status next_create_;

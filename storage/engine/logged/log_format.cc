@@ -194,4 +194,19 @@ std::optional<LogCheckpoint> decode_checkpoint(std::string_view bytes) {
   return checkpoint;
 }
 
+std::string encode_synced_mark(uint64_t sequence) {
+  std::string bytes;
+  put_fixed64_le(&bytes, sequence);
+  put_fixed64_le(&bytes, XXH3_64bits(bytes.data(), bytes.size()));
+  return bytes;
+}
+
+uint64_t decode_synced_mark(std::string_view bytes) {
+  uint64_t sequence = 0;
+  ByteReader(bytes).read_fixed64_le(&sequence);
+  return bytes == encode_synced_mark(sequence) ? sequence : 0;
+}
+
+std::string damaged_logs_record_key() { return meta_key("damaged-logs"); }
+
 }  // namespace syntropy

@@ -28,6 +28,11 @@
 //
 //   checkpoint := first_segment:u64 last_segment:u64 sequence:u64 begun_sequence:u64
 //
+// The meta record `damaged-logs` counts the starts that have dropped synced commits, as a u64. A file
+// beside the segments names the last commit that was synced; `check` is XXH3-64 of the number:
+//
+//   mark := sequence:u64 check:u64
+//
 // Thread safety: pure functions; a CommitBuilder belongs to one thread.
 #pragma once
 
@@ -131,5 +136,12 @@ std::string checkpoint_record_key();
 std::string encode_checkpoint(const LogCheckpoint& checkpoint);
 /// nullopt if the bytes are ill-formed.
 std::optional<LogCheckpoint> decode_checkpoint(std::string_view bytes);
+
+std::string encode_synced_mark(uint64_t sequence);
+/// 0 if the bytes are ill-formed.
+uint64_t decode_synced_mark(std::string_view bytes);
+
+/// Only the engine writes this record. It is absent until a log is damaged.
+std::string damaged_logs_record_key();
 
 }  // namespace syntropy

@@ -84,6 +84,9 @@ class Replay {
       const auto body = header ? read_commit_body(rest, *header) : std::nullopt;
       if (!header || !body) {
         note_hole(segment);
+        const size_t whole_bytes = CommitHeader::kBytes + (header ? header->body_bytes : 0);
+        const bool is_torn = rest.size() < whole_bytes || rest.find_first_not_of('\0') == rest.npos;
+        has_doubtful_hole_ = has_doubtful_hole_ || !is_torn;
         break;
       }
       const std::optional<std::string_view> changes = changes_of_body(*body, &decompressed_);
@@ -112,6 +115,7 @@ class Replay {
     ++replayed_.survey.commits;
     last_applied_ = segment;
     hole_ = 0;
+    has_doubtful_hole_ = false;
   }
 
   void note_hole(uint64_t segment) {
@@ -141,6 +145,8 @@ class Replay {
                                                     : last_segment;
       survey.damage = Status::corruption("the write-ahead log " + files_.path(segment) +
                                          " is damaged: writes that had been synced cannot be read");
+    } else if (has_doubtful_hole_ || decode_synced_mark(files_.read_mark()) > replayed_.sequence) {
+      survey.damaged_tail = true;
     } else {
       survey.lost_tail = hole_ != 0;
     }
@@ -156,6 +162,7 @@ class Replay {
   uint64_t missing_ = 0;       // the first that should exist and doesn't
   uint64_t last_applied_ = 0;  // of the last commit that was applied
   uint64_t hole_ = 0;          // where the commits behind that one were lost
+  bool has_doubtful_hole_ = false;  // one of these commits doesn't look like a torn write
 };
 
 }  // namespace

@@ -8,7 +8,13 @@
 //      prefix ends before that, the disk has lost what it had promised to keep: that is damage.
 //      Otherwise the power went before a sync, and nothing that was lost had been promised.
 //
-// Damage to the very last commits has no later header to show it, so it counts as a torn tail.
+// Damage to the very last commits has no later header to show it. Two signs tell it from a torn write
+// (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018):
+//
+//   4. After each sync, and before anybody is told of it, the log writes the *synced mark*. The mark is not
+//      synced itself. So it is exact after the end of a process, and may be too low after a power loss.
+//   5. A torn write ends the file within a commit, or leaves only zeros. Any other commit that fails its
+//      check may have been synced.
 //
 // Thread safety: changes nothing; any thread.
 #pragma once
@@ -36,6 +42,9 @@ struct LogSurvey {
   uint64_t segments = 0;
   uint64_t commits = 0;    // that were applied
   bool lost_tail = false;  // what is lost had never been synced: no damage
+  /// The last commits are lost, and were synced or may have been. No intact commit follows them, so a
+  /// start has nothing to give up and need not ask the operator.
+  bool damaged_tail = false;
   Status damage = {};  // ok, or kCorruption: which segment is missing or has lost synced commits
   /// A write-back was under way, and the commits that would complete it are lost. So the tables with
   /// the replayed commits are no prefix of the writes.

@@ -9,6 +9,7 @@
 #include "storage/base/thread_role.h"
 #include "storage/engine/bulk_work.h"
 #include "storage/engine/logged/dirty_iterator.h"
+#include "storage/row/local_records.h"
 
 namespace syntropy {
 namespace {
@@ -119,6 +120,21 @@ Status make_spare(SegmentFiles& files, const WriteAheadLog& log,
   return {};
 }
 
+bool has_damage(const LogSurvey& survey) { return survey.damaged_tail || !survey.damage.ok(); }
+
+// The record goes straight to the tables, so no commit of the damaged log can take it back.
+Status count_damaged_log(Engine& tables) {
+  std::string bytes;
+  Status done = tables.get(damaged_logs_record_key(), ReadTier::kDisk, &bytes);
+  if (!done.ok() && !done.is(StatusCode::kNotFound)) return done;
+  const Result<uint64_t> count = done.ok() ? decode_u64(bytes) : uint64_t{0};
+  if (!count.ok()) return Status::corruption("the store's record 'damaged-logs' is ill-formed");
+  const std::unique_ptr<EngineBatch> batch = tables.new_batch();
+  batch->put(damaged_logs_record_key(), encode_u64(*count + 1));
+  done = tables.write(*batch);
+  return done.ok() ? tables.sync() : done;
+}
+
 Status refuse_damage(const LogSurvey& survey, LogDamagePolicy policy) {
   if (survey.damage.ok() || policy == LogDamagePolicy::kKeepAll) return {};
   const std::string what(survey.damage.message());
@@ -165,8 +181,12 @@ Result<std::unique_ptr<LoggedEngine>> LoggedEngine::open(std::shared_ptr<Engine>
   if (const Status refused = refuse_damage(replayed->survey, options.on_damage); !refused.ok()) {
     return refused;
   }
-  // No write may be acknowledged while the next start would ignore the log, or refuse it.
-  const bool must_write_back = !checkpoint || !replayed->survey.damage.ok() || keeps_all;
+  const bool is_damaged = has_damage(replayed->survey);
+  if (is_damaged && !keeps_all) {
+    if (const Status counted = count_damaged_log(*tables); !counted.ok()) return counted;
+  }
+  // No write may be acknowledged while the next start would ignore the log, or find the damage again.
+  const bool must_write_back = !checkpoint || is_damaged || keeps_all;
   std::unique_ptr<LoggedEngine> engine(
       new LoggedEngine(std::move(tables), std::move(files), options,
                        checkpoint.value_or(LogCheckpoint()), *std::move(replayed)));
@@ -193,7 +213,9 @@ Status LoggedEngine::start(bool must_write_back) {
   }
   replayed.next_segment = segment;
   pacer_.set_write_back_buffers(buffers_of(*replayed.table));
-  log_ = std::make_unique<WriteAheadLog>(replayed.sequence, segment, *std::move(file));
+  // The numbers of commits may have gone back, and a power loss must not bring the higher mark back.
+  files_->write_mark(encode_synced_mark(replayed.sequence), /*is_durable=*/must_write_back);
+  log_ = std::make_unique<WriteAheadLog>(*files_, replayed.sequence, segment, *std::move(file));
   active_ = std::make_shared<DirtyTable>();
   dirty_.push(active_, replayed.sequence);
   has_frozen_ = true;
@@ -250,6 +272,7 @@ Status LoggedEngine::close() {
   if (done.ok()) done = tables_->close();
   if (!done.ok()) return done;
   checkpoint_.first_segment = UINT64_MAX;
+  files_->remove_mark();
   remove_obsolete_segments();
   return {};
 }
@@ -312,6 +335,7 @@ EngineStats LoggedEngine::stats() const {
       stats.write_stalled || backlog_ > 0 || (has_frozen_ && fill_ >= WritePacer::kPacedFill);
   stats.recoveries = recoveries_;
   stats.dropped_tail = stats.dropped_tail || survey_.lost_tail;
+  stats.has_damaged_log = has_damage(survey_);
   const auto add = [&stats](const char* name, uint64_t value) {
     stats.more.emplace_back(name, std::to_string(value));
   };

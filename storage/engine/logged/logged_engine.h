@@ -23,6 +23,7 @@
 //   1. The tables get no part of a segment before the whole segment is durable.
 //   2. A segment is removed only after the tables have durably moved their checkpoint behind it.
 //   3. The tables drop no value that is the base of a chain (purge_guard.h).
+//   4. A start that drops synced commits counts that in the tables, before it removes a sign of the damage.
 //
 // Locks, in the order in which they are taken: work_mutex_, write_mutex_, wake_mutex_.
 //
@@ -53,8 +54,8 @@
 
 namespace syntropy {
 
-/// What a start does when the log has lost commits that were synced. A tail that was never synced
-/// is dropped in every mode.
+/// What a start does when the log has lost commits that were synced, and later commits show it. A torn or
+/// damaged tail is dropped in every mode.
 enum class LogDamagePolicy {
   kRefuse,
   kKeepPrefix,  // drops all that follows the damage; refuses if the rest is no prefix of the writes
@@ -102,6 +103,7 @@ class LoggedEngine final : public Engine {
   Status write(EngineBatch& batch) override;
   Status sync() override;
   Status health() const override;
+  DiskActivity disk_activity() const override { return log_ ? log_->activity() : DiskActivity(); }
   Status recover() override;
   Status close() override;
   std::unique_ptr<EngineSnapshot> snapshot() override;

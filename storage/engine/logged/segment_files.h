@@ -44,6 +44,12 @@ class SegmentFiles {
   virtual void remove(uint64_t segment) = 0;
   /// Makes a durable copy of the segment in another directory, which exists.
   virtual Status copy(uint64_t segment, const std::string& dir) = 0;
+  /// Replaces the synced mark (log_replay.h), whose size never changes. It survives the end of the process,
+  /// and with `is_durable` the loss of power. After an error the former mark stays, or none. One call at a time.
+  virtual void write_mark(std::string_view bytes, bool is_durable) = 0;
+  /// Empty: there is none, or it can't be read.
+  virtual std::string read_mark() = 0;
+  virtual void remove_mark() = 0;
   /// What messages call the segment.
   virtual std::string path(uint64_t segment) const = 0;
 };

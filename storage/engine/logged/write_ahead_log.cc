@@ -6,8 +6,10 @@
 
 namespace syntropy {
 
-WriteAheadLog::WriteAheadLog(uint64_t sequence, uint64_t segment, std::unique_ptr<SegmentFile> file)
-    : sequence_(sequence),
+WriteAheadLog::WriteAheadLog(SegmentFiles& files, uint64_t sequence, uint64_t segment,
+                             std::unique_ptr<SegmentFile> file)
+    : files_(files),
+      sequence_(sequence),
       durable_(sequence),
       segment_(segment),
       newest_(std::move(file)),
@@ -16,6 +18,10 @@ WriteAheadLog::WriteAheadLog(uint64_t sequence, uint64_t segment, std::unique_pt
 Status WriteAheadLog::health() const {
   const std::lock_guard lock(mutex_);
   return failure_;
+}
+
+DiskActivity WriteAheadLog::activity() const {
+  return {std::max(append_timer_.waiting_ms(), sync_timer_.waiting_ms()), syncs_, last_sync_ms_};
 }
 
 Status WriteAheadLog::fail(Status failure) {
@@ -29,7 +35,10 @@ WriteAheadLog::Appended WriteAheadLog::append(CommitBuilder& commit) {
   const std::string_view bytes =
       commit.finish({.sequence = next, .durable = durable()}, {segment(), newest_bytes_});
   Status status = health();
+  append_timer_.begin(bytes.size());
   if (status.ok()) status = newest_->append(bytes);
+  append_timer_.end();
+  unsynced_bytes_.fetch_add(bytes.size(), std::memory_order_relaxed);
   // A sync that sees the new number must see the failure too.
   if (!status.ok()) status = fail(status);
   newest_bytes_ += bytes.size();
@@ -59,15 +68,23 @@ Status WriteAheadLog::sync_older_segments() {
   const Files files(unsynced_.begin(), unsynced_.end() - 1);
   const uint64_t covered = std::max(before_newest_, durable());
   lock.unlock();
+  if (files.empty() && covered == durable()) return {};  // it would count as a quick sync
   return sync_files(files, covered, /*has_newest=*/false);
 }
 
 // Under sync_mutex_. `files` are the first of unsynced_, and hold the commits up to `covered`. One that
 // was the newest stays on the list, because it may have grown.
 Status WriteAheadLog::sync_files(const Files& files, uint64_t covered, bool has_newest) {
+  sync_timer_.begin(has_newest ? unsynced_bytes_.exchange(0) : unsynced_bytes_.load());
+  Status synced;
   for (const std::shared_ptr<SegmentFile>& file : files) {
-    if (const Status synced = file->sync(); !synced.ok()) return fail(synced);
+    if (synced.ok()) synced = file->sync();
   }
+  if (synced.ok()) files_.write_mark(encode_synced_mark(covered), /*is_durable=*/false);
+  last_sync_ms_ = sync_timer_.waiting_ms();
+  ++syncs_;
+  sync_timer_.end();
+  if (!synced.ok()) return fail(synced);
   assert(covered >= durable());
   durable_.store(covered, std::memory_order_release);
   const std::lock_guard lock(mutex_);
@@ -101,6 +118,7 @@ WriteAheadLog::Appended WriteAheadLog::restart(std::unique_ptr<SegmentFile> file
   Status status = file->append(bytes);
   if (status.ok()) status = file->sync();
   if (!status.ok()) return {status};
+  files_.write_mark(encode_synced_mark(next), /*is_durable=*/false);
   newest_ = std::move(file);
   newest_bytes_ = bytes.size();
   segment_.fetch_add(1);

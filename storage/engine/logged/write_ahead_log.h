@@ -7,6 +7,7 @@
 // Invariants
 //   1. durable() <= sequence(), and neither falls.
 //   2. A segment's name is durable before anything is appended to it.
+//   3. The synced mark (log_replay.h) is written before durable() rises, and never names a later commit.
 //
 // Thread safety: the caller serializes append(), switch_segment() and restart(). All else from any thread.
 #pragma once
@@ -18,6 +19,8 @@
 #include <vector>
 
 #include "storage/base/status.h"
+#include "storage/engine/engine.h"
+#include "storage/engine/logged/disk_timer.h"
 #include "storage/engine/logged/log_format.h"
 #include "storage/engine/logged/segment_files.h"
 
@@ -26,7 +29,9 @@ namespace syntropy {
 class WriteAheadLog {
  public:
   /// Continues the commit `sequence`, which is durable, in `file`: the empty segment of that number.
-  WriteAheadLog(uint64_t sequence, uint64_t segment, std::unique_ptr<SegmentFile> file);
+  /// `files` outlive the log.
+  WriteAheadLog(SegmentFiles& files, uint64_t sequence, uint64_t segment,
+                std::unique_ptr<SegmentFile> file);
 
   /// The last commit, whether or not the file took it.
   uint64_t sequence() const { return sequence_.load(std::memory_order_acquire); }
@@ -36,6 +41,7 @@ class WriteAheadLog {
   uint64_t segment() const { return segment_.load(std::memory_order_acquire); }
   /// Ok, or the failure that only restart() ends.
   Status health() const;
+  DiskActivity activity() const;
 
   struct Appended {
     Status status;
@@ -62,9 +68,16 @@ class WriteAheadLog {
   Status fail(Status failure);
   Status sync_files(const Files& files, uint64_t covered, bool has_newest);
 
+  SegmentFiles& files_;
   std::atomic<uint64_t> sequence_;
   std::atomic<uint64_t> durable_;
   std::atomic<uint64_t> segment_;
+
+  DiskTimer append_timer_;
+  DiskTimer sync_timer_;
+  std::atomic<uint64_t> unsynced_bytes_{0};
+  std::atomic<uint64_t> syncs_{0};
+  std::atomic<uint64_t> last_sync_ms_{0};
   // Of the thread that appends.
   std::shared_ptr<SegmentFile> newest_;
   uint64_t newest_bytes_ = 0;

@@ -100,13 +100,42 @@ class SegmentsInDirectory final : public SegmentFiles {
     return written.ok() ? (*file)->sync() : written;
   }
 
+  void write_mark(std::string_view bytes, bool is_durable) override {
+    if (mark_ == nullptr && !open_mark().ok()) return;
+    rocksdb::IOStatus status = mark_->Write(0, bytes, {}, nullptr);
+    if (status.ok() && is_durable) status = mark_->Sync({}, nullptr);
+    status.PermitUncheckedError();
+  }
+
+  std::string read_mark() override {
+    std::string bytes;
+    return rocksdb::ReadFileToString(disk_.get(), mark_path(), &bytes).ok() ? bytes : std::string();
+  }
+
+  void remove_mark() override {
+    mark_.reset();
+    disk_->DeleteFile(mark_path(), {}, nullptr).PermitUncheckedError();
+  }
+
   std::string path(uint64_t segment) const override {
     return dir_ + "/" + segment_file_name(segment);
   }
 
  private:
+  std::string mark_path() const { return dir_ + "/changes.synced"; }
+
+  // RocksDB opens a file for writes in place only if the file exists.
+  rocksdb::IOStatus open_mark() {
+    if (!disk_->FileExists(mark_path(), {}, nullptr).ok()) {
+      const rocksdb::IOStatus made = rocksdb::WriteStringToFile(disk_.get(), {}, mark_path());
+      if (!made.ok()) return made;
+    }
+    return disk_->NewRandomRWFile(mark_path(), {}, &mark_, nullptr);
+  }
+
   const std::string dir_;
   const std::shared_ptr<rocksdb::FileSystem> disk_;
+  std::unique_ptr<rocksdb::FSRandomRWFile> mark_;  // null: not open yet
 };
 
 }  // namespace
