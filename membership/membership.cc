@@ -162,6 +162,7 @@ void Membership::become_replica(const NodeId& primary, TimeMs now) {
     role_.shard = view->role.shard;
   }
   end_loss(now);
+  is_unfit_ = false;
   ownership_.set_primary(primary);
   ready_.follow = primary;
   ready_.promoted_over = NodeId();
@@ -441,7 +442,7 @@ void Membership::pump(TimeMs now) {
 // Others hear this node, and withhold their leases.
 void Membership::notice_doubt(TimeMs now) {
   const bool owner =
-      !joining_.listening() && !lost_data_.active() && !role_.primary && slots().owns_slots(self_);
+      !joining_.listening() && !steps_aside() && !role_.primary && slots().owns_slots(self_);
   const bool lacks_leases = owner && !detector_.is_certain(now) && detector_.with_majority() &&
                             !detector_.is_failed(self_);
   if (!lacks_leases) {
@@ -741,7 +742,7 @@ void Membership::update_group() {
                      std::clamp<uint64_t>(node_timeout_ms() / 3, 1, kMaxLeaseMs)};
   if (options_.wants_strict || group_.state().config.mode != Consistency::kMerge) {
     if (election_.is_pausing()) wishes.stance = ShardWishes::Stance::kHandsOver;
-    if (lost_data_.active()) wishes.stance = ShardWishes::Stance::kStepsAside;
+    if (steps_aside()) wishes.stance = ShardWishes::Stance::kStepsAside;
     wishes.serves_until_strict = options_.serves_until_strict;
     wishes.claimed = custodian_.claimed();
     wishes.has_open_slots = !epochs().migrating.empty() || !epochs().importing.empty();

@@ -150,6 +150,9 @@ class Membership final : private Roster, private ElectionView {
   void set_seed(uint64_t seed, TimeMs now);
   /// This node's own copy; whether a primary's is complete is known here.
   void set_replication(const OwnReplication& replication, TimeMs now);
+  /// Whether this primary leaves its place to a replica because its disk is unfit. It is then hollow
+  /// (lost_data.h), so the replicas elect one of them. That needs no write to this node's disk.
+  void set_unfit(bool is_unfit, TimeMs now);
   /// The node takes part in its shard's group from the first call on. Returns false if nothing has
   /// become ready.
   bool set_progress(LogProgress progress, TimeMs now);
@@ -235,6 +238,10 @@ class Membership final : private Roster, private ElectionView {
   bool may_elect_forgotten() const;
   /// Its disk is empty or old, or a part of it was lost.
   bool has_lost_data() const { return lost_data_.active(); }
+  /// What set_unfit() has said.
+  bool is_unfit() const { return is_unfit_; }
+  /// Whether the node is a primary that serves nothing and waits to be replaced, as far as it has told.
+  bool is_hollow(const NodeId& node) const;
   /// A stamp that its former rows don't exceed, nor those of its shard if it has lost data. What it
   /// writes must be above. 0: nobody has told it more than its disk knew. Outlives a restart.
   HlcStamp lost_clock() const { return lost_data_.clock(); }
@@ -270,6 +277,7 @@ class Membership final : private Roster, private ElectionView {
   Preference preference_of(const NodeId& replica) const override;
 
   bool may_vote(TimeMs now) const;
+  bool steps_aside() const { return lost_data_.active() || is_unfit_; }
   TimeMs node_timeout_ms() const { return options_.detector.node_timeout; }
   void tell(EntryKey key, std::string_view value, TimeMs now);
   void tell_role(TimeMs now);
@@ -361,6 +369,7 @@ class Membership final : private Roster, private ElectionView {
   EntryVersion version_bound_ = 0;
   std::vector<PendingMeet> pending_meets_;
   bool twin_ = false;
+  bool is_unfit_ = false;
   bool behind_ = false;   // was cut off, and hasn't been told since what happened meanwhile
   bool doubted_ = false;  // ElectionView::doubted
   std::optional<TimeMs> doubted_since_;

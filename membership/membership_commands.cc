@@ -192,7 +192,7 @@ void Membership::tell_place(TimeMs now) { tell(EntryKey::kPlace, encode(place_of
 
 ReplicationFact Membership::own_replication_fact() const {
   // What a primary has is the shard's data, though its log may yet have to begin.
-  const bool complete = (!role_.primary || replication_.complete) && !lost_data_.active();
+  const bool complete = (!role_.primary || replication_.complete) && !steps_aside();
   return {replication_.lineage, replication_.offset, complete};
 }
 
@@ -257,6 +257,16 @@ void Membership::set_replication(const OwnReplication& replication, TimeMs now) 
     group_due_ = election_due_ = true;
   }
   tell_progress(now);
+  pump(now);
+}
+
+void Membership::set_unfit(bool is_unfit, TimeMs now) {
+  assert(!is_unfit || !role_.primary);
+  if (std::exchange(is_unfit_, is_unfit) == is_unfit) return;
+  ready_.routing_changed = true;
+  tell_replication(now);
+  // Until the replicas know, no write commits.
+  for (const ReplicaView& replica : replicas_of(self_)) gossip_.tell(replica.id);
   pump(now);
 }
 
@@ -345,7 +355,7 @@ Status Membership::give_slots(const SlotRanges& slots, const NodeId& shard, Time
 
 Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint64_t epoch,
                               TimeMs now) {
-  if (role_.primary || lost_data_.active() || health(now) == ClusterHealth::kCutOff) {
+  if (role_.primary || health(now) == ClusterHealth::kCutOff) {
     return Status::unavailable("this node can't serve now");
   }
   const SlotRanges others = slots.difference(epochs().slots);
@@ -542,7 +552,7 @@ bool Membership::covered() const {
 
 // Alone and without a vote cast by others: nobody can have replaced this node.
 ClusterHealth Membership::health(TimeMs now) const {
-  const bool held_back = twin_ || lost_data_.active() || behind_ || !joining_.may_serve(now);
+  const bool held_back = twin_ || steps_aside() || behind_ || !joining_.may_serve(now);
   if (held_back || !detector_.may_serve(now)) return ClusterHealth::kCutOff;
   if (!options_.require_full_coverage) return ClusterHealth::kOk;
   return covered() ? ClusterHealth::kOk : ClusterHealth::kUncovered;
@@ -616,7 +626,7 @@ NodeId Membership::end_of_chain(NodeId node) const {
   return {};
 }
 
-// A primary that tells that its copy isn't complete has lost its data.
+// A primary that tells that its copy isn't complete has lost its data, or its disk is unfit.
 bool Membership::hollow(const MemberRecord& record) const {
   if (!slots().owns_slots(record.id)) return false;
   const auto replication = decode_fact<ReplicationFact>(record.value(EntryKey::kReplication));
@@ -624,10 +634,13 @@ bool Membership::hollow(const MemberRecord& record) const {
          told<RoleFact>(record, EntryKey::kRole).is_primary();
 }
 
+bool Membership::is_hollow(const NodeId& node) const {
+  const MemberRecordPtr* const found = members().find(node);
+  return found != nullptr && hollow(**found);
+}
+
 bool Membership::failed(const NodeId& node) const {
-  if (detector_.is_failed(node)) return true;
-  const MemberRecordPtr* found = members().find(node);
-  return found == nullptr || hollow(**found);
+  return detector_.is_failed(node) || !is_member(node) || is_hollow(node);
 }
 
 std::vector<ReplicaView> Membership::replicas_of(const NodeId& primary) const {

@@ -14,6 +14,8 @@ constexpr TimeMs kFirstCallIntervalMs = 20;
 constexpr TimeMs kMaxCallIntervalMs = 500;
 constexpr TimeMs kMaxStrictCallIntervalMs = 40;  // a voter's grant may end at any moment
 constexpr TimeMs kBeatsPerLease = 4;
+// A beat comes early, but no more often than this, to tell the members of a new commit point.
+constexpr TimeMs kCommitBeatMs = 50;
 
 using Stance = ShardWishes::Stance;
 
@@ -35,6 +37,7 @@ void ShardGroup::set_known(KnownShard known) {
   ready_.store = ready_.store || state_.promised != 0 || !state_.config.empty();
   state_ = ShardState{known_.id};
   highest_ = 0;
+  leader_commit_ = {};
 }
 
 bool ShardGroup::set_progress(LogProgress progress) {
@@ -42,12 +45,13 @@ bool ShardGroup::set_progress(LogProgress progress) {
       progress.leading == progress_.leading && progress.stamp == progress_.stamp &&
       progress.term == progress_.term &&
       std::ranges::equal(progress.followers, progress_.followers, differ_only_in_offset);
+  const bool has_first_news = progress_.committed <= sent_commit_ && progress.committed > sent_commit_;
   progress_ = std::move(progress);
   for (const FollowerProgress& follower : progress_.followers) {
     highest_ = std::max(highest_, follower.promise.term);
   }
   if (!is_same) call_soon();
-  return !is_same || awaits_offsets_;
+  return !is_same || awaits_offsets_ || has_first_news;
 }
 
 bool ShardGroup::set_wishes(ShardWishes wishes) {
@@ -107,6 +111,7 @@ void ShardGroup::on(const NodeId& from, const ShardCall& call, TimeMs now) {
   if (call.term != state_.promised) return answer(from, 0);
   if (call.caught_up && std::exchange(state_.recovering, false)) ready_.store = true;
   if (call.yields) grant_.release(call.term);
+  if (call.committed != 0) leader_commit_ = std::max(leader_commit_, {call.term, call.committed});
   // A candidate may hold the vote of a member that has lost its disk since.
   const bool keeps_to_leader = call.beat != 0 && role_ == Role::kFollower &&
                                grant_.extend(call.term, now + call.config.lease_ms);
@@ -136,7 +141,7 @@ void ShardGroup::on(const NodeId& from, const ShardAnswer& answer, TimeMs now) {
   adopt(answer.config);
   highest_ = std::max(highest_, answer.promised);
   if (role_ == Role::kFollower) return;
-  marks_[from] = answer.log;
+  marks_[from] = {answer.log, answer.recovering};
   // Its disk is an older copy, and it follows no primary that merges until it is called again.
   const bool lacks_mode = !is_strict() && answer.config.mode == Consistency::kStrict;
   if (role_ == Role::kLeader && lacks_mode && promised_.erase(from) != 0) call_soon();
@@ -196,7 +201,7 @@ const ShardSlots* ShardGroup::committed_slots() const {
 // --- elections -----------------------------------------------------------------------------------
 
 bool ShardGroup::may_be_elected() const {
-  return !is_strict() || own_mark().is_whole ||
+  return !is_strict() || (mark_.is_whole && !state_.recovering) ||
          state_.config.has_all([this](const NodeId& n) { return may_answer(n) || has_left(n); });
 }
 
@@ -276,7 +281,7 @@ void ShardGroup::count_for_term(TimeMs now) {
     return;
   }
   if (!is_elected(config, now)) return;
-  ready_.reset = is_reset || (is_strict() && state_.recovering);
+  ready_.reset = is_reset || (is_strict() && state_.recovering && !counted_mark(self_).is_whole);
   win(std::move(config));
 }
 
@@ -286,7 +291,7 @@ bool ShardGroup::defers_to_members(TimeMs now) {
   if (!defers_until_) defers_until_ = now + state_.config.lease_ms;
   if (now >= *defers_until_ || state_.config.slots.served.empty()) return false;
   const auto has_more = [this](const auto& mark) {
-    return mark.second.is_whole && is_ahead(mark.first);
+    return mark.second.mark.is_whole && is_ahead(mark.first);
   };
   if (std::ranges::any_of(marks_, has_more)) {
     defers_until_ = 0;
@@ -304,16 +309,18 @@ bool ShardGroup::is_elected(const ShardConfig& voters, TimeMs now) const {
   const auto votes = [&](const NodeId& node) {
     return has_promised(node) && !(compares && is_ahead(node));
   };
-  if (!compares || own_mark().is_whole) return meets_all_majorities(voters, votes);
+  if (!compares || counted_mark(self_).is_whole) return meets_all_majorities(voters, votes);
   return voters.has_all([&](const NodeId& node) { return votes(node) || has_left(node); });
 }
 
 // Whether the members that are ahead of this candidate keep it from winning.
 bool ShardGroup::is_behind(const ShardConfig& voters) const {
   if (voters.has_all([this](const NodeId& node) { return !is_ahead(node); })) return false;
-  return is_strict() && (!own_mark().is_whole || !voters.has_majority([this](const NodeId& node) {
-           return may_answer(node) && !is_ahead(node) && may_count(node);
-         }));
+  if (awaits_witness()) return false;
+  const auto may_vote = [this](const NodeId& node) {
+    return may_answer(node) && !is_ahead(node) && may_count(node);
+  };
+  return !counted_mark(self_).is_whole || !voters.has_majority(may_vote);
 }
 
 // The first config waits for all nodes, so that a node which catches up after an upgrade stops no
@@ -343,6 +350,7 @@ void ShardGroup::resign() {
   term_ = 0;
   promised_.clear();
   marks_.clear();
+  sent_commit_ = 0;
   sessions_.clear();
   inherited_.reset();
   lease_.clear();
@@ -374,7 +382,7 @@ void ShardGroup::win(ShardConfig voters) {
   state_.promised = term_;
   voters.stamp = {term_, 0};
   // No member is sure to have all committed writes, so all hand over what they have.
-  if (is_strict() && !own_mark().is_whole) voters.mode = Consistency::kSwitching;
+  if (is_strict() && !counted_mark(self_).is_whole) voters.mode = Consistency::kSwitching;
   install(voters);
 }
 
@@ -515,18 +523,42 @@ bool ShardGroup::may_answer(const NodeId& node) const {
   return is_in_reach(node) || (is_strict() && !has_left(node) && known_.find(node)->is_hollow);
 }
 
+bool ShardGroup::is_witness(const NodeId& node) const {
+  return !has_left(node) && known_.find(node)->is_witness;
+}
+
+// The mark by which a candidate compares a log, also its own. It is empty if the node hasn't answered.
+// It is empty too if the node is recovering and a witness has a higher mark: that log has lost commits.
+LogMark ShardGroup::counted_mark(const NodeId& node) const {
+  const auto answered = marks_.find(node);
+  if (node != self_ && answered == marks_.end()) return {};
+  const LogStanding standing =
+      node == self_ ? LogStanding{own_mark(), state_.recovering} : answered->second;
+  const auto proves_loss = [&](const auto& other) {
+    return is_witness(other.first) && other.second.mark > standing.mark;
+  };
+  return standing.recovering && std::ranges::any_of(marks_, proves_loss) ? LogMark() : standing.mark;
+}
+
+// Whether the answer of a witness may still change counted_mark() of this node and of others.
+bool ShardGroup::awaits_witness() const {
+  return state_.recovering && std::ranges::any_of(known_.nodes, [this](const auto& node) {
+           return node.is_witness && may_answer(node.id) && !marks_.contains(node.id);
+         });
+}
+
 bool ShardGroup::is_ahead(const NodeId& node) const {
-  // A recovering candidate needs the votes of all members. If the others with rows are recovering
-  // too, only their merged rows can go on: a witness has none to offer.
-  if (state_.recovering && !has_left(node) && known_.find(node)->is_witness) return false;
-  const auto mark = marks_.find(node);
-  return is_strict() && mark != marks_.end() && mark->second > own_mark();
+  // A recovering candidate that has lost commits needs the votes of all members. If the others with
+  // rows have lost commits too, only their merged rows can go on: a witness has none to offer.
+  if (state_.recovering && is_witness(node)) return false;
+  return is_strict() && counted_mark(node) > counted_mark(self_);
 }
 
 // Also true of a node that hasn't answered.
 bool ShardGroup::may_count(const NodeId& node) const {
-  const auto mark = marks_.find(node);
-  return mark == marks_.end() || mark->second != LogMark();
+  if (node == self_) return !state_.recovering;
+  const auto answered = marks_.find(node);
+  return answered == marks_.end() || !answered->second.recovering;
 }
 
 bool ShardGroup::has_stored_config(const NodeId& node) const {
@@ -663,8 +695,14 @@ void ShardGroup::send_calls(TimeMs now) {
   const ShardConfig& config = state_.config;
   const bool has_beats = role_ == Role::kLeader && config.mode != Consistency::kMerge;
   if (!has_beats) remind_primary(now);
+  const uint64_t committed = has_beats && progress_.term == term_ ? progress_.committed : 0;
+  if (committed > sent_commit_) beat_at_ = std::min(beat_at_, last_beat_at_ + kCommitBeatMs);
   const bool beats = has_beats && (now >= beat_at_ || beat_at_ == UINT64_MAX);
-  if (beats) beat_at_ = now + 1 + config.lease_ms / kBeatsPerLease;
+  if (beats) {
+    beat_at_ = now + 1 + config.lease_ms / kBeatsPerLease;
+    last_beat_at_ = now;
+    sent_commit_ = committed;
+  }
   const bool is_due = now >= call_at_;
   if (is_due) call_at_ = UINT64_MAX;
   if (role_ == Role::kFollower || (!is_due && !beats)) return;
@@ -676,7 +714,8 @@ void ShardGroup::send_calls(TimeMs now) {
     ready_.send.emplace_back(
         node.id,
         ShardCall{state_.shard, term_, config, epoch_, has_caught_up(node.id),
-                  role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_, own_mark()});
+                  role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_, own_mark(),
+                  committed});
   }
   if (!is_due) return;
   call_interval_ms_ =

@@ -30,6 +30,9 @@
 //      always needs such a majority. A primary that can't get one steps aside.
 //   b. The leader begins a lineage that names its term. Only members that have reached it count.
 //   c. The leader admits requests only during its lease (read_lease.h).
+//   d. A recovering member names its mark too, because what is left of its log is a true prefix. So if
+//      all members must take part, the most complete log wins (Alagappan et al., "Protocol-Aware Recovery
+//      for Consensus-Based Storage", FAST 2018).
 //
 // mode_switch.h says how a shard becomes strict, and shard_slots.h how it keeps its slots.
 //
@@ -80,7 +83,7 @@ struct ShardWishes {
   enum class Stance : uint8_t {
     kLeads,
     kHandsOver,   // for a manual failover: it gives up its lease, and votes for its replicas
-    kStepsAside,  // it has lost data: it asks for no term, and votes for its replicas
+    kStepsAside,  // it has lost data, or its disk is unfit: it asks for no term, and votes for its replicas
   };
 
   bool wants_strict = false;  // cluster-consistency
@@ -125,7 +128,7 @@ class ShardGroup {
   }
   /// An operator has made this node the primary, whatever the members say.
   void take_over() { took_over_ = true; }
-  /// The node's disk is older than what the node has told.
+  /// The node's disk may be older than what the node has told.
   void lose_data();
   /// The node's clock has stood still.
   void lose_time(TimeMs now);
@@ -149,6 +152,8 @@ class ShardGroup {
   /// The term that the lineage of this primary's log must name (LogMark::term). Unset: it must not
   /// begin one yet.
   std::optional<Term> lineage_term() const;
+  /// Up to where the log of a strict leader is committed, as that leader has said last. Term 0: none has.
+  const LogMark& leader_commit() const { return leader_commit_; }
   /// When this node's lease ends. 0: it has none.
   TimeMs lease_until() const { return lease_until_; }
   /// Of the config, with the changes that wait for the next one.
@@ -169,6 +174,12 @@ class ShardGroup {
     bool recovering = true;
     bool wants_strict = false;
   };
+  /// What a node has answered about its log.
+  struct LogStanding {
+    LogMark mark;
+    bool recovering = true;
+  };
+
   struct Session {
     uint64_t number = 0;  // FollowerProgress::session
     TimeMs since = 0;
@@ -210,7 +221,10 @@ class ShardGroup {
   bool has_stored_config(const NodeId& node) const;
   bool is_level(const NodeId& node) const;
   bool writes_log() const { return progress_.leading && progress_.term == lineage_term(); }
-  LogMark own_mark() const { return state_.recovering ? LogMark() : mark_; }
+  LogMark own_mark() const { return state_.recovering && !mark_.is_whole ? LogMark() : mark_; }
+  LogMark counted_mark(const NodeId& node) const;
+  bool is_witness(const NodeId& node) const;
+  bool awaits_witness() const;
   bool follows(const NodeId& node) const;
   bool has_caught_up(const NodeId& node) const;
   bool is_recovering(const NodeId& node) const;
@@ -244,7 +258,7 @@ class ShardGroup {
   uint64_t epoch_ = 0;  // of seek()
   bool took_over_ = false;
   std::map<NodeId, Answered> promised_;  // the other nodes that have promised term_
-  std::map<NodeId, LogMark> marks_;      // of the nodes that have answered in this campaign
+  std::map<NodeId, LogStanding> marks_;     // of the nodes that have answered in this campaign
   std::map<NodeId, Session> sessions_;   // of the followers
   /// A leader's log has every write that was committed under earlier configs up to here. Unset: not
   /// known yet.
@@ -264,6 +278,9 @@ class ShardGroup {
   std::optional<ShardSlots> next_slots_;
   std::optional<ShardSlots> committed_slots_;
   TimeMs beat_at_ = UINT64_MAX;  // of a leader's next beat, or a replica's next reminder
+  TimeMs last_beat_at_ = 0;
+  uint64_t sent_commit_ = 0;  // LogProgress::committed at the last beat
+  LogMark leader_commit_;
   TimeMs wake_at_ = UINT64_MAX;  // a lease ends
 };
 

@@ -20,7 +20,7 @@ size_t wire_size(const ShardCall& message) {
   return shard_message_size(message.config,
                             {message.term, message.epoch, message.caught_up ? 1U : 0U, message.beat,
                              message.yields ? 1U : 0U, message.log.term, message.log.offset,
-                             message.log.is_whole ? 1U : 0U});
+                             message.log.is_whole ? 1U : 0U, message.committed});
 }
 
 size_t wire_size(const ShardAnswer& message) {

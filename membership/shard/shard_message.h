@@ -5,7 +5,8 @@
 // Zero fields are not written, and a config is as in shard_config.h.
 //
 //   ShardCall   { bytes shard = 1; uint64 term = 2; bytes config = 3; uint64 epoch = 4;
-//                 bool caught_up = 5; uint64 beat = 6; bool yields = 7; log }
+//                 bool caught_up = 5; uint64 beat = 6; bool yields = 7; log
+//                 uint64 committed = 11; }
 //   ShardAnswer { bytes shard = 1; uint64 promised = 2; bytes config = 3; uint64 epoch = 4;
 //                 bool recovering = 5; uint64 beat = 6; bool wants_strict = 7; log }
 //   log :=        uint64 log_term = 8; uint64 log_offset = 9; bool log_is_whole = 10;
@@ -32,6 +33,7 @@ struct ShardCall {
   uint64_t beat = 0;       // a leader's time in ms, plus 1; 0: a candidate calls
   bool yields = false;     // the leader has given up its lease for the rest of the term
   LogMark log = {};        // the caller's
+  uint64_t committed = 0;  // a strict leader's LogProgress::committed; older versions skip it
 };
 
 /// The receiver's ShardState after a call. It is stored before it is sent.
