@@ -27,6 +27,7 @@ syntropy_library(
           broadcasts.cc
           replication/witness.cc
           sets/direct_link.cc
+          sets/disk_watch.cc
           sets/leader_mark.cc
           sets/relay_links.cc
           sets/seeding.cc

@@ -300,6 +300,8 @@ void ClusterNode::on_alarm(TimeMs now) {
   seeding_.tick(now);
   duplicates_.tick(now);
   set_aside_.look();
+  disk_watch_.tick(*membership_, work_.disk_activity(), keyspace_.engine().health(),
+                   node_timeout_ms(), now);
   if (now >= pause_log_at_) stop_log();
   if (quorum_.tick(now)) routing_due_ = true;
   if (fence_.take_due(now)) {
@@ -317,7 +319,7 @@ void ClusterNode::rearm() {
   TimeMs at = std::min(membership_->next_deadline(), replication_.next_deadline());
   at = std::min({at, pause_log_at_, fence_.next_deadline(), mover_.next_deadline(),
                  duplicates_.next_deadline(), quorum_.next_deadline()});
-  at = std::min(at, seeding_.formation().next_deadline());
+  at = std::min({at, seeding_.formation().next_deadline(), disk_watch_.next_deadline()});
   if (unstored_) at = std::min(at, store_retry_at_);
   transport_.set_alarm(at);
 }
@@ -357,7 +359,8 @@ void ClusterNode::obey_membership() {
   const bool has_settled = membership_->has_settled_slots();
   if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
   if (relay_.review(*membership_)) routing_due_ = true;
-  succession_.review(*membership_, replication_.progress(), keyspace_.engine().health());
+  succession_.review(*membership_, replication_.progress());
+  replication_.note_leader_commit(membership_->group().leader_commit(), at);
   gate().set_lease_until(lease_end(unstored_ ? 0 : membership_->group().lease_until()));
   publish();
   publish_lease(at);
@@ -460,7 +463,12 @@ void ClusterNode::send(const MembershipReady& ready) {
   }
 }
 
-Status ClusterNode::store() { return states_.save(membership_->state(), joining_); }
+Status ClusterNode::store() {
+  // The loop would hang with the disk. It must go on to tell clients that this node has been replaced.
+  if (work_.disk_activity().waiting_ms >= node_timeout_ms())
+    return Status::io_error("the disk doesn't answer");
+  return states_.save(membership_->state(), joining_);
+}
 
 // --- roles ---------------------------------------------------------------------------------------
 
@@ -567,8 +575,7 @@ void ClusterNode::publish() {
 void ClusterNode::publish_lease(TimeMs at) {
   uint64_t until = membership_->serve_until();
   const ClusterHealth health = membership_->health(at);
-  health_log_.note(*membership_, health, gate().routing().get(), at,
-                   options_.membership.detector.node_timeout);
+  health_log_.note(*membership_, health, gate().routing().get(), at, node_timeout_ms());
   if (health == ClusterHealth::kCutOff || duplicates_.pending()) until = 0;
   const LeaseEnd end = lease_end(until);
   gate().set_serve_until(end.lease_ms, end.wall_ms);
@@ -593,6 +600,8 @@ void ClusterNode::await(const Copies& copies, uint64_t timeout_ms,
       if (!replication_.leading())
         return done(no_guarantee("this node isn't the primary any more"));
       if (now() < deadline) return done(no_guarantee("the shard has begun another term"));
+      if (work_.disk_activity().waiting_ms >= DiskWatch::kSlowMs)
+        return done(no_guarantee("the disk of this primary has not synced in time"));
       done(no_guarantee("too few replicas have acknowledged in time (missing: " +
                         node_names(*membership_, replication_.lacking(offset)) + ")"));
     });

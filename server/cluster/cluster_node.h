@@ -12,7 +12,7 @@
 //                                        +--> WriteFence: no write by an outdated Routing
 //                                        +--> DuplicateNodeCheck: one process per node
 //                                        +--> SlotMover: slots that come and go
-//                                        +--> Seeding, Succession, RelayLinks (sets/)
+//                                        +--> Seeding, Succession, DiskWatch, RelayLinks (sets/)
 //
 // Invariants
 //   1. Nothing leaves before what membership had to remember is durable. While that can't be
@@ -46,6 +46,7 @@
 #include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/replication/set_aside_watch.h"
 #include "server/cluster/replication/store_work.h"
+#include "server/cluster/sets/disk_watch.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/cluster/sets/seeding.h"
 #include "server/cluster/shard_peers.h"
@@ -186,6 +187,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void publish_lease(TimeMs at);
   LeaseEnd lease_end(TimeMs until) const;
   void rearm();
+  TimeMs node_timeout_ms() const { return options_.membership.detector.node_timeout; }
 
   Transport& transport_;
   Keyspace& keyspace_;
@@ -203,6 +205,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   ShardPeers peers_;
   Seeding seeding_{transport_, keyspace_, random_};
   Succession succession_{transport_};
+  DiskWatch disk_watch_{replication_};
   RelayLinks relay_{transport_, options_.relay, [this] { obey_membership(); }};
   SetAsideWatch set_aside_{keyspace_, work_};
   KnownHosts hosts_{transport_, keyspace_.engine(), work_, "cluster/hosts"};

@@ -29,6 +29,7 @@ class StoreThreads final : public StoreWork {
   void when_synced(std::function<void(const Status&)> done) override {
     durability_.await_sync(std::move(done));
   }
+  DiskActivity disk_activity() const override { return durability_.disk_activity(); }
 
  private:
   class Lane {

@@ -116,6 +116,7 @@ class Durability {
   /// Writes not known to be durable.
   bool has_unsynced() const { return written_.load() != synced_.load(); }
   uint64_t last_sync_ms() const { return last_sync_ms_.load(std::memory_order_relaxed); }
+  DiskActivity disk_activity() const { return engine_.disk_activity(); }
   /// How the last sync ended.
   bool last_sync_ok() const { return last_sync_ok_.load(std::memory_order_relaxed); }
 

@@ -133,6 +133,7 @@ struct CommittedParts {
 /// As count_set_aside() (storage/merge/set_aside.h) has found them last.
 struct SetAsideTotals {
   std::atomic<uint64_t> entries{0};
+  std::atomic<uint64_t> rollbacks{0};  // entries with committed writes that a strict shard has lost
   std::atomic<uint64_t> transactions{0};
   std::atomic<uint64_t> bytes{0};
 };

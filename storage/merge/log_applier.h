@@ -167,6 +167,8 @@ class LogApplier {
   /// Nothing is written here from now on, even after the loss of power, with a stamp up to this
   /// one. As drop().
   Status follow_clock(HlcStamp stamp);
+  /// Applies the pending spools outside of the log. If there is one, any row is owed. As drop().
+  Status owe_spools();
   /// Any row is owed from here on, until arrive(). The spools are dropped. As drop().
   Status begin_discard();
   /// Removes rows without a trace in the log, and with a first row all parts of its key. As drop().
@@ -175,7 +177,6 @@ class LogApplier {
  private:
   ReplicationLog& log() { return *keyspace_.replication_log(); }
   Status finish_spools();
-  Status owe_spools();
   SpoolApplier unlogged_spools();
   /// `make` gives the position to go on from, while nothing else is committed.
   template <class Make>

@@ -18,6 +18,7 @@ using namespace std::string_view_literals;
 
 constexpr uint8_t kSetAsideFormat = 1;
 constexpr std::string_view kEntryName = "\0entry/"sv;
+constexpr std::string_view kRollbackId = "rollback-";
 constexpr std::string_view kLineageName = "\0lineage/"sv;
 
 std::string joined(std::string_view a, std::string_view b) { return std::string(a).append(b); }
@@ -142,6 +143,8 @@ Status count_set_aside(Keyspace& keyspace) {
   }
   SetAsideTotals& totals = keyspace.shared().set_aside;
   totals.entries = list->size();
+  totals.rollbacks = static_cast<uint64_t>(std::ranges::count_if(
+      *list, [](const SetAsideSummary& entry) { return entry.id.starts_with(kRollbackId); }));
   totals.transactions = transactions;
   totals.bytes = bytes;
   return {};
@@ -151,7 +154,9 @@ Result<SetAsideEntry> read_set_aside(Tick& tick, std::string_view id) {
   const Result<std::optional<std::string>> bytes = read_shard_row(tick, joined(kEntryName, id));
   if (!bytes.ok()) return bytes.status();
   if (!*bytes) return Status::not_found("nothing with this id is set aside in this shard");
-  return decode_set_aside(**bytes);
+  Result<SetAsideEntry> entry = decode_set_aside(**bytes);
+  if (entry.ok()) entry->is_rollback = id.starts_with(kRollbackId);
+  return entry;
 }
 
 Result<bool> drop_set_aside(Tick& tick, std::string_view id) {
@@ -173,7 +178,8 @@ Status write_set_aside(Tick& tick, const SetAsideEntry& entry) {
   put_text(&bytes, first_key_of(entry));
   for (const Unit& unit : entry.units) encode_unit(unit, &bytes);
   encode_rows(entry.rows, &bytes);
-  const std::string name = joined(kEntryName, id_of(std::string_view(bytes).substr(header)));
+  const std::string name = joined(kEntryName, entry.is_rollback ? kRollbackId : "") +
+                           id_of(std::string_view(bytes).substr(header));
   const Result<std::optional<std::string>> present = read_shard_row(tick, name);
   if (!present.ok() || *present) return present.status();
   if (shared.set_aside.bytes >= kMaxSetAsideBytes) {

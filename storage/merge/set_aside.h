@@ -1,9 +1,10 @@
 // What a primary has set aside: writes of a replaced primary that it could not merge without tearing a
-// transaction or erasing later writes. They wait for an operator (docs/consistency.md).
+// transaction or erasing later writes, and committed writes that a strict shard has rolled back. They wait for an operator (docs/consistency.md).
 //
 // An entry is a row beside the libraries (storage/row/library_row.h), so the shard's nodes all get it.
 //
-//   name  := 00 "entry/" id          id: 16 hex digits, a hash of the units and rows
+//   name  := 00 "entry/" id          id: 16 hex digits, a hash of the units and rows; for a
+//                                    rollback, "rollback-" and those digits
 //   entry := format:u8=1 time_ms:u64 n:varint m:varint first_key:text unit*n rows (point*n)?
 //   rows  := m:varint (row_key:text row:text)*m
 //   unit, point, text := as in storage/row/unit.h
@@ -48,6 +49,7 @@ struct SetAsideEntry {
   std::vector<Unit> units = {};        // in their order; empty: plain writes
   std::vector<EncodedRow> rows = {};   // that hold what the data lack
   std::vector<LogPoint> origins = {};  // of the units, in their order; empty: not known
+  bool is_rollback = false;            // decode_set_aside() can't tell, because the id says it
 };
 
 struct SetAsideSummary {

@@ -44,11 +44,19 @@ void VirtualWork::when_durable(std::function<void(const Status&)> done) {
 void VirtualWork::when_synced(std::function<void(const Status&)> done) {
   waiting_.push_back(std::move(done));
   if (!std::exchange(syncing_, true)) {
+    sync_began_ = process_.network().now();
     process_.in(sync_delay_ + 1 + random_.below(6), [this] { sync(); });
   }
 }
 
+DiskActivity VirtualWork::disk_activity() const {
+  DiskActivity activity = ended_;
+  if (syncing_) activity.waiting_ms = process_.network().now() - sync_began_;
+  return activity;
+}
+
 void VirtualWork::sync() {
+  ended_ = {.syncs = ended_.syncs + 1, .last_sync_ms = disk_activity().waiting_ms};
   syncing_ = false;
   const Status synced = lie_ ? Status() : engine_.sync();
   for (const auto& done : std::exchange(waiting_, {})) done(synced);

@@ -26,6 +26,7 @@ class VirtualWork final : public StoreWork {
   void read(std::function<void()> job) override { add(lanes_[1], std::move(job)); }
   void when_durable(std::function<void(const Status&)> done) override;
   void when_synced(std::function<void(const Status&)> done) override;
+  DiskActivity disk_activity() const override;
   /// Each sync that begins from now on takes so much longer.
   void set_sync_delay(TimeMs delay) { sync_delay_ = delay; }
   /// What a tick waits for, as Durability::end_tick() says it. 0: no sync.
@@ -51,6 +52,8 @@ class VirtualWork final : public StoreWork {
   std::array<Lane, 2> lanes_;
   std::vector<std::function<void(const Status&)>> waiting_;
   bool syncing_ = false;
+  TimeMs sync_began_ = 0;
+  DiskActivity ended_;  // of the syncs so far
   TimeMs sync_delay_ = 0;
 };
 

@@ -5,8 +5,10 @@ syntropy_library(
           bundle_exchange.cc
           commit_point.cc
           comparison.cc
+          known_commit.cc
           primary_session.cc
           replica_session.cc
+          rollback_exchange.cc
           stream.cc
           tree_sessions.cc
           unit_copy.cc

@@ -48,21 +48,20 @@ Result<RowStep> BundleQuestions::begin(const StoreMarks& theirs, const LogPoint&
   for (const auto& [lineage, offset] : ends) {
     if (lineage) ends_.push_back({lineage, offset});
   }
-  questions_ = make_([this](std::string_view row_key) {
+  const auto note = [this](std::string_view row_key) {
     const Result<RowKeyView> key = decode_row_key(row_key);
     if (!key.ok()) return;
     const auto bundle = bundle_of_.find({key->db, std::string(key->key)});
     if (bundle != bundle_of_.end()) row_keys_[bundle->second].emplace_back(row_key);
-  });
-  return after_listing(questions_->begin(theirs, source), source);
+  };
+  return after_listing(listing_.begin(make_(note), theirs, source), source);
 }
 
 Result<RowStep> BundleQuestions::go_on(const std::vector<std::string>& replies,
                                        const LogPoint& source) {
   switch (phase_) {
     case Phase::kList:
-      outstanding_ -= std::min(outstanding_, replies.size());
-      return after_listing(is_listed_ ? RowStep() : questions_->go_on(replies, source), source);
+      return after_listing(listing_.go_on(replies, source), source);
     case Phase::kBundles:
       if (replies.empty()) return RowStep();
       if (Status applied = apply_verdicts(replies.front()); !applied.ok()) return applied;
@@ -79,12 +78,8 @@ Result<RowStep> BundleQuestions::after_pushing(Result<RowStep> step) {
 }
 
 Result<RowStep> BundleQuestions::after_listing(Result<RowStep> step, const LogPoint& source) {
-  if (!step.ok()) return step;
-  outstanding_ += step->requests.size();
-  is_listed_ = std::exchange(step->done, false) || is_listed_;
-  if (!is_listed_ || outstanding_ != 0) return step;
+  if (!step.ok() || !listing_.is_done()) return step;
   phase_ = Phase::kBundles;
-  questions_.reset();
   return next_batch(source);
 }
 

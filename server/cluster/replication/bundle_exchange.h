@@ -25,6 +25,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/cluster/replication/row_listing.h"
 #include "server/cluster/replication/row_sessions.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/merge/bundle.h"
@@ -34,13 +35,9 @@ namespace syntropy {
 
 class BundleQuestions final : public RowQuestions {
  public:
-  /// Is told each row key that differs, and has a row here.
-  using Listener = std::function<void(std::string_view row_key)>;
-  /// Makes the questions of phase 1 or, without a listener, those of phase 3.
-  using MakeQuestions = std::function<std::shared_ptr<RowQuestions>(Listener)>;
-
-  /// The units of the log from `offset` on are handed over. The keyspace outlives this.
-  BundleQuestions(Keyspace& keyspace, uint64_t offset, MakeQuestions make)
+  /// The units of the log from `offset` on are handed over. `make` gives the questions of phases 1
+  /// and 3. The keyspace outlives this.
+  BundleQuestions(Keyspace& keyspace, uint64_t offset, RowListing::MakeQuestions make)
       : keyspace_(keyspace), offset_(offset), make_(std::move(make)) {}
 
   Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override;
@@ -59,12 +56,11 @@ class BundleQuestions final : public RowQuestions {
 
   Keyspace& keyspace_;
   const uint64_t offset_;
-  const MakeQuestions make_;
+  const RowListing::MakeQuestions make_;
 
   Phase phase_ = Phase::kList;
-  std::shared_ptr<RowQuestions> questions_;  // of phase 1 or 3
-  size_t outstanding_ = 0;                   // requests of phase 1 without a reply
-  bool is_listed_ = false;
+  RowListing listing_;
+  std::shared_ptr<RowQuestions> questions_;  // of phase 3
   std::vector<std::string> discards_;  // RowStep::discards
   std::vector<Bundle> bundles_;
   std::vector<LogPoint> ends_;

@@ -6,7 +6,7 @@
 // point that the primary's log doesn't have, it can't tell from others, so it hands over all.
 //
 // In a strict shard the replica discards those rows instead. If it has nothing of the primary's log,
-// it discards all its rows by itself.
+// it then discards all its rows by itself.
 //
 // Thread safety: pure functions.
 #pragma once
@@ -62,7 +62,9 @@ inline FollowPlan plan_to_follow(const LogPosition& primary, const LogPosition& 
 
 inline FollowPlan plan_to_follow_strictly(const LogPosition& primary, const LogPosition& replica) {
   FollowPlan plan = plan_to_follow(primary, replica);
-  const bool has_tail = plan.common && plan.hand_over != FollowPlan::HandOver::kNothing;
+  // A full history may have dropped the lineages in which the primary has got all of the replica's log.
+  const bool is_apart = !replica.history.empty() && primary.history.size() < kMaxLineages;
+  const bool has_tail = (plan.common || is_apart) && plan.hand_over != FollowPlan::HandOver::kNothing;
   plan.hand_over = has_tail ? FollowPlan::HandOver::kDiscard : FollowPlan::HandOver::kNothing;
   return plan;
 }

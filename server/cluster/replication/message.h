@@ -62,7 +62,7 @@ inline constexpr uint64_t kCopyRound = 2;
 
 /// The replica is to hand over what it has beyond `common`, up to where both logs are the same; or,
 /// if that isn't known, those of its rows that differ, in a comparison. In a strict shard it discards
-/// those rows.
+/// those rows, and `common` is 0 if the logs share nothing.
 struct HandOver {
   ReplicationSessionId session = 0;
   std::optional<uint64_t> common;

@@ -328,8 +328,9 @@ void PrimarySession::send_control(TimeMs now, Ready* ready) {
   if (begin_ && !begun_) {
     ready->send.push_back(*begin_);
   } else if (state_ == State::kTakingOver) {
-    ready->send.push_back(HandOver{
-        session_, plan_.hand_over == FollowPlan::HandOver::kLog ? plan_.common : std::nullopt});
+    const bool is_by_rows = plan_.hand_over == FollowPlan::HandOver::kRows;
+    ready->send.push_back(
+        HandOver{session_, is_by_rows ? std::nullopt : std::optional(plan_.common.value_or(0))});
   }
   control_due_ = now + options_.stream.retry_ms;
 }

@@ -165,7 +165,10 @@ void ReplicaSession::on(const HandOver& message, TimeMs) {
   if (state_ != State::kAsking) return;
   state_ = State::kHandingOver;
   if (is_strict_) {
-    begin_comparison(kHandOverRound, ComparisonAsker::Purpose::kDiscard, RowFlow::kDiscard, {}, 0);
+    // An older primary names no common point, and can't set rows aside.
+    comparison_.emplace(kHandOverRound, ComparisonAsker::Purpose::kDiscard,
+                        rows_.discard_questions(message.common.value_or(UINT64_MAX), slots_),
+                        StoreMarks(), 0, options_.stream);
   } else if (auto bundles = rows_.bundle_questions(message.common.value_or(0), slots_)) {
     comparison_.emplace(kHandOverRound, ComparisonAsker::Purpose::kHandOver, std::move(bundles),
                         StoreMarks(), 0, options_.stream);
@@ -220,7 +223,7 @@ void ReplicaSession::begin_copy(const Begin& begin) {
 
 RowFlow ReplicaSession::flow_of_copy(const Begin& begin) const {
   if (!is_strict_) return RowFlow::kPull;
-  if (state_ == State::kHandingOver) return RowFlow::kPullAfterDiscard;
+  if (state_ == State::kHandingOver && begin.common) return RowFlow::kPullAfterDiscard;
   const LogPosition primary{begin.history, begin.log_offset, std::nullopt};
   return begin.common || has_part_of_copy(primary, log_.position()) ? RowFlow::kPull
                                                                     : RowFlow::kPullAfresh;

@@ -7,7 +7,8 @@
 // what these mean). When anything fails, or the primary isn't heard for timeout_ms, it connects
 // anew after a back-off, from wherever the store stands.
 //
-// In a strict shard it hands nothing over: it discards the rows that differ, and copies them anew.
+// In a strict shard it hands nothing over: it discards the rows that differ, and copies them anew. If
+// they were committed, it first has them set aside (rollback_exchange.h).
 //
 // The node must have stopped to write when the session starts.
 //

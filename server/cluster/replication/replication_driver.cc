@@ -89,6 +89,7 @@ void ReplicationDriver::stop() {
 
 void ReplicationDriver::leave_role() {
   settled_ = false;
+  known_commit_.flush(transport_.now());
   purger_.stop(transport_.now());
   for (auto& [stream, replica] : replicas_) {
     acks_.tracker.remove(stream);
@@ -329,6 +330,7 @@ void ReplicationDriver::close_of(const NodeId& node) {
 
 void ReplicationDriver::tick(TimeMs now) {
   if (now >= role_retry_at_) change_role();
+  known_commit_.tick(now);
   if (leading()) {
     if (purger_.wants_proof(now) || purger_.wants_step(now)) prove_deaths(now);
     purger_.tick(now);
@@ -598,7 +600,7 @@ void ReplicationDriver::stored(uint64_t serial, const StoreOpResult& result) {
 
 TimeMs ReplicationDriver::next_deadline() const {
   TimeMs deadline = std::min({role_retry_at_, sync_retry_at_, acks_.tracker.next_deadline(),
-                              syncs_.tracker.next_deadline()});
+                              syncs_.tracker.next_deadline(), known_commit_.next_deadline()});
   if (!settled_) return deadline;
   deadline = std::min(deadline, pace_.next_deadline());
   if (leads_) deadline = std::min({deadline, purger_.next_deadline(), witnesses_.next_deadline()});
@@ -640,12 +642,20 @@ void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
   }
   if (!leading() || (leadership == leadership_ && has_outsiders == has_outsiders_)) return;
   has_outsiders_ = has_outsiders;
-  if (leadership.term != leadership_.term || leadership.config.empty())
-    acks_.tracker.fail_commits();
+  // While a strict leader has no term, its requests wait on. If it is replaced, a member that has passed
+  // them on learns their outcome from the successor, and an error from here would only hide it.
+  const bool has_no_term = leadership.config.empty();
+  if (has_no_term ? !is_strict : leadership.term != awaited_term_) acks_.tracker.fail_commits();
+  if (!has_no_term) awaited_term_ = leadership.term;
   leadership_ = leadership;
   advance_commit_point();
   tell_outcomes();
   show();
+}
+
+void ReplicationDriver::note_leader_commit(const LogMark& commit, TimeMs now) {
+  const bool follows = upstream_.session && upstream_.session->state() == ReplicaSession::State::kFollowing;
+  if (follows) known_commit_.raise(commit.term, commit.offset, now);
 }
 
 void ReplicationDriver::expect_config(const ShardConfig& config) {
@@ -683,6 +693,7 @@ void ReplicationDriver::advance_commit_point() {
 
 void ReplicationDriver::set_commit_point(const CommitPoint& point) {
   acks_.tracker.set_commit_point(point);
+  if (point.majority) known_commit_.raise(lineage_term_, *point.majority, transport_.now());
   events_.committed(point);
 }
 

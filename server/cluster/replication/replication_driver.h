@@ -35,6 +35,7 @@
 #include "membership/election/election_view.h"
 #include "rpc/transport.h"
 #include "server/cluster/replication/ack_tracker.h"
+#include "server/cluster/replication/known_commit.h"
 #include "server/cluster/replication/primary_session.h"
 #include "server/cluster/replication/purger.h"
 #include "server/cluster/replication/replica_session.h"
@@ -171,6 +172,8 @@ class ReplicationDriver final : private CommitListener {
   /// the shard is no member, as after a takeover.
   void set_shard(const NodeId& self, const Promise& promise, const Leadership& leadership,
                  bool has_outsiders);
+  /// ShardGroup::leader_commit().
+  void note_leader_commit(const LogMark& commit, TimeMs now);
   /// The group has decided on this config, and it can't be stored now. If it has a new member, nothing commits
   /// until the next set_shard().
   void expect_config(const ShardConfig& config);
@@ -235,6 +238,7 @@ class ReplicationDriver final : private CommitListener {
       TimeMs equal;  // 0: never
       bool caught_up;
       uint64_t synced;
+      bool is_lagging;  // WitnessFeed::is_lagging()
     };
     std::vector<Replica> replicas;
     ReplicaSession::State link = ReplicaSession::State::kIdle;
@@ -298,6 +302,7 @@ class ReplicationDriver final : private CommitListener {
   TreeSessions rows_;
   Purger purger_;
   ShippingPace pace_;
+  KnownCommit known_commit_{keyspace_, work_};
   std::atomic<bool> has_replicas_{false};
   std::atomic<bool> syncs_log_{false};  // lineage_term_ isn't 0
 
@@ -323,6 +328,7 @@ class ReplicationDriver final : private CommitListener {
   Promise promise_;
   bool is_strict_ = false;  // as stored
   Leadership leadership_;
+  Term awaited_term_ = 0;  // the last in which the log has committed
   bool has_outsiders_ = false;
   WitnessFeed witnesses_;
   std::optional<WitnessLog> witness_log_;  // set if this node is a witness

@@ -11,7 +11,7 @@ uint64_t ReplicationDriver::good_replicas(TimeMs now, uint64_t max_lag_ms) const
   const std::lock_guard lock(shown_mutex_);
   return static_cast<uint64_t>(
       std::count_if(shown_.replicas.begin(), shown_.replicas.end(), [&](const auto& replica) {
-        return replica.following && now < replica.heard + max_lag_ms + 1;
+        return replica.following && !replica.is_lagging && now < replica.heard + max_lag_ms + 1;
       }));
 }
 
@@ -33,6 +33,7 @@ bool ReplicationDriver::counts(const Downstream& replica) const {
 
 LogProgress ReplicationDriver::progress() const {
   LogProgress progress{leading(), leadership_.config.stamp, log().offset(), {}, lineage_term_};
+  if (lineage_term_ != 0) progress.committed = acks_.tracker.commit_point().majority.value_or(0);
   for (const auto& [stream, replica] : replicas_) {
     const PrimarySession& session = *replica.session;
     if (!counts(replica)) continue;
@@ -76,7 +77,8 @@ void ReplicationDriver::show() {
     const PrimarySession& session = *replica.session;
     shown_.replicas.push_back({replica.node, session.state(), session.acknowledged(),
                                session.following(), session.last_heard(), session.proof().at,
-                               replica.has_caught_up(), session.synced()});
+                               replica.has_caught_up(), session.synced(),
+                               witnesses_.is_lagging(replica.node)});
   }
   shown_.link = ReplicaSession::State::kIdle;
   shown_.link_pulled = 0;
@@ -117,7 +119,7 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
                     : shown.state == PrimarySession::State::kWaiting ? Replica::State::kWaiting
                                                                      : Replica::State::kSyncing;
     replica.offset = shown.offset;
-    replica.caught_up = shown.caught_up;
+    replica.caught_up = shown.caught_up && !shown.is_lagging;
     replica.synced = shown.synced;
     replica.lag_ms = now - std::min(now, shown.heard);
     if (shown.equal != 0) replica.equal_ms = now - std::min(now, shown.equal);

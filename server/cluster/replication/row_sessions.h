@@ -121,6 +121,12 @@ class RowSessions {
   virtual std::shared_ptr<RowQuestions> bundle_questions(uint64_t /*offset*/, const SlotRanges&) {
     return nullptr;
   }
+  /// The questions of RowFlow::kDiscard, which first set committed writes aside (rollback_exchange.h).
+  /// The other side has this log up to `common`.
+  virtual std::shared_ptr<RowQuestions> discard_questions(uint64_t /*common*/,
+                                                          const SlotRanges& slots) {
+    return questions(RowFlow::kDiscard, slots);
+  }
   /// The questions of a copy that begins with the transactions from `offset` on (unit_copy.h). Null if
   /// the primary may not know them.
   virtual std::shared_ptr<RowQuestions> unit_questions(

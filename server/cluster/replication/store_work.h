@@ -10,6 +10,7 @@
 #include <functional>
 
 #include "storage/base/status.h"
+#include "storage/engine/engine.h"
 
 namespace syntropy {
 
@@ -26,6 +27,8 @@ class StoreWork {
   virtual void when_durable(std::function<void(const Status&)> done) = 0;
   /// Calls `done` in that way when all that was committed before is synced, whatever appendfsync says.
   virtual void when_synced(std::function<void(const Status&)> done) = 0;
+  /// Engine::disk_activity(), by the time of this work.
+  virtual DiskActivity disk_activity() const = 0;
 };
 
 }  // namespace syntropy

@@ -8,6 +8,7 @@
 #include "merkle/reconciler.h"
 #include "merkle/responder.h"
 #include "server/cluster/replication/bundle_exchange.h"
+#include "server/cluster/replication/rollback_exchange.h"
 #include "server/cluster/replication/unit_copy.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
 #include "storage/log/log_record.h"
@@ -98,6 +99,7 @@ class TreeSessions::Answers final : public RowAnswers {
   const StoreMarks& marks() const override { return marks_; }
   std::string answer(std::string_view request) override {
     if (is_bundle_request(request)) return bundles_.answer(request);
+    if (is_rollback_request(request)) return answer_rollback(sessions_.keyspace_, request);
     if (is_unit_request(request))
       return answer_units(sessions_.keyspace_.engine(), *rows_->frozen().rows.snapshot, request);
     std::string reply = responder_->answer(request);
@@ -147,7 +149,7 @@ std::shared_ptr<RowAnswers> TreeSessions::answers(const RowSender& sender) {
 class TreeSessions::Questions final : public RowQuestions, private DifferenceListener {
  public:
   Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots,
-            BundleQuestions::Listener listener = nullptr)
+            RowListing::Listener listener = nullptr)
       : sessions_(sessions), flow_(flow), listener_(std::move(listener)) {
     options_.slots = slots;
     options_.tagged_fetches = sessions.keyspace_.may_have_parts();
@@ -348,7 +350,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 
   TreeSessions& sessions_;
   const RowFlow flow_;
-  const BundleQuestions::Listener listener_;
+  const RowListing::Listener listener_;
   ReconcileOptions options_;
   HlcStamp purged_ = 0;               // the other side's watermark, in a pull
   SlotRanges foreign_;                // of the other side, in a pull
@@ -373,8 +375,17 @@ std::shared_ptr<RowQuestions> TreeSessions::bundle_questions(uint64_t offset,
                                                              const SlotRanges& slots) {
   if (keyspace_.units().end() <= offset) return nullptr;
   return std::make_shared<BundleQuestions>(
-      keyspace_, offset, [this, slots](BundleQuestions::Listener listener) {
+      keyspace_, offset, [this, slots](RowListing::Listener listener) {
         const RowFlow flow = listener ? RowFlow::kList : RowFlow::kPush;
+        return std::make_shared<Questions>(*this, flow, slots, std::move(listener));
+      });
+}
+
+std::shared_ptr<RowQuestions> TreeSessions::discard_questions(uint64_t common,
+                                                              const SlotRanges& slots) {
+  return std::make_shared<RollbackQuestions>(
+      keyspace_, applier_, common, [this, slots](RowListing::Listener listener) {
+        const RowFlow flow = listener ? RowFlow::kList : RowFlow::kDiscard;
         return std::make_shared<Questions>(*this, flow, slots, std::move(listener));
       });
 }

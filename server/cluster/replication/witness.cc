@@ -21,19 +21,45 @@ void WitnessFeed::set_witnesses(const std::vector<NodeId>& nodes) {
   for (const NodeId& node : nodes) {
     if (witnesses_.try_emplace(node).second) next_deadline_ = 0;
   }
-  if (empty()) next_deadline_ = UINT64_MAX;
+  if (!empty()) return;
+  next_deadline_ = UINT64_MAX;
+  lags_.clear();
 }
 
 void WitnessFeed::forget_acks() {
   for (auto& [node, witness] : witnesses_) witness = {};
   lineage_ = {};
+  lags_.clear();
+}
+
+bool WitnessFeed::is_lagging(const NodeId& replica) const {
+  const auto lag = lags_.find(replica);
+  return lag != lags_.end() && lag->second.is_lagging;
+}
+
+// The time counts from the primary's own sync, so disks that are all slow make no replica lag.
+void WitnessFeed::watch_lags(uint64_t synced, const LogProgress& progress, TimeMs lease_ms,
+                             TimeMs now) {
+  std::erase_if(lags_, [&](const auto& entry) {
+    const FollowerProgress* const follower = progress.find(entry.first);
+    return follower == nullptr || follower->offset >= synced;
+  });
+  for (const FollowerProgress& follower : progress.followers) {
+    if (witnesses_.contains(follower.id) || follower.offset >= synced) continue;
+    Lag& lag = lags_.try_emplace(follower.id, Lag{synced, now}).first->second;
+    if (follower.offset >= lag.offset) {
+      lag = {synced, now, lag.is_lagging && now >= lag.since + lease_ms};
+    } else if (now >= lag.since + 2 * lease_ms && !std::exchange(lag.is_lagging, true)) {
+      grace_until_ = 0;  // the replica has had its time
+    }
+  }
 }
 
 std::optional<uint64_t> WitnessFeed::offset_of_replicas(const LogProgress& progress,
                                                         const Leadership& leadership) const {
   std::optional<uint64_t> offset;
   for (const FollowerProgress& follower : progress.followers) {
-    if (witnesses_.contains(follower.id) || !follower.caught_up ||
+    if (witnesses_.contains(follower.id) || !follower.caught_up || is_lagging(follower.id) ||
         std::ranges::count(leadership.missing, follower.id) != 0) {
       continue;
     }
@@ -48,6 +74,8 @@ std::vector<std::pair<NodeId, std::string>> WitnessFeed::take_marks(const LogPos
                                                                     const Leadership& leadership,
                                                                     TimeMs now) {
   next_deadline_ = now + kMarkRepeatMs;
+  if (const TimeMs lease_ms = leadership.config.lease_ms; synced && lease_ms != 0)
+    watch_lags(*synced, progress, lease_ms, now);
   const std::optional<uint64_t> replicated = offset_of_replicas(progress, leadership);
   if (!replicated && !synced) {
     forget_acks();

@@ -6,6 +6,10 @@
 //   2. Without such a replica, a strict primary marks all that it has synced. Writes then commit with one
 //      copy, and the replica can't be elected until it has caught up. A merging primary marks nothing.
 //
+// A replica is in sync by its progress, not by its answers. It *lags* if it hasn't acknowledged what the
+// primary synced two leases ago, as when its disk hangs or its link is cut. It is in sync again when it holds
+// all that the primary has synced, or is less than one lease behind.
+//
 //   mark := serial:u64 offset:u64 history                          (little-endian; storage/log/lineage.h)
 //   ack  := serial:u64 offset:u64 lineage:20 life:u64 term:u64 recovering:u8
 //
@@ -51,6 +55,8 @@ class WitnessFeed {
                                                          const LogProgress& progress,
                                                          const Leadership& leadership, TimeMs now);
   TimeMs next_deadline() const { return next_deadline_; }
+  /// As of the last take_marks(). False in a shard that merges, or has no witness.
+  bool is_lagging(const NodeId& replica) const;
   /// kCorruption: it is ill-formed.
   Status on_ack(const NodeId& from, std::string_view payload, TimeMs now);
   void add_followers(std::vector<FollowerProgress>* followers) const;
@@ -65,10 +71,19 @@ class WitnessFeed {
     TimeMs heard_at = 0;
   };
 
+  /// The oldest offset that a replica is known to lack.
+  struct Lag {
+    uint64_t offset = 0;
+    TimeMs since = 0;  // the primary had synced it
+    bool is_lagging = false;
+  };
+
+  void watch_lags(uint64_t synced, const LogProgress& progress, TimeMs lease_ms, TimeMs now);
   std::optional<uint64_t> offset_of_replicas(const LogProgress& progress,
                                              const Leadership& leadership) const;
 
   std::map<NodeId, Witness> witnesses_;
+  std::map<NodeId, Lag> lags_;  // of the replicas that are behind
   LineageId lineage_;  // of the marks; none: there are none
   uint64_t serial_ = 0;
   TimeMs grace_until_ = 0;

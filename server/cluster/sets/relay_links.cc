@@ -50,9 +50,10 @@ std::set<StreamId> RelayLinks::guests() const {
 
 bool RelayLinks::review(const Membership& membership) {
   if (!events_.received) return false;
+  // A hollow primary answers its peers, but its disk may hold up its clients for good.
   const auto is_alive = [&](const NodeId& node) {
     return !membership.yields_to_twin() && membership.members().find(node) != nullptr &&
-           membership.liveness(node) == Liveness::kAlive;
+           membership.liveness(node) == Liveness::kAlive && !membership.is_hollow(node);
   };
   for (auto next = links_.begin(); next != links_.end();) {
     const auto& [stream, link] = *next++;

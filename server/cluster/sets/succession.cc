@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include <optional>
 #include <tuple>
 
 #include "membership/base/announced_formats.h"
@@ -12,8 +13,8 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kSuccessionRepeatMs = 1000;  // a message may be lost
-// The engine tries to recover once a second. Replicas whose disks fill up too drop out in this time.
-constexpr TimeMs kFailingDiskWaitMs = 3000;
+
+}  // namespace
 
 NodeId best_successor(const Membership& membership, const LogProgress& progress,
                       const NodeId& wanted) {
@@ -30,8 +31,6 @@ NodeId best_successor(const Membership& membership, const LogProgress& progress,
   }
   return best && !membership.epochs().slots.empty() ? std::get<NodeId>(*best) : NodeId();
 }
-
-}  // namespace
 
 Status Succession::begin(const Membership& membership, const LogProgress& progress,
                          const HandOverRequest& request) {
@@ -78,9 +77,7 @@ Status Succession::on_message(Membership& membership, const NodeId& from,
   return {};
 }
 
-void Succession::review(const Membership& membership, const LogProgress& progress,
-                        const Status& disk) {
-  watch_disk(membership, progress, disk);
+void Succession::review(const Membership& membership, const LogProgress& progress) {
   if (!is_under_way_) return;
   if (membership.primary()) {
     is_under_way_ = false;
@@ -93,17 +90,6 @@ void Succession::review(const Membership& membership, const LogProgress& progres
     if (progress.find(request_.to) == nullptr) is_under_way_ = false;
     send(membership, Word::kBegin);
   }
-}
-
-// The log of this node may end in a write that failed, which no replica will ever get. So it forces.
-void Succession::watch_disk(const Membership& membership, const LogProgress& progress,
-                            const Status& disk) {
-  if (disk.ok() || membership.primary()) return disk_due_at_.reset();
-  const TimeMs now = transport_.now();
-  if (disk_due_at_ && now < *disk_due_at_) return;
-  if (disk_due_at_)
-    (void)begin(membership, progress, {.timeout_ms = kSuccessionRepeatMs, .forces = true});
-  disk_due_at_ = now + kFailingDiskWaitMs;
 }
 
 }  // namespace syntropy

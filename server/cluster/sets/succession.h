@@ -1,5 +1,5 @@
 // Succession: a primary asks one of its replicas for a manual failover (membership/election/election.h).
-// It does so for FAILOVER, before it stops, and when its disk has been failing for a while.
+// It does so for FAILOVER, and before it stops.
 //
 //   message := what:u8         0 begin; 1 begin, and don't wait for the primary; 2 give up
 //
@@ -7,7 +7,6 @@
 #pragma once
 
 #include <atomic>
-#include <optional>
 #include <string_view>
 
 #include "membership/membership.h"
@@ -22,6 +21,11 @@ struct HandOverRequest {
   bool forces = false;       // after the timeout, the replica goes on without the primary
 };
 
+/// The replica that is in sync and should be promoted first, or `wanted` if that is in sync. No node:
+/// there is none.
+NodeId best_successor(const Membership& membership, const LogProgress& progress,
+                      const NodeId& wanted = {});
+
 class Succession {
  public:
   explicit Succession(Transport& transport) : transport_(transport) {}
@@ -35,21 +39,19 @@ class Succession {
 
   /// Of kSuccessionType. kCorruption: it is ill-formed.
   Status on_message(Membership& membership, const NodeId& from, std::string_view payload);
-  /// After each event of the loop. `disk` is the engine's health.
-  void review(const Membership& membership, const LogProgress& progress, const Status& disk);
+  /// After each event of the loop.
+  void review(const Membership& membership, const LogProgress& progress);
 
  private:
   enum class Word : uint8_t { kBegin, kForce, kGiveUp };
 
   void send(const Membership& membership, Word word);
-  void watch_disk(const Membership& membership, const LogProgress& progress, const Status& disk);
 
   Transport& transport_;
   std::atomic<bool> is_under_way_{false};
   HandOverRequest request_;
   TimeMs give_up_at_ = 0;
   TimeMs repeat_at_ = 0;
-  std::optional<TimeMs> disk_due_at_;  // unset: the disk works
 };
 
 }  // namespace syntropy

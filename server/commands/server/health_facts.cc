@@ -31,6 +31,8 @@ void add_store_facts(const ServerContext& server, HealthFacts* facts) {
   facts->store_full = server.evictor->is_full();
   facts->free_bytes = free_disk_bytes(server);
   const EngineStats engine = server.engine.stats();
+  facts->has_damaged_log = engine.has_damaged_log;
+  facts->disk_wait_ms = server.engine.disk_activity().waiting_ms;
   facts->write_stalled = engine.write_stalled;
   facts->store_bytes = engine.disk_bytes;
   const InfoFields more(engine.more.begin(), engine.more.end());
@@ -118,6 +120,7 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
   for (const uint16_t owner : routing.owner) {
     if (owner < facts->members.size()) ++facts->members[owner].slots;
   }
+  facts->rollbacks = server.keyspace.set_aside().rollbacks;
   facts->repaired_rows = replication.mended_rows;
   for (const ReplicationStatus::Replica& replica : replication.replicas) {
     if (replica.equal_ms != UINT64_MAX)

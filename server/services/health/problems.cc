@@ -70,6 +70,20 @@ void ProblemFinder::check_disk() {
     add_own(Severity::kCritical, "sync-failed", "could not sync to disk",
             "Check the disk. The newest writes may not be durable.");
   }
+  if (facts_.disk_hangs()) {
+    add_own(Severity::kCritical, "disk-hung",
+            fmt::format("has waited {} s for its disk to write or sync", facts_.disk_wait_ms / 1000),
+            "Check the disk, and whether its volume is frozen. If a replica can take over, a "
+            "primary steps aside by itself.");
+  }
+  if (facts_.has_damaged_log) {
+    add_own(Severity::kWarning, "log-damaged",
+            "found its write-ahead log damaged at its start, and may have lost synced writes",
+            facts_.members.size() > 1
+                ? "Check the disk. The node gets the writes back from its shard, and doesn't vote "
+                  "until then."
+                : "Check the disk. Restore the newest writes from a backup, if you have one.");
+  }
   if (facts_.snapshot_failed) {
     add_own(Severity::kCritical, "snapshot-failed", "could not make its last snapshot",
             "Look for the reason in its log. Then make a new snapshot.");
@@ -172,7 +186,15 @@ void ProblemFinder::check_replication() {
         fmt::format("{} was last proven equal {} s ago", replica.address, replica.proof_age_s),
         "Check the replica's load. It may be too slow to follow.");
   }
-  if (facts_.set_aside_entries != 0) {
+  if (facts_.rollbacks != 0) {
+    add(Severity::kCritical, "writes-rolled-back", {},
+        fmt::format("A strict shard has lost acknowledged writes. A member that still had them has "
+                    "set them aside (entries: {})",
+                    facts_.rollbacks),
+        "Review them with 'syntropy set-aside', write again what you need, and drop the entries. "
+        "Never start a member from an old copy of its disk: give it an empty folder.");
+  }
+  if (facts_.set_aside_entries > facts_.rollbacks) {
     const Severity usual =
         facts_.set_aside_transactions == 0 ? Severity::kNotice : Severity::kWarning;
     add_own(facts_.set_aside_percent < 50 ? usual : Severity::kCritical, "set-aside",

@@ -52,6 +52,8 @@ struct HealthFacts {
 
   std::string address;     // empty unless this node is in a cluster and knows it
   std::string disk_error;  // not empty: writes are refused
+  uint64_t disk_wait_ms = 0;  // DiskActivity::waiting_ms
+  bool has_damaged_log = false;  // this start has dropped commits that may have been synced
   bool sync_failed = false;
   bool snapshot_failed = false;
   bool write_stalled = false;
@@ -85,10 +87,12 @@ struct HealthFacts {
   bool covered = true;            // Routing::covered
   uint64_t proof_interval_s = 0;  // 0: replicas are not compared
   uint64_t repaired_rows = 0;
+  uint64_t rollbacks = 0;               // entries with committed writes that the shard has lost
   uint64_t set_aside_entries = 0;       // of a primary
   uint64_t set_aside_transactions = 0;  // in those entries
   uint64_t set_aside_percent = 0;       // of their limit
 
+  bool disk_hangs() const { return disk_wait_ms >= 2000; }
   /// Whether the node answers requests for keys.
   bool serving() const { return !loading && !is_joining && !cut_off && covered && has_place; }
 };

@@ -29,6 +29,7 @@ class TestWork final : public StoreWork {
   void when_synced(std::function<void(const Status&)> done) override {
     when_durable(std::move(done));
   }
+  DiskActivity disk_activity() const override { return {}; }
 
   /// No job begins from here on, until release_jobs().
   void hold_jobs() { jobs_held_ = true; }

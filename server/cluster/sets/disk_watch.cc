@@ -1,0 +1,99 @@
+#include "server/cluster/sets/disk_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/cluster/sets/succession.h"
+
+namespace syntropy {
+namespace {
+
+constexpr TimeMs kDiskLookMs = 50;
+// The engine tries to recover once a second. Replicas whose disks fail too drop out in this time.
+constexpr TimeMs kFailingDiskWaitMs = 3000;
+
+// The primaries of three or more shards elect a successor in a shard that merges.
+bool needs_own_majority(const Membership& membership) {
+  return membership.group().is_strict() || membership.slots().owner_count() <= 2;
+}
+
+bool can_be_replaced(const Membership& membership) {
+  if (membership.primary() || membership.epochs().slots.empty()) return false;
+  const KnownShard& shard = membership.group().known();
+  const auto is_in_reach = [&](const NodeId& id) {
+    const KnownShard::Node* const node = shard.find(id);
+    return id != membership.self() && node != nullptr && !node->silent;
+  };
+  const auto may_lead = [&](const KnownShard::Node& node) {
+    const std::optional<MemberView> view = membership.member(node.id);
+    return is_in_reach(node.id) && view && view->replication.complete && !view->role.no_failover;
+  };
+  return std::ranges::any_of(shard.nodes, may_lead) &&
+         (!needs_own_majority(membership) ||
+          membership.group().state().config.has_majority(is_in_reach));
+}
+
+// How many replicas with rows the successor's commits would wait for, with the successor itself.
+size_t replicas_to_probe(const Membership& membership) {
+  if (!membership.group().is_strict()) return 1;
+  const size_t majority = membership.group().state().config.members.size() / 2 + 1;
+  const auto witnesses = static_cast<size_t>(
+      std::ranges::count_if(membership.group().known().nodes, &KnownShard::Node::is_witness));
+  return majority - std::min(witnesses, majority - 1);
+}
+
+}  // namespace
+
+void DiskWatch::measure(const DiskActivity& disk, TimeMs now) {
+  const bool has_synced = std::exchange(syncs_, disk.syncs) != disk.syncs;
+  if (has_synced && disk.last_sync_ms < kSlowMs) behind_ms_ = 0;
+  if (disk.waiting_ms < kSlowMs) return;
+  behind_ms_ += std::min(disk.waiting_ms, now - counted_until_);
+  counted_until_ = now;
+}
+
+bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& disk,
+                            TimeMs node_timeout_ms, TimeMs now) {
+  if (probe_ && probe_->is_met) {
+    const TimeMs took_ms = now - probe_->sent_at;
+    // The answer is seen only at the next look.
+    const TimeMs bound_ms = std::max(disk.waiting_ms, disk.last_sync_ms) / kQuickerFactor + kDiskLookMs;
+    if (!*probe_->is_met || took_ms > bound_ms) behind_ms_ = 0;
+    probe_.reset();
+    if (behind_ms_ >= node_timeout_ms) return true;
+  }
+  if (probe_ || disk.waiting_ms < kSlowMs || !can_be_replaced(membership)) return false;
+  probe_ = Probe{now};
+  replication_.wait_for_syncs(replication_.progress().offset, replicas_to_probe(membership),
+                              now + node_timeout_ms,
+                              [this](bool is_met, uint64_t) { probe_->is_met = is_met; });
+  return false;
+}
+
+void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,
+                     TimeMs node_timeout_ms, TimeMs now) {
+  measure(disk, now);
+  failing_since_ = health.ok() ? std::nullopt : std::optional(failing_since_.value_or(now));
+  const bool is_hung = disk.waiting_ms >= node_timeout_ms;
+  const bool is_slower = is_outpaced(membership, disk, node_timeout_ms, now);
+  const bool is_watching = probe_ || (disk.waiting_ms >= kSlowMs && !membership.primary());
+  look_at_ = is_watching ? now + kDiskLookMs : UINT64_MAX;
+
+  if (membership.is_unfit()) {
+    // No replica has been elected. A primary that can still read is better than none.
+    if (!is_hung && now >= *unfit_at_ + 2 * node_timeout_ms) membership.set_unfit(false, now);
+    return;
+  }
+  const bool is_held_down = unfit_at_ && now < *unfit_at_ + kHoldDownTimeouts * node_timeout_ms;
+  const bool has_failed =
+      failing_since_ && now >= *failing_since_ + std::min(kFailingDiskWaitMs, 2 * node_timeout_ms);
+  const bool is_worse = has_failed || (is_slower && (is_hung || !is_held_down));
+  const bool is_unfit = disk.waiting_ms >= 2 * node_timeout_ms ||
+                        (is_worse && best_successor(membership, replication_.progress()));
+  if (!is_unfit || !can_be_replaced(membership)) return;
+  unfit_at_ = now;
+  behind_ms_ = 0;
+  membership.set_unfit(true, now);
+}
+
+}  // namespace syntropy

@@ -1,0 +1,67 @@
+// DiskWatch: a primary whose disk can't keep up leaves its place to a replica.
+//
+// The loop answers its peers without the disk, so the failure detector sees nothing. The primary judges
+// itself instead, and becomes *unfit* (Membership::set_unfit()) in these cases:
+//
+//   its disk                                                   because
+//   has been slow for a node timeout, and the replicas sync    they would serve much better; if all disks
+//   kQuickerFactor times as fast                               are slow, a failover gains nothing
+//   has not answered one call for two node timeouts            it may be the reason why no replica follows
+//   has been failing for three seconds                         the engine's own recovery has had its time
+//
+// To compare, the primary asks its replicas for a sync whenever a call of its own is slow.
+//
+// Invariants
+//   1. A primary becomes unfit only while the other nodes could replace it without its vote.
+//   2. A disk that is merely slow makes a node unfit at most once in kHoldDownTimeouts node timeouts.
+//
+// Thread safety: the cluster's loop. No clock, no I/O.
+#pragma once
+
+#include <optional>
+
+#include "membership/membership.h"
+#include "server/cluster/replication/replication_driver.h"
+#include "storage/base/status.h"
+#include "storage/engine/engine.h"
+
+namespace syntropy {
+
+class DiskWatch {
+ public:
+  /// A call to the disk is slow from this time on.
+  static constexpr TimeMs kSlowMs = 250;
+  static constexpr TimeMs kQuickerFactor = 4;
+  static constexpr TimeMs kHoldDownTimeouts = 30;
+
+  /// `replication` is stopped before this goes.
+  explicit DiskWatch(ReplicationDriver& replication) : replication_(replication) {}
+
+  /// At each alarm of the loop. `health` is the engine's.
+  void tick(Membership& membership, const DiskActivity& disk, const Status& health,
+            TimeMs node_timeout_ms, TimeMs now);
+  /// UINT64_MAX: the loop's other alarms are enough.
+  TimeMs next_deadline() const { return look_at_; }
+
+ private:
+  /// A request that the replicas sync the log.
+  struct Probe {
+    TimeMs sent_at = 0;
+    std::optional<bool> is_met = {};  // unset: it is under way
+  };
+
+  void measure(const DiskActivity& disk, TimeMs now);
+  bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
+                   TimeMs now);
+
+  ReplicationDriver& replication_;
+  TimeMs look_at_ = UINT64_MAX;
+  uint64_t syncs_ = 0;        // DiskActivity::syncs at the last tick
+  TimeMs counted_until_ = 0;  // in behind_ms_
+  TimeMs behind_ms_ = 0;      // of slow calls, since a quick sync here or a slow one at the replicas
+  std::optional<Probe> probe_;
+  std::optional<TimeMs> failing_since_;
+  std::optional<TimeMs> unfit_at_;  // when the node became unfit last
+};
+
+}  // namespace syntropy
