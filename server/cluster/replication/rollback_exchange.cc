@@ -13,7 +13,7 @@
 namespace syntropy {
 namespace {
 
-constexpr char kRollbackMessage = '\x82';
+constexpr char kRollbackMessage = '\x84';
 // A batch is one entry. It ends with the row that reaches this size.
 constexpr size_t kRollbackBatchBytes = size_t{1} << 20;
 

@@ -10,10 +10,10 @@
 // The replica can't tell which rows the lost writes have changed. So the entries also hold its rows that
 // were changed since at the primary.
 //
-// The messages of phase 2 stand beside those of merkle/reconcile_message.h and bundle_exchange.h:
+// The messages of phase 2 stand beside those of merkle/reconcile_message.h, and 80 to 83 of other phases:
 //
-//   request := 82 rows                 as in an entry
-//   reply   := 82 message:rest         empty: the rows are set aside; else the error
+//   request := 84 rows                 as in an entry
+//   reply   := 84 message:rest         empty: the rows are set aside; else the error
 //
 // Thread safety: one thread at a time, which may wait for the disk.
 #pragma once
