@@ -19,6 +19,7 @@ syntropy_test(
   cluster_scene_tests
   SOURCES
     cluster_node_test.cc
+    faulty_disk_test.cc
     long_write_test.cc
     majority_test.cc
     promotion_clock_test.cc

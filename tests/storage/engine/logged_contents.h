@@ -22,7 +22,7 @@ inline Contents contents_of(Engine& engine, const EngineSnapshot* snapshot = nul
   Contents contents;
   for (auto& [key, value] : scan(engine, {}, {}, snapshot)) {
     EXPECT_TRUE(contents.empty() || contents.rbegin()->first < key);
-    if (key != checkpoint_record_key()) contents[key] = value;
+    if (key != checkpoint_record_key() && key != damaged_logs_record_key()) contents[key] = value;
   }
   return contents;
 }

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "storage/row/local_records.h"
 #include "tests/storage/engine/logged_contents.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/memory_disk.h"
@@ -239,7 +240,45 @@ TEST_F(LoggedEngineTest, CopyOfAHeaderInAValuePromisesNothing) {
   disk_.kill();
   disk_.log().bytes(newest_segment())[0] = '\0';
   ASSERT_TRUE(disk_.open().ok());
-  EXPECT_TRUE(engine().survey().lost_tail);
+  EXPECT_TRUE(engine().survey().damage.ok());
+}
+
+TEST_F(LoggedEngineTest, EveryCutOfSyncedCommitsIsDamageAndEveryCutBehindThemATornWrite) {
+  for (size_t cut = 1; cut < 4 * CommitHeader::kBytes; ++cut) {
+    put_synced(3);
+    const uint64_t unsynced = bytes_logged_by_put("last", "is never synced");
+    disk_.kill();
+    std::string& bytes = disk_.log().bytes(newest_segment());
+    bytes.resize(bytes.size() - cut);
+    ASSERT_TRUE(disk_.open().ok());
+    EXPECT_EQ(engine().stats().has_damaged_log, cut > unsynced) << cut;
+    reopen(1 << 20);
+    EXPECT_FALSE(engine().stats().has_damaged_log) << "the damage is found once";
+  }
+}
+
+TEST_F(LoggedEngineTest, EveryDamagedByteOfTheLastCommitIsFoundWithoutTheSyncedMark) {
+  for (size_t at = 0; at < CommitHeader::kBytes + 8; ++at) {
+    put_synced(1);
+    disk_.kill();
+    disk_.log().remove_mark();
+    disk_.log().bytes(newest_segment())[at] ^= 1;
+    ASSERT_TRUE(disk_.open().ok());
+    EXPECT_EQ(testing::get(engine(), damaged_logs_record_key()), encode_u64(at + 1));
+  }
+}
+
+TEST_F(LoggedEngineTest, MarkOfTheLogBeforeACleanStopIsNoDamage) {
+  put_synced(3);
+  const std::string mark = disk_.log().read_mark();
+  ASSERT_TRUE(engine().close().ok());
+  disk_.kill();
+  disk_.log().write_mark(mark, /*is_durable=*/true);
+  for (int start = 0; start < 8; ++start) {
+    ASSERT_TRUE(disk_.open().ok());
+    EXPECT_FALSE(engine().stats().has_damaged_log);
+    disk_.lose_power();
+  }
 }
 
 // Whether dead rows may go is known only once the store has been read.

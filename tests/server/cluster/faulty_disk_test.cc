@@ -1,0 +1,210 @@
+// A strict set whose disks lose synced writes, hang, or are slow.
+#include "server/cluster/replication/known_commit.h"
+#include "tests/server/cluster/quorum_scene.h"
+
+namespace syntropy::testing {
+namespace {
+
+class FaultyDisk : public QuorumScene {
+ protected:
+  static constexpr TimeMs kForGood = 1'000'000;
+
+  // Node 0 becomes the primary, and node 1 is its first choice.
+  void form_set() {
+    settings_.strict = true;
+    settings_.places[0].priority = 1;
+    settings_.places[1].priority = 2;
+    settings_.declare({"shop", 1, 2}, 3);
+    for (size_t i = 0; i < 3; ++i) {
+      nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, i + 1, watch_));
+      node(i).disk().kill();
+      node(i).disk().options().buffer_bytes = 1 << 20;  // so that the log keeps the last commits
+      node(i).start();
+    }
+    run(15'000);
+    ASSERT_TRUE(at_rest() && all_are_members() && admits(node(0)));
+  }
+  void acknowledge_keys() {
+    for (const std::string& key : keys_) ASSERT_EQ(set_nx(node(0), key), Reply::kAbsent);
+  }
+  // Of a node that is down: its log is damaged from the commit of the key on.
+  size_t place_of(size_t index, const std::string& key) {
+    const size_t at = last_segment(index).rfind(row_key_of(key));
+    EXPECT_NE(at, std::string::npos);
+    return at;
+  }
+  std::string& last_segment(size_t index) {
+    MemorySegments& log = node(index).disk().log();
+    return log.bytes(log.list()->back());
+  }
+  // Node 2 lacks the keys, and all nodes are down.
+  void acknowledge_without_node_2() {
+    form_set();
+    node(2).kill();
+    acknowledge_keys();
+    node(0).kill();
+    node(1).kill();
+  }
+  void expect_no_primary_until_node_0_returns() {
+    node(1).start();
+    node(2).start();
+    EXPECT_FALSE(run_until([&] { return admits(node(1)) || admits(node(2)); }, kFailoverMs));
+    node(0).start();
+    expect_keys(keys_.size());
+  }
+  void expect_keys(size_t count) {
+    ASSERT_TRUE(run_until([&] { return primary() && at_rest() && all_are_members(); }, kFailoverMs));
+    for (size_t i = 0; i < count; ++i) EXPECT_EQ(get(*primary(), keys_[i]), Reply::kPresent) << i;
+  }
+  SimNode* primary() {
+    const auto found = std::ranges::find_if(nodes_, [&](const auto& one) { return admits(*one); });
+    return found == nodes_.end() ? nullptr : found->get();
+  }
+  // Writes at whichever node admits it, one after the other. Returns how many were acknowledged.
+  size_t write_for(TimeMs span_ms) {
+    size_t acknowledged = 0;
+    for (const TimeMs end = network_.now() + span_ms; network_.now() < end; run(10)) {
+      SimNode* const at = primary();
+      acknowledged += at && set_nx(*at, "w" + std::to_string(++writes_)) == Reply::kAbsent;
+    }
+    return acknowledged;
+  }
+  // `holder` and `restored` acknowledge the keys. Then `restored` gets its disk of before.
+  void roll_back(size_t holder, size_t restored) {
+    form_set();
+    std::unique_ptr<MemoryDisk> copy = node(restored).copy_disk();
+    node(2).kill();
+    acknowledge_keys();
+    run(4 * KnownCommit::kStoreIntervalMs);
+    node(0).kill();
+    node(1).kill();
+    node(restored).replace_disk(std::move(copy));
+    node(restored).start();
+    node(2).start();
+    ASSERT_TRUE(run_until([&] { return primary() != nullptr; }, kFailoverMs));
+    ASSERT_EQ(get(*primary(), keys_.front()), Reply::kAbsent);
+    node(holder).start();
+    run(kFailoverMs);
+  }
+  void expect_keys_set_aside() {
+    ASSERT_TRUE(at_rest() && all_are_members());
+    for (const auto& one : nodes_) {
+      const std::vector<SetAsideEntry> entries = one->set_aside();
+      ASSERT_EQ(entries.size(), 1U) << one->name();
+      EXPECT_EQ(entries.front().rows.size(), keys_.size());
+      EXPECT_EQ(one->keyspace().set_aside().rollbacks, 1U);
+      EXPECT_FALSE(has_row(*one, keys_.front()));
+    }
+  }
+
+  const std::vector<std::string> keys_ = keys_in(SlotRanges::all(), 8);
+  size_t writes_ = 0;
+};
+
+TEST_F(FaultyDisk, ASalvagedMemberDoesNotVote) {
+  acknowledge_without_node_2();
+  last_segment(1)[place_of(1, keys_[3])] ^= 1;
+  node(1).disk().options().on_damage = LogDamagePolicy::kKeepPrefix;
+  expect_no_primary_until_node_0_returns();
+}
+
+TEST_F(FaultyDisk, AMemberWithABitFlippedInItsLastCommitDoesNotVote) {
+  acknowledge_without_node_2();
+  last_segment(1).back() ^= 1;
+  expect_no_primary_until_node_0_returns();
+}
+
+TEST_F(FaultyDisk, AMemberWhoseLogIsCutShortDoesNotVoteAfterAnotherRestartEither) {
+  acknowledge_without_node_2();
+  last_segment(1).resize(place_of(1, keys_[3]));
+  ASSERT_TRUE(node(1).disk().open().ok());
+  node(1).disk().lose_power();
+  expect_no_primary_until_node_0_returns();
+}
+
+TEST_F(FaultyDisk, AMemberWithATornWriteVotes) {
+  acknowledge_without_node_2();
+  last_segment(1).append("Ltorn");
+  node(1).start();
+  node(2).start();
+  expect_keys(keys_.size());
+}
+
+TEST_F(FaultyDisk, OfTwoDamagedLogsTheLongerOneWinsAgainstAStaleOne) {
+  acknowledge_without_node_2();
+  last_segment(0).resize(place_of(0, keys_[3]));
+  last_segment(1).resize(place_of(1, keys_[6]));
+  for (const auto& one : nodes_) one->start();
+  expect_keys(6);
+}
+
+TEST_F(FaultyDisk, AFormerPrimarySetsAsideWhatAnOldCopyHasRolledBack) {
+  roll_back(/*holder=*/0, /*restored=*/1);
+  expect_keys_set_aside();
+}
+
+TEST_F(FaultyDisk, AReplicaSetsAsideWhatAnOldCopyHasRolledBack) {
+  roll_back(/*holder=*/1, /*restored=*/0);
+  expect_keys_set_aside();
+}
+
+TEST_F(FaultyDisk, AWriteThatWasNeverCommittedIsNotSetAside) {
+  form_set();
+  acknowledge_keys();
+  run(100);
+  cut_off(0);
+  ASSERT_EQ(set_nx(node(0), "lost"), Reply::kFailed);
+  ASSERT_NE(await_heir(1, 2), nullptr);
+  heal(0);
+  run(kFailoverMs);
+  EXPECT_FALSE(has_row(node(0), "lost"));
+  EXPECT_TRUE(node(0).set_aside().empty());
+}
+
+TEST_F(FaultyDisk, APrimaryWhoseSyncHangsIsReplaced) {
+  form_set();
+  node(0).work().set_sync_delay(kForGood);
+  write_for(2 * settings_.node_timeout);
+  EXPECT_GT(write_for(100), 0U);
+  EXPECT_NE(primary(), &node(0));
+}
+
+TEST_F(FaultyDisk, ASlowPrimaryHandsOverToQuickReplicas) {
+  form_set();
+  node(0).work().set_sync_delay(settings_.node_timeout / 2);
+  write_for(3 * settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
+  EXPECT_NE(primary(), &node(0));
+}
+
+TEST_F(FaultyDisk, ThePrimaryStaysIfAllDisksAreSlow) {
+  form_set();
+  const Term term = node(0).membership().group().state().promised;
+  for (const auto& one : nodes_) one->work().set_sync_delay(300);
+  EXPECT_GT(write_for(kFailoverMs), 10U);
+  EXPECT_EQ(node(0).membership().group().state().promised, term);
+}
+
+TEST_F(FaultyDisk, PrimaryAndWitnessGoOnWithoutAReplicaWhoseSyncHangs) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  node(1).work().set_sync_delay(kForGood);
+  write_for(settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
+  EXPECT_EQ(node(0).cluster().good_replicas(kForGood), 0U) << "min-replicas-to-write";
+}
+
+TEST_F(FaultyDisk, PrimaryAndWitnessGoOnWhileOnlyTheLinkToTheReplicaIsCut) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  cut(0, 1);
+  write_for(settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
+  heal(1);
+  run(kFailoverMs);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  EXPECT_TRUE(has_durable(node(1), key_)) << "the replica is in sync again";
+}
+
+}  // namespace
+}  // namespace syntropy::testing
