@@ -545,7 +545,7 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   constexpr KeySet kStored = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kSlots,
                               EntryKey::kForgotten, EntryKey::kJoined, EntryKey::kPlace};
   constexpr KeySet kRouting = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kReplication,
-                               EntryKey::kPlace};
+                               EntryKey::kPlace, EntryKey::kDiskFull};
   if (change.keys.intersects(kStored)) ready_.store = true;
   if (change.keys.intersects(kRouting)) ready_.routing_changed = election_due_ = true;
   constexpr KeySet kFormats = {EntryKey::kSoftware, EntryKey::kClock};

@@ -148,6 +148,8 @@ class Membership final : private Roster, private ElectionView {
   void set_host(const std::string& host, TimeMs now);
   /// PlaceFact::seed.
   void set_seed(uint64_t seed, TimeMs now);
+  /// Whether this node's disk is down to its reserve. It has no effect while the node is_listening().
+  void set_disk_full(bool is_full, TimeMs now);
   /// This node's own copy; whether a primary's is complete is known here.
   void set_replication(const OwnReplication& replication, TimeMs now);
   /// Whether this primary leaves its place to a replica because its disk is unfit. It is then hollow
@@ -217,6 +219,8 @@ class Membership final : private Roster, private ElectionView {
   const ShardProgress& progress() const { return progress_; }
   /// The defaults if the node is unknown.
   PlaceFact place_of(const NodeId& node) const;
+  /// What the node has told by set_disk_full(). False if the node is unknown.
+  bool is_disk_full(const NodeId& node) const;
   /// Whether this node still listens after its start (joining.h).
   bool is_listening() const { return joining_.listening(); }
   /// SlotCustodian::is_settled().

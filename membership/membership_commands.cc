@@ -188,6 +188,17 @@ void Membership::set_seed(uint64_t seed, TimeMs now) {
   pump(now);
 }
 
+void Membership::set_disk_full(bool is_full, TimeMs now) {
+  if (joining_.listening()) return;
+  if (is_full != is_disk_full(self_)) tell(EntryKey::kDiskFull, std::string(1, is_full ? 1 : 0), now);
+  ready_.routing_changed = true;
+}
+
+bool Membership::is_disk_full(const NodeId& node) const {
+  const MemberRecordPtr* const record = members().find(node);
+  return record != nullptr && (*record)->value(EntryKey::kDiskFull) == "\1";
+}
+
 void Membership::tell_place(TimeMs now) { tell(EntryKey::kPlace, encode(place_of(self_)), now); }
 
 ReplicationFact Membership::own_replication_fact() const {

@@ -45,6 +45,7 @@ enum class EntryKey : uint8_t {
   kJoined = 11,      // stamp of when it last joined: undoes a kForgotten with a lower one
   kClock = 12,       // what the stamps of its rows don't exceed
   kPlace = 13,  // zone, priority, seed and further ports
+  kDiskFull = 14,  // one byte, 1 while its disk is down to its reserve and else 0; absent until then
 };
 
 struct Entry {

@@ -49,6 +49,23 @@ void add_zones(const Membership& membership, Quorum* quorum) {
   }
 }
 
+// A witness keeps no rows, and this node's own disk has a rule of its own.
+void add_room(const Membership& membership, Quorum* quorum) {
+  const Leadership& leadership = membership.group().leadership();
+  const auto has_room = [&](const NodeId& node) {
+    return node == membership.self() || !membership.is_disk_full(node) ||
+           membership.place_of(node).is_witness;
+  };
+  const auto follows = [&](const NodeId& node) {
+    return std::ranges::count(leadership.missing, node) == 0;
+  };
+  const ShardConfig& config = leadership.config;
+  quorum->all_have_room = config.empty() || config.has_all(has_room);
+  quorum->majority_has_room =
+      !config.has_majority(follows) ||
+      config.has_majority([&](const NodeId& node) { return follows(node) && has_room(node); });
+}
+
 }  // namespace
 
 ShardPlaces shard_places(const Membership& membership) {
@@ -90,6 +107,7 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
     node.place = membership.place_of(member->id);
     node.is_complete =
         fact_or_default<ReplicationFact>(member->value(EntryKey::kReplication)).complete;
+    node.is_disk_full = membership.is_disk_full(member->id);
     node.failed = membership.liveness(member->id) == Liveness::kFailed;
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (role.ok()) node.primary = role->primary;
@@ -112,6 +130,7 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
   routing->held = held;
   routing->quorum = std::move(quorum);
   add_zones(membership, &routing->quorum);
+  add_room(membership, &routing->quorum);
   routing->is_set = options.is_set;
   return routing;
 }

@@ -42,11 +42,18 @@ struct Quorum {
   Consistency mode = Consistency::kMerge;  // Leadership::mode
   std::string obstacle = {};               // Leadership::obstacle
   State zones = State::kMet;  // `majority`, and a node in another zone follows
+  bool majority_has_room = true;  // false: each majority that follows has a replica with a full disk
+  bool all_have_room = true;      // no replica among the members has a full disk
 
   bool is_strict() const { return mode == Consistency::kStrict; }
   /// The level that a client gets which asks for `acks`.
   WriteAcks level_for(WriteAcks acks) const {
     return acks == WriteAcks::kOne && mode != Consistency::kMerge ? WriteAcks::kMajority : acks;
+  }
+  /// Whether the replicas that a write with `acks` needs have room for more data.
+  bool has_room_for(WriteAcks acks) const {
+    if (all_have_room || level_for(acks) == WriteAcks::kOne) return true;
+    return acks != WriteAcks::kAll && majority_has_room;
   }
   /// `has_lease`: ClusterGate::has_lease().
   State state_for(WriteAcks acks, bool writes, bool has_lease = true) const {
@@ -78,6 +85,7 @@ struct Routing {
     std::string hostname = {};  // set only if clients are to be told it in place of `host`
     PlaceFact place = {};
     bool is_complete = true;  // ReplicationFact::complete
+    bool is_disk_full = false;  // Membership::is_disk_full()
 
     /// "host:port" for a client. `uses_tls` as in port_for().
     std::string endpoint(std::optional<bool> uses_tls) const {

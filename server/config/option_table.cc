@@ -281,7 +281,7 @@ void add_memory(TableBuilder& table) {
   table.add(
       "write-buffer-size", kAtStart,
       "Size of a write buffer; up to three exist at a time. auto is a share of maxmemory, within "
-      "4mb..512mb.",
+      "4mb..512mb, and less on a small volume.",
       memory_or_auto_option(SYNTROPY_FIELD(OptionalSize, storage.write_buffer_size), kMiB, kGiB));
 }
 
@@ -366,6 +366,13 @@ void add_files(TableBuilder& table) {
       "snapshots-to-keep", kChangeable,
       "Number of snapshots kept after SAVE or BGSAVE; 0 keeps all.",
       integer_option(SYNTROPY_FIELD(std::int64_t, storage.snapshots_to_keep), "count", 0, kMaxInt));
+  using OptionalSize = std::optional<std::uint64_t>;
+  table.add(
+      "disk-reserve", kChangeable,
+      "Free space that is kept for deletions, compactions and restarts. Writes that add data are "
+      "refused before it is touched. auto goes by the sizes of the volume and the store; 0 keeps "
+      "none.",
+      memory_or_auto_option(SYNTROPY_FIELD(OptionalSize, storage.disk_reserve), 0, kMaxBytes));
 }
 
 void add_command_logs(TableBuilder& table) {

@@ -6,6 +6,7 @@
 #include "server/execution/access_checks.h"
 #include "server/proxy/proxy_plan.h"
 #include "server/services/scripts/scripting.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -46,7 +47,8 @@ void add_scripts(const ServerContext& server, const Client& client, Request& req
     const ScriptWrites writes = script_writes(server, spec, args);
     request.writes |= writes == ScriptWrites::kDeclared;
     request.may_write |= writes != ScriptWrites::kNever;
-    request.needs_room |= server.evictor->is_over_limit() && script_needs_room(server, spec, args);
+    const bool may_lack_room = server.evictor->is_over_limit() || server.disk->is_near();
+    request.needs_room |= may_lack_room && script_needs_room(server, spec, args);
   });
 }
 
@@ -68,6 +70,16 @@ bool look_up_keys(const Client& client, Request& request, ReadTier tier, Turn& t
   return outcome != RunOutcome::kMissed;
 }
 
+// The arguments stand for what a request adds. Returns 0 if it adds nothing.
+uint64_t added_bytes(const Request& request, const Client& client) {
+  uint64_t bytes = 0;
+  if (!request.needs_room && !(request.runs_scripts && request.may_write)) return bytes;
+  for_each_command(request, client, [&](const CommandSpec&, const auto& args) {
+    for (const std::string_view arg : args) bytes += arg.size();
+  });
+  return bytes;
+}
+
 NodeState state_in_turn(const ServerContext& server, const Client& client, const Request& request,
                         Turn& turn) {
   NodeState node = node_state(server, turn.config, request, turn.now_ms);
@@ -87,6 +99,7 @@ NodeState state_in_turn(const ServerContext& server, const Client& client, const
     node.may_gain_room = server.evictor->has_candidates() || turn.tick.has_writes();
     node.is_full = server.evictor->is_full();
   }
+  node.is_disk_full = server.disk->is_near() && server.disk->refuses(added_bytes(request, client));
   return node;
 }
 
@@ -128,6 +141,9 @@ Admission admit_now(const ServerContext& server, Client& client, Request& reques
   Admission admission = admit(request, client, node);
   if (admission.action == Action::kLookUp && look_up_keys(client, request, tier, turn)) {
     admission = admit(request, client, node);
+  }
+  if (admission.action == Action::kRun && server.disk->is_near()) {
+    if (const uint64_t bytes = added_bytes(request, client); bytes != 0) server.disk->charge(bytes);
   }
   if (admission.refusal == RefusalCode::kNoPermission) log_denial(server, client, request.denial);
   if (admission.refusal != RefusalCode::kNone || admission.redirect) {

@@ -4,6 +4,7 @@
 
 #include "server/commands/common/key_events.h"
 #include "server/services/clients/key_watch.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
 
 namespace syntropy {
@@ -36,7 +37,7 @@ std::optional<Answer> SeriesRunner::run(Session& session, const Request& request
 // happens between two of them.
 bool SeriesRunner::may_begin(const Client& client, const Request& request, const Turn& turn) const {
   return client.reply_mode == Client::ReplyMode::kOn && client.asking == 0 && client.caching == 0 &&
-         !client.proxied && !server_.evictor->is_over_limit() &&
+         !client.proxied && !server_.evictor->is_over_limit() && !server_.disk->is_low() &&
          !is_lfu(turn.config.eviction.policy) && !turn.tick.wants_events() &&
          !server_.watch->waiters().awaits(request.args[1]);
 }

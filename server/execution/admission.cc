@@ -120,6 +120,15 @@ RefusalCode check_write(const NodeState& node) {
   return node.lacks_replicas ? RefusalCode::kNoReplicas : RefusalCode::kNone;
 }
 
+RefusalCode check_room(const Client& client, const NodeState& node) {
+  if (node.is_full) return RefusalCode::kStoreFull;
+  if (node.is_disk_full) return RefusalCode::kDiskFull;
+  // Replicas whose disks overflow would take the quorum from reads and deletions too.
+  const bool has_room = node.routing == nullptr || node.routing->quorum.has_room_for(
+                                                       client.write_acks.value_or(node.write_acks));
+  return has_room ? RefusalCode::kNone : RefusalCode::kReplicaDisksFull;
+}
+
 bool is_routed(const Request& request, const Client& client) {
   // What a client of the proxy queues is routed with its EXEC.
   if (client.proxied && client.transaction.is_queueing() && !request.is_exec()) return false;
@@ -154,7 +163,8 @@ bool is_routed(const Request& request, const Client& client) {
       (needs_room || (request.runs_scripts && request.may_write))) {
     return {Action::kWaitForRoom};
   }
-  if (node.is_full && needs_room) return {Action::kRefuse, RefusalCode::kStoreFull};
+  const RefusalCode no_room = needs_room ? check_room(client, node) : RefusalCode::kNone;
+  if (no_room != RefusalCode::kNone) return {Action::kRefuse, no_room};
   if (is_queued) return {Action::kQueue};
   if (is_paused(request, node.pause)) return {Action::kWaitForPause};
   return check_quorum(request, client, node);

@@ -10,7 +10,7 @@
 //   2. load         there are too many clients, or a long script has the keyspace
 //   3. the cluster  whose slot it is, and whether this node may serve (server/cluster/redirect.h)
 //   4. the node     it follows a redis-server or joins sites, its disk has failed, it lacks replicas
-//   5. room         the stored data are over their limit
+//   5. room         the stored data are over their limit, or disks are down to their reserve
 //   6. MULTI        the command is queued
 //   7. pauses       CLIENT PAUSE, and the pause of a manual failover
 //   8. the quorum   enough members of the shard follow for the client's write-acks
@@ -53,9 +53,12 @@ enum class RefusalCode : uint8_t {
   kNoReplicas,
   kNoQuorum,
   kStoreFull,
+  kDiskFull,
+  kReplicaDisksFull,
 };
 
-/// A call of the embedded node has no command. It sets only `flags`, `writes`, `may_write` and `keys`.
+/// A call of the embedded node has no command. It sets only `flags`, `writes`, `may_write`,
+/// `needs_room` and `keys`.
 struct Request {
   std::span<const std::string_view> args = {};
   /// Of the subcommand if that is known, else of the command. Null if the command is unknown.
@@ -104,6 +107,7 @@ struct NodeState {
 
   bool may_gain_room = false;  // the data are over their limit, and a round of eviction may help
   bool is_full = false;        // the data are over their limit, and nothing can be evicted
+  bool is_disk_full = false;   // DiskReserve::refuses() the request
   Pause pause = Pause::kNone;
 };
 
@@ -134,6 +138,8 @@ Admission admit(const Request& request, const Client& client, const NodeState& n
 RefusalCode check_client(const Request& request, const Client& client);
 /// Whether the node takes writes: kNone, kReadOnly, kDiskFailed or kNoReplicas.
 RefusalCode check_write(const NodeState& node);
+/// Whether the node takes a write that adds data: kNone, kStoreFull, kDiskFull or kReplicaDisksFull.
+RefusalCode check_room(const Client& client, const NodeState& node);
 /// Whether admit() looks at the cluster's part of the NodeState for this request.
 bool is_routed(const Request& request, const Client& client);
 /// Whether the request needs the shard's quorum, if its client's level is `acks`.

@@ -10,6 +10,7 @@
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
 #include "server/services/stats/traffic.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/services/upkeep/store_rewriter.h"
 #include "storage/base/clock.h"
@@ -64,6 +65,8 @@ std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& c
 std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock) {
   return std::make_shared<StoreRewriter>(engine, clock);
 }
+
+std::shared_ptr<DiskReserve> make_disk_reserve() { return std::make_shared<DiskReserve>(); }
 
 std::shared_ptr<Traffic> make_traffic() { return std::make_shared<Traffic>(); }
 

@@ -20,6 +20,7 @@ namespace syntropy {
 class AccessControl;
 class Clock;
 class ConfigStore;
+class DiskReserve;
 class Durability;
 class ProxyPool;
 class PubSub;
@@ -82,6 +83,8 @@ std::shared_ptr<Scripting> make_scripting();
 /// Without a limit (server/services/upkeep/evictor.h).
 std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace, ConfigStore& config, Clock& clock,
                                       Durability& durability, LatencyMonitor& latency);
+/// Without a limit (server/services/upkeep/disk_reserve.h).
+std::shared_ptr<DiskReserve> make_disk_reserve();
 /// See server/services/upkeep/store_rewriter.h.
 std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock);
 
@@ -162,6 +165,8 @@ struct ServerContext {
   /// Never null.
   std::shared_ptr<Evictor> evictor = make_evictor(keyspace, config, clock, durability, latency);
   /// Never null.
+  std::shared_ptr<DiskReserve> disk = make_disk_reserve();
+  /// Never null.
   std::shared_ptr<StoreRewriter> rewriter = make_store_rewriter(engine, clock);
   /// Never null.
   std::shared_ptr<HealthBoard> health = make_health_board();
@@ -171,6 +176,8 @@ struct ServerContext {
   ContextAtomic<bool> expires_actively = true;
   /// The node is about to stop, and takes no new work.
   ContextAtomic<bool> is_draining = false;
+  /// This site has lost deletions under an older version (server/sites/lost_deletions.h).
+  ContextAtomic<bool> has_lost_deletions = false;
   /// Unix time at which the first of its certificates expires. 0: it has none.
   ContextAtomic<int64_t> certificates_expire_s = 0;
 

@@ -211,7 +211,10 @@ Status Node::write(const WriteBatch& batch) {
                                     [](const auto& change) { return change.ttl.count() < 0; });
   if (negative) return Status::invalid_argument("the time to live is negative");
   std::vector<std::string_view> keys;
+  uint64_t added_bytes = 0;
   for (const WriteBatch::Change& change : batch.changes_) {
+    if (change.value)
+      added_bytes += 1 + change.key.size() + change.element.size() + change.value->size();
     if (change.of == WriteBatch::Of::kScore && change.value && !is_score(*change.value))
       return Status::invalid_argument("a score is NaN");
     keys.push_back(change.key);
@@ -221,7 +224,7 @@ Status Node::write(const WriteBatch& batch) {
     for (const WriteBatch::Change& change : batch.changes_) steps.push_back(State::step_of(change));
     return state_->commands.write(steps);
   }
-  return state_->commit(keys, [&](Tick& tick) {
+  const auto apply = [&](Tick& tick) {
     for (const WriteBatch::Change& change : batch.changes_) {
       using Of = WriteBatch::Of;
       if (change.of == Of::kFront || change.of == Of::kBack) {
@@ -243,7 +246,8 @@ Status Node::write(const WriteBatch& batch) {
       }
     }
     return Status();
-  });
+  };
+  return state_->commit(keys, apply, added_bytes);
 }
 
 template <class Read>
@@ -362,11 +366,12 @@ Result<bool> Node::observe(std::string_view key, std::string_view element) {
   if (!state_) return closed();
   if (state_->forwards_write(key)) return state_->commands.flag({"PFADD", key, element});
   Result<bool> changed = false;
-  const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
+  const auto add = [&](Tick& tick) {
     if (StringReader(tick, kDatabase, key).is_other_type()) return other_type(RowKind::kString);
     changed = observe_elements(tick, kDatabase, key, {&element, 1});
     return changed.status();
-  });
+  };
+  const Status done = state_->commit(std::array{key}, add, 1 + key.size());
   return done.ok() ? changed : done;
 }
 

@@ -12,6 +12,7 @@
 #include "server/node/embedded/forwarded_calls.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/types.h"
 
@@ -84,14 +85,17 @@ struct Node::State {
   static ForwardedCalls::Step step_of(const WriteBatch::Change& change);
 
   /// Why a request for these keys isn't served. A call doesn't wait for a slot or a pause.
+  /// `added_bytes` is about what the call adds to the store; 0 if it adds nothing.
   template <class Keys>
-  Status refusal(Tick& tick, const Keys& keys, bool writes) {
+  Status refusal(Tick& tick, const Keys& keys, bool writes, uint64_t added_bytes = 0) {
     const ServerContext& context = server->context();
     const std::shared_ptr<const Config> config = context.config.current();
     const uint64_t now_ms = context.clock.wall_ms();
     const bool changes = writes && !std::empty(keys);
     Request request{.flags = kReadOnly, .writes = changes, .may_write = changes};
+    request.needs_room = added_bytes != 0;
     NodeState node = node_state(context, *config, request, now_ms);
+    node.is_disk_full = context.disk->refuses(added_bytes);
     if (node.upstream != NodeState::Upstream::kNone && writes) return embedded::follows_redis();
     std::shared_ptr<const Routing> routing;
     if (node.in_cluster) {
@@ -106,12 +110,18 @@ struct Node::State {
       if (!tick.error().ok()) return tick.error();
       admission = admit(request, client, node);
     }
-    if (admission.refusal == RefusalCode::kNone && !admission.redirect) return Status();
+    if (admission.refusal == RefusalCode::kNone && !admission.redirect) {
+      if (request.needs_room && context.disk->is_near()) context.disk->charge(added_bytes);
+      return Status();
+    }
     if (node.is_joining)
       return Status::unavailable("this site has yet to copy its peer: call sync()");
     if (admission.refusal == RefusalCode::kLoading) return embedded::follows_redis();
     if (admission.refusal == RefusalCode::kDiskFailed) return node.disk;
-    return Status::unavailable(admission_error(admission, request, node));
+    const bool lacks_room = admission.refusal == RefusalCode::kDiskFull ||
+                            admission.refusal == RefusalCode::kReplicaDisksFull;
+    return {lacks_room ? StatusCode::kNoSpace : StatusCode::kUnavailable,
+            admission_error(admission, request, node)};
   }
 
   /// Waits while the shard's quorum for a request with these keys is awaited.
@@ -124,11 +134,12 @@ struct Node::State {
   }
 
   /// Admits and runs `write`, and waits until it is as durable, on as many nodes, as is promised.
+  /// `added_bytes` as in refusal().
   template <class Keys, class Write>
-  Status commit(const Keys& keys, const Write& write) {
+  Status commit(const Keys& keys, const Write& write, uint64_t added_bytes = 0) {
     const ServerContext& context = server->context();
     const auto admitted = [&](Tick& tick) {
-      const Status refused = refusal(tick, keys, /*writes=*/true);
+      const Status refused = refusal(tick, keys, /*writes=*/true, added_bytes);
       Status written = refused.ok() ? write(tick) : refused;
       if (written.ok() && std::size(keys) > 1 && tick.wants_units()) {
         Unit unit{tick.now_ms()};

@@ -32,15 +32,16 @@ StreamReader::EntryVisitor collect_into(Entries* entries) {
 }  // namespace
 
 template <class T, class Change>
-Result<T> Node::change_stream(std::string_view key, const Change& change) {
+Result<T> Node::change_stream(std::string_view key, const Change& change, uint64_t added_bytes) {
   if (!state_) return embedded::closed();
   Result<T> result = T();
-  const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
+  const auto apply = [&](Tick& tick) {
     Stream stream(tick, embedded::kDatabase, key);
     if (stream.is_other_type()) return embedded::other_type(RowKind::kStream);
     result = change(stream, tick.now_ms());
     return result.status();
-  });
+  };
+  const Status done = state_->commit(std::array{key}, apply, added_bytes);
   if (!done.ok()) return done;
   return result;
 }
@@ -51,15 +52,19 @@ Result<std::string> Node::add_entry(std::string_view key, const StreamEntry::Fie
   if (state_ && state_->forwards_write(key))
     return state_->commands.add_entry(key, fields, max_length);
   std::vector<std::string_view> texts;
-  for (const auto& [name, value] : fields) texts.insert(texts.end(), {name, value});
-  return change_stream<std::string>(
-      key, [&](Stream& stream, uint64_t now_ms) -> Result<std::string> {
-        const std::optional<EntryId> id = stream.automatic_id(stream.last_id(), now_ms);
-        if (!id) return Status::invalid_argument("the stream has the last possible id");
-        stream.add(*id, texts);
-        stream.trim({max_length});
-        return id->text();
-      });
+  uint64_t added_bytes = 1 + key.size();
+  for (const auto& [name, value] : fields) {
+    texts.insert(texts.end(), {name, value});
+    added_bytes += name.size() + value.size();
+  }
+  const auto add = [&](Stream& stream, uint64_t now_ms) -> Result<std::string> {
+    const std::optional<EntryId> id = stream.automatic_id(stream.last_id(), now_ms);
+    if (!id) return Status::invalid_argument("the stream has the last possible id");
+    stream.add(*id, texts);
+    stream.trim({max_length});
+    return id->text();
+  };
+  return change_stream<std::string>(key, add, added_bytes);
 }
 
 Result<bool> Node::erase_entry(std::string_view key, std::string_view id) {
@@ -89,13 +94,14 @@ Result<bool> Node::create_group(std::string_view key, std::string_view group,
                                 std::string_view after) {
   if (state_ && state_->forwards_write(key))
     return state_->commands.create_group(key, group, after);
-  return change_stream<bool>(key, [&](Stream& stream, uint64_t) -> Result<bool> {
+  const auto create = [&](Stream& stream, uint64_t) -> Result<bool> {
     const Result<EntryId> id = after == "$" ? stream.last_id() : stream_id_of(after);
     if (!id.ok()) return id.status();
     if (stream.group(group)) return false;
     stream.set_group(group, *id, kUnknownReads);
     return true;
-  });
+  };
+  return change_stream<bool>(key, create, 1 + key.size() + group.size());
 }
 
 Result<Entries> Node::read_group(std::string_view key, std::string_view group,

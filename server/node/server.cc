@@ -10,6 +10,8 @@
 #include <thread>
 
 #include "rpc/crypto.h"
+#include "server/cluster/announce_disk.h"
+#include "server/cluster/open_store.h"
 #include "server/commands/table.h"
 #include "server/config/options.h"
 #include "server/execution/execution.h"
@@ -24,12 +26,12 @@
 #include "server/services/stats/traffic.h"
 #include "server/services/upkeep/background_pace.h"
 #include "server/services/upkeep/evictor.h"
+#include "server/sites/lost_deletions.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
-#include "storage/merge/log_applier.h"
 #include "storage/upkeep/active_expiry.h"
 
 namespace syntropy {
@@ -95,7 +97,6 @@ RocksOptions rocks_options(const StorageConfig& storage) {
   options.dir = storage.dir;
   const StoreMemory memory = storage.memory();
   options.block_cache_bytes = memory.block_cache;
-  options.write_buffer_bytes = memory.write_buffer;
   options.max_background_jobs = static_cast<uint32_t>(storage.max_background_jobs);
   options.compression = compression_name(storage.compression);
   options.bottommost_compression = compression_name(storage.effective_bottommost_compression());
@@ -166,6 +167,7 @@ Result<std::unique_ptr<Server>> Server::open(const Config& config, const std::st
   const Status opened = server->open_store();
   if (!opened.ok()) return opened;
   server->make_services();
+  if (!settled.cluster.has_peers()) server->check_lone_site();
   if (const Status guarded = server->open_access(); !guarded.ok()) return guarded;
   if (settled.cluster.has_peers()) {
     Result<std::unique_ptr<ClusterService>> cluster = server->open_cluster(settled);
@@ -185,15 +187,16 @@ Status Server::open_store() {
     return Status::io_error("cannot create the directory " + config->storage.dir +
                             " ('dir'): " + error.message());
   }
-  // Another node may hold what a dead row of ours deletes.
-  if (config->cluster.has_peers()) purge_.set_mode(PurgePolicy::Mode::kNever);
   RocksOptions rocks = rocks_options(config->storage);
   rocks.max_open_files = descriptors_.max_open_files;
-  Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
-  if (!engine.ok()) return engine.status();
-  engine_ = std::move(*engine);
-  const Status at_home = forget_writer_of_copy(*engine_, config->storage.dir);
-  if (!at_home.ok()) return at_home;
+  rocks.write_buffer_bytes = write_buffer_bytes_ = DiskKeeper::prepare_start(config->storage);
+  const auto open_engine = [&]() -> Result<Engine*> {
+    Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
+    if (!engine.ok()) return engine.status();
+    engine_ = std::move(*engine);
+    const Status at_home = forget_writer_of_copy(*engine_, config->storage.dir);
+    return at_home.ok() ? Result<Engine*>(engine_.get()) : at_home;
+  };
   KeyspaceOptions options;
   options.databases = static_cast<uint32_t>(config->general.databases);
   options.row_cache_bytes = config->storage.memory().row_cache;
@@ -202,18 +205,18 @@ Status Server::open_store() {
   options.new_writer_id = new_writer_id();
   options.replicated = config->cluster.has_peers();
   options.log.backlog_bytes = config->replication.backlog_size;
-  Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(*engine_, clock_, purge_, options);
+  SeededRandom random(system_seed());
+  Result<std::unique_ptr<Keyspace>> keyspace =
+      syntropy::open_store(open_engine, clock_, purge_, options, random);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
   sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
   warmer_ = std::make_unique<CacheWarmer>(*keyspace_);
-  if (keyspace_->replication_log() != nullptr && !config->cluster.has_peers()) {
-    // It was part of a cluster once, and is on its own now.
-    purge_.set_mode(PurgePolicy::Mode::kNever);
-    SeededRandom random(system_seed());
-    const Status led = LogApplier(*keyspace_).begin_lineage(LineageId::random(random));
-    if (!led.ok()) return led;
-    (void)keyspace_->all_heard(UINT64_MAX);  // outside of a cluster there is nobody to hear of
+  if (const Result<bool> was_member = knows_other_members(*engine_);
+      !options.replicated && was_member.ok() && *was_member) {
+    spdlog::warn(
+        "this store belongs to a cluster or a replica set, but neither 'cluster-enabled' nor "
+        "'replica-set' is set: the node serves alone");
   }
   spdlog::info("store opened in {}; {}", config->storage.dir, purge_.describe());
   return open_trees();
@@ -228,6 +231,27 @@ Status Server::open_trees() {
   if (!trees.ok()) return trees.status();
   trees_ = std::move(*trees);
   return Status();
+}
+
+// A failure doesn't keep the node from serving. The next start tries again.
+void Server::check_lone_site() {
+  if (!trees_ || !keyspace_->site().is_linked()) return;
+  const Result<DeletionState> state = check_deletions(*trees_);
+  if (!state.ok()) return spdlog::error("sites: the check has failed: {}", state.status().message());
+  takes_keys_back_ = takes_keys_back(*state);
+  if (*state != DeletionState::kLost) return;
+  context_->has_lost_deletions = true;
+  spdlog::error(
+      "sites: an older version has lost deletions of this site at a restart, so deleted keys may "
+      "have returned. Delete them again");
+}
+
+void Server::end_taking_back() {
+  if (!takes_keys_back_ || !has_compared_with_all(*sites_->report())) return;
+  takes_keys_back_ = false;
+  workers_->post([this](ThreadStats&) {
+    takes_keys_back_ = !write_deletion_state(*engine_, DeletionState::kKept).ok();
+  });
 }
 
 void Server::make_services() {
@@ -292,6 +316,9 @@ void Server::make_services() {
       *context_, SiteService::Host{[this](auto job) { workers_->post([job](ThreadStats&) { job(); }); },
                                    [this](const auto& job) { return run_exclusively(job); }});
   memory_ = std::make_unique<MemoryKeeper>(*engine_, *keyspace_, config->storage);
+  disk_ = std::make_unique<DiskKeeper>(*keyspace_, *context_->disk, config->storage.dir,
+                                       write_buffer_bytes_);
+  if (disk_->measure(config->storage)) disk_->resize_ballast();
   (void)apply(*config, *config);
   config_.on_change(
       [this](const Config& previous, const Config& next) { return apply(previous, next); });
@@ -395,7 +422,12 @@ Status Server::run_exclusively(const std::function<Status()>& job) {
   Status done = holds_by([this] { return !is_compacting(*engine_); }, from_now(kCompactionWait))
                     ? run_between_requests(job)
                     : Status::unavailable("the store is being compacted: try again");
-  if (keyspace_->replication_log() == nullptr) purge_.set_mode(PurgePolicy::Mode::kImmediate);
+  if (keyspace_->replication_log() == nullptr) {
+    purge_.set_mode(PurgePolicy::Mode::kImmediate);
+  } else {
+    // Without the record, the next start only checks more than it needs to.
+    (void)write_deletion_state(*engine_, DeletionState::kKept);
+  }
   return done;
 }
 
@@ -569,6 +601,7 @@ void Server::on_timer() {
     (void)follower_->stop();
   }
   sites_->tend();
+  tend_disk();
   expire();
   apply_spools();
   sweep_parts();
@@ -589,6 +622,7 @@ void Server::on_timer() {
   compare_users();
   watch_certificates();
   health_watch_->tend();
+  end_taking_back();
   settle_purge();
 }
 
@@ -670,14 +704,25 @@ void Server::tend_evictor() {
   });
 }
 
+void Server::tend_disk() {
+  if (disk_->measure(config_.current()->storage) && !resizing_ballast_.exchange(true)) {
+    workers_->post([this](ThreadStats&) {
+      disk_->resize_ballast();
+      resizing_ballast_.store(false);
+    });
+  }
+  if (Cluster* const cluster = context_->cluster) announce_disk(*cluster, context_->disk->is_full());
+}
+
 void Server::settle_purge() {
   if (!engine_->health().ok() || compacting_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {
+    const DiskKeeper::Progress progress = disk_->progress();
     Result<bool> flushed = keyspace_->settle_purge();
     if (!flushed.ok()) {
       spdlog::warn("purge: {}", flushed.status().message());
-    } else if (*flushed) {
-      const Status compacted = engine_->compact({}, {}, &stopping_);
+    } else if (*flushed || disk_->wants_compaction(progress)) {
+      const Status compacted = disk_->compact(progress, &stopping_);
       if (!compacted.ok() && !stopping_) spdlog::warn("compaction: {}", compacted.message());
     }
     compacting_.store(false);

@@ -37,6 +37,7 @@
 #include "server/services/stats/slowlog.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/descriptors.h"
+#include "server/services/upkeep/disk_keeper.h"
 #include "server/services/upkeep/memory_keeper.h"
 #include "server/services/upkeep/snapshots.h"
 #include "storage/engine/durability.h"
@@ -81,6 +82,7 @@ class Server {
   Status open_store();
   Status open_trees();
   void make_services();
+  void check_lone_site();
   Result<std::unique_ptr<ClusterService>> open_cluster(const Config& config);
   Status start_cluster(const Config& config);
   Status become_member(const Config& config);
@@ -105,6 +107,8 @@ class Server {
   void start_timer();
   void on_timer();
   void expire();
+  void tend_disk();
+  void end_taking_back();
   void settle_purge();
   void sweep_parts();
   void warm_cache();
@@ -115,12 +119,13 @@ class Server {
 
   ConfigStore config_;
   SystemClock clock_;
-  PurgePolicy purge_{PurgePolicy::Mode::kImmediate};
+  PurgePolicy purge_{PurgePolicy::Mode::kNever};
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<Keyspace> keyspace_;
   std::unique_ptr<PartSweeper> sweeper_;
   std::unique_ptr<CacheWarmer> warmer_;
   std::unique_ptr<MemoryKeeper> memory_;
+  std::unique_ptr<DiskKeeper> disk_;
   std::unique_ptr<RowTrees> trees_;  // null: none are kept
   std::unique_ptr<Durability> durability_;
 
@@ -156,10 +161,13 @@ class Server {
   std::atomic<bool> applying_spools_{false};
   std::atomic<bool> evicting_{false};
   std::atomic<bool> compacting_{false};
+  std::atomic<bool> resizing_ballast_{false};
+  std::atomic<bool> takes_keys_back_{false};  // server/sites/lost_deletions.h
   std::atomic<bool> stopping_{false};  // what may take long ends soon
   uint64_t settled_ms_ = 0;            // monotonic
   uint64_t rebalanced_ms_ = 0;         // monotonic
   uint64_t eviction_rounds_ = 0;
+  uint64_t write_buffer_bytes_ = 0;
   std::string certificate_files_;  // certificate_files_state(), when they were read last
   Status ended_;
   bool stopped_ = false;

@@ -29,6 +29,8 @@ syntropy_library(
     clients/waiters.cc
     clients/transaction.cc
     clients/watch_list.cc
+    upkeep/disk_keeper.cc
+    upkeep/disk_reserve.cc
   LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog syntropy_health
   PRECOMPILED precompiled_logging)

@@ -14,6 +14,7 @@ syntropy_library(
           link_terms.cc
           log_shipper.cc
           log_spill.cc
+          lost_deletions.cc
           mark_book.cc
           site_link.cc
           site_node.cc

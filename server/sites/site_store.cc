@@ -6,10 +6,12 @@
 
 #include "server/cluster/holds_keys.h"
 #include "server/sites/group/edge_renewal.h"
+#include "server/sites/lost_deletions.h"
 #include "storage/base/last_stamp.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/site_rows.h"
+#include "storage/row/life.h"
 #include "storage/upkeep/discard.h"
 
 namespace syntropy {
@@ -47,6 +49,11 @@ Status check_rows(const LinkTerms& terms, std::span<const SiteRow> rows) {
                     terms.peer.name, key->slot, key->db));
   }
   return {};
+}
+
+bool adds_data(const SiteRow& sent) {
+  const Result<RowView> row = decode_row(sent.value);
+  return row.ok() && is_there(*row, 0);
 }
 
 }  // namespace
@@ -196,6 +203,11 @@ Status SiteStore::close_site() {
 Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const SiteRow> rows,
                                          const Merging& merging) {
   if (Status checked = check_rows(terms, rows); !checked.ok()) return checked;
+  // Other sites go on taking writes. Theirs must not take the space that deletions need here.
+  if (is_disk_spent_ && is_disk_spent_() && std::ranges::any_of(rows, adds_data)) {
+    return Status(StatusCode::kNoSpace,
+                  "this node's disk is nearly full: delete keys, or give its volume more space");
+  }
   EchoTable::Entry echo{0, terms.peer.id, !terms.peer.is_edge() && !merging.passes_on, {}};
   std::vector<std::string> row_keys;
   for (const SiteRow& row : rows) {
@@ -204,9 +216,14 @@ Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const
   }
   // So that clients don't wait for the disk while the tick holds the lock.
   if (Status fetched = keyspace_.fetch(row_keys); !fetched.ok()) return fetched;
+  const bool is_comparison = merging.watermark != nullptr;
+  const Result<DeletionState> deletions = is_comparison && home_.is_alone()
+                                              ? read_deletion_state(keyspace_.engine())
+                                              : DeletionState::kKept;
+  if (!deletions.ok()) return deletions.status();
   Result<SiteMergeCounts> counts = SiteMergeCounts();
   const Status done = commit_for(terms, [&](Tick& tick) {
-    SiteMerger merger(tick, merging.received);
+    SiteMerger merger(tick, merging.received, takes_keys_back(*deletions));
     for (const std::string& row_key : merging.purged) {
       const HlcStamp watermark = merging.watermark->at(load_be<uint16_t>(row_key.data()));
       if (Status dropped = merger.drop(row_key, watermark); !dropped.ok()) return dropped;

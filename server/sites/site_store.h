@@ -7,6 +7,7 @@
 #include <functional>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "server/sites/echo_table.h"
 #include "server/sites/link_terms.h"
@@ -30,8 +31,10 @@ inline Status not_a_site() {
 
 class SiteStore {
  public:
-  /// Both outlive this. The keyspace must be replicated before any call.
-  SiteStore(Keyspace& keyspace, SiteHome& home) : keyspace_(keyspace), home_(home) {}
+  /// Both outlive this. The keyspace must be replicated before any call. While `is_disk_spent`
+  /// holds, merge() takes only deletions. It is called on any thread, and may be empty.
+  SiteStore(Keyspace& keyspace, SiteHome& home, std::function<bool()> is_disk_spent = {})
+      : keyspace_(keyspace), home_(home), is_disk_spent_(std::move(is_disk_spent)) {}
 
   Keyspace& keyspace() const { return keyspace_; }
   SiteHome& home() const { return home_; }
@@ -67,7 +70,8 @@ class SiteStore {
     std::span<const std::string> purged = {};
     const SlotStamps* watermark = nullptr;
   };
-  /// kInvalidArgument: the peer may not send one of the rows. Other errors are SiteMerger's.
+  /// kInvalidArgument: the peer may not send one of the rows. kNoSpace: the disk is nearly full.
+  /// Other errors are SiteMerger's.
   Result<SiteMergeCounts> merge(const LinkTerms& terms, std::span<const SiteRow> rows,
                                 const Merging& merging);
   /// The store has all rows that the peer had at that LinkStart. So it takes the peer's marks for its
@@ -92,6 +96,7 @@ class SiteStore {
 
   Keyspace& keyspace_;
   SiteHome& home_;
+  const std::function<bool()> is_disk_spent_;
   EchoTable echoes_;
 };
 

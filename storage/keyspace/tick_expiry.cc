@@ -82,6 +82,12 @@ Status TickExpiry::drain_due(uint64_t limit) {
     move_watermark({now_ms_, {}});
     if (now_ms_ > overrun_.until_ms) overrun_ = {};
   }
+  // Compaction drops only the rows before the watermark's millisecond. Many keys may share that one,
+  // and no later expiry may come. A replicated store purges them by proof.
+  const bool is_passed =
+      all && !has_watermark_ && !from.row_key.empty() && now_ms_ > from.expires_at_ms;
+  if (is_passed && !shared_.has_copies() && shared_.engine.health().ok())
+    move_watermark({from.expires_at_ms + 1, {}});
   return index->status();
 }
 

@@ -17,8 +17,10 @@ uint64_t hash_of_row(std::string_view row_key, std::string_view row_value) {
   return XXH3_64bits_withSeed(row_value.data(), row_value.size(), seed) | 1;
 }
 
-SiteMerger::SiteMerger(Tick& tick, HlcStamp received)
-    : tick_(tick), late_(tick, std::max<HlcStamp>(received, 1), LateWrites::Sender::kOtherSite) {
+SiteMerger::SiteMerger(Tick& tick, HlcStamp received, bool takes_back)
+    : tick_(tick),
+      late_(tick, std::max<HlcStamp>(received, 1), LateWrites::Sender::kOtherSite),
+      takes_back_(takes_back) {
   store_.take_foreign_rows();
 }
 
@@ -74,6 +76,7 @@ Result<bool> SiteMerger::merge_news(std::string_view row_key, std::string_view r
     if (!is_dead.ok()) return is_dead.status();
     return *is_dead ? false : merger.merge_copied(row_key, row_value);
   }
+  if (takes_back_) return merger.merge_copied(row_key, row_value);
   // The peer has every deletion that was purged here, so the old elements of a newer row need no check.
   const Result<RowPlace*> at = store_.locate_given(row_key);
   const Result<RowView> row = at.ok() ? decode_row(row_value) : at.status();

@@ -45,8 +45,9 @@ struct SiteMergeCounts {
 class SiteMerger {
  public:
   /// The tick has begun to write, may read the disk, and outlives this. This store has had the other
-  /// site's writes up to `received`, so those are no conflicts.
-  SiteMerger(Tick& tick, HlcStamp received);
+  /// site's writes up to `received`, so those are no conflicts. With `takes_back`, no missing key counts
+  /// as purged.
+  SiteMerger(Tick& tick, HlcStamp received, bool takes_back = false);
 
   /// kUnavailable: a delta doesn't fit the stored row, and the sites must compare.
   Status merge(const SiteRow& row);
@@ -64,6 +65,7 @@ class SiteMerger {
   Tick& tick_;
   TickStore& store_ = tick_.store_to_write();
   LateWrites late_;
+  const bool takes_back_;
   SiteMergeCounts counts_;
 };
 

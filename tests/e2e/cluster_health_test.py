@@ -33,7 +33,7 @@ class ClusterHealth(E2ETest):
         self.addCleanup(subprocess.run, ["umount", "-l", disk], check=True)
         cluster, bus_port = Cluster(self, 1, PATIENT_MS), free_port()
         server = self.start_server("--cluster-enabled", "yes", "--cluster-port", bus_port,
-                                   directory=os.path.join(disk, "data"))
+                                   "--disk-reserve", 0, directory=os.path.join(disk, "data"))
         full = cluster.adopt(server, bus_port)
         self.addCleanup(full.disconnect)
         cluster.create(2)

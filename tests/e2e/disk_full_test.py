@@ -1,18 +1,23 @@
 #!/usr/bin/env python3
 """On a full disk writes are refused and reads go on; with space again writes resume; nothing is lost.
 
-The disk is a small tmpfs, for which the test must be root; skipped otherwise. It fills up several
+The disk is a small tmpfs, for which the test must be root; skipped otherwise. Reserve has the default
+options. DiskFull has no reserve. Its disk fills up several
 times, with another amount of room each time, so that fullness meets the log in its midst and at its
 beginning, flushes and compactions. SYNTROPY_SEED=<n> chooses other amounts.
 """
 
+import contextlib
 import os
 import random
 import subprocess
 import tempfile
 
 from harness.case import E2ETest, main, wait_until
+from harness.quick import heavy
+from harness.replica_set import ReplicaSet
 from harness.server import find_redis_server
+from harness.sites import Site, await_links
 
 MIB = 1 << 20
 DISK_BYTES = 64 * MIB
@@ -26,9 +31,9 @@ ROUNDS_AHEAD = 20  # how far that server may be ahead of the node
 MOST_LINKS = 100  # about one a second while the disk takes nothing
 
 
-def mount_small_disk(path):
+def mount_small_disk(path, size=DISK_BYTES):
     """False when mounting isn't permitted."""
-    return subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "tmpfs", path],
+    return subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", path],
                           capture_output=True, check=False).returncode == 0
 
 
@@ -51,7 +56,7 @@ class DiskFull(E2ETest):
     def start(self, policy, write_buffer):
         server = self.new_server(appendfsync=policy, directory=os.path.join(self.disk, "data"))
         if not server.is_redis:
-            server.args += ["--write-buffer-size", write_buffer]
+            server.args += ["--write-buffer-size", write_buffer, "--disk-reserve", "0"]
         return server.start()
 
     def write(self, connection):
@@ -179,6 +184,191 @@ class DiskFull(E2ETest):
             commands += [("SELECT", database), ("INCR", f"count:{number % 50}"),
                          ("APPEND", f"text:{number % 50}", "x")]
         connection.pipeline(commands)
+
+
+class Reserve(E2ETest):
+    """Writes that add data are refused early, and all else goes on."""
+
+    REFUSAL = b"OOM command not allowed when the disk is nearly full"
+    OK = ("+", b"OK")
+
+    def setUp(self):
+        if self.new_server().is_redis:
+            self.skipTest("Redis keeps no reserve")
+        self.values = {}
+
+    def on_disks(self, *sizes):
+        """A new_server() that gives each server a volume of the next size."""
+        left = list(sizes)
+
+        def new_server(*options):
+            disk = self.enterContext(tempfile.TemporaryDirectory(prefix="syntropy-disk-"))
+            if not mount_small_disk(disk, left.pop(0)):
+                self.skipTest("needs the permission to mount a tmpfs (root)")
+            self.addCleanup(subprocess.run, ["umount", "-l", disk], check=True)
+            return self.new_server(*options, directory=os.path.join(disk, "data"))
+        return new_server
+
+    def assert_refused(self, reply):
+        self.assertTrue(reply[0] == "-" and reply[1].startswith(self.REFUSAL), reply)
+
+    def fill(self, client):
+        """Writes until a write is refused, and the node has settled at its reserve."""
+        def write():
+            key, value = f"{{k}}{len(self.values)}", os.urandom(20_000)
+            reply = client.call("SET", key, value)
+            if reply != self.OK:
+                return self.assert_refused(reply)
+            self.values[key] = value
+            return True
+
+        refusals = 0
+
+        def stays_refused():
+            nonlocal refusals
+            while write():
+                refusals = 0
+            refusals += 1
+            return refusals == 60
+        wait_until(stays_refused, RESUME_TIMEOUT_S, "writes stay refused")
+        self.assertGreater(len(self.values), 100)
+
+    def assert_readable(self, client):
+        for key, value in self.values.items():
+            self.assertEqual(client.call("GET", key), ("$", value), key)
+
+    def delete(self, client, share):
+        for key in list(self.values)[:int(len(self.values) * share)]:
+            self.assertEqual(client.call("DEL", key), (":", b"1"), key)
+            del self.values[key]
+
+    def await_room(self, client):
+        def is_written():
+            reply = client.call("SET", "{k}probe", os.urandom(1_000_000))
+            return reply == self.OK or self.assert_refused(reply)
+        wait_until(is_written, RESUME_TIMEOUT_S, "writes resume")
+
+    def assert_never_failed(self, *servers):
+        for server in servers:
+            fields = info(self.connect(server), "storage")
+            self.assertEqual((fields["storage_status"], fields["storage_rocksdb_recoveries"]),
+                             ("ok", "0"))
+
+    def test_one_node(self):
+        server = self.on_disks(48 * MIB)().start()
+        client = self.connect(server)
+        self.assert_refused(client.call("SET", "too large", os.urandom(40 * MIB)))
+        self.fill(client)
+        self.assertEqual(info(client, "storage")["storage_disk_full"], "1")
+        self.assert_never_failed(server)
+        for stop in (server.kill, server.stop):
+            stop()
+            client = self.connect(server.start())
+            self.assert_readable(client)
+        self.fill(client)
+        self.delete(client, 0.3)
+        self.await_room(client)
+        self.assert_readable(client)
+        self.fill(client)
+        self.assertEqual(client.call("FLUSHALL"), self.OK)
+        self.await_room(client)
+        self.assert_never_failed(server)
+
+    def test_transactions_and_scripts_follow_the_rule_of_maxmemory(self):
+        client = self.connect(self.start_server())
+        client.call("MSET", "a", 1, "b", 2)
+        client.call("CONFIG", "SET", "disk-reserve", "100000000gb")
+        wait_until(lambda: info(client, "storage")["storage_disk_full"] == "1", RESUME_TIMEOUT_S,
+                   "the option is in force")
+        _, queued, executed = client.pipeline([("MULTI",), ("SET", "c", 1), ("EXEC",)])
+        self.assert_refused(queued)
+        self.assertTrue(executed[1].startswith(b"EXECABORT"), executed)
+        adding = "return redis.call('SET', 'c', 1)"
+        self.assert_refused(client.call("EVAL", adding, 0))
+        self.assert_refused(client.call("EVAL", "#!lua\nreturn 1", 0))
+        self.assertEqual(client.call("EVAL", "return redis.call('DEL', 'a')", 0), (":", b"1"))
+        self.assertEqual(client.call("EVAL", "#!lua flags=allow-oom\n" + adding, 0), self.OK)
+        self.assertEqual(client.call("EXPIRE", "b", 100), (":", b"1"))
+
+    def test_expiry_makes_room(self):
+        server = self.on_disks(32 * MIB)().start()
+        client = self.connect(server)
+        self.fill(client)
+        now_ms = int(client.call("TIME")[1][0][1]) * 1000
+        client.pipeline([("PEXPIREAT", key, now_ms + 2000) for key in self.values])
+        self.await_room(client)
+
+    def test_another_program_takes_the_last_byte(self):
+        server = self.on_disks(DISK_BYTES)().start()
+        client = self.connect(server)
+        self.values = {f"key{number}": os.urandom(20_000) for number in range(700)}
+        for key, value in self.values.items():
+            self.assertEqual(client.call("SET", key, value), self.OK)
+        server.kill()
+        with contextlib.suppress(OSError), open(server.directory + "/../other", "wb", 0) as other:
+            while other.write(bytes(4096)):
+                pass
+        client = self.connect(server.start())
+        self.assert_refused(client.call("SET", "new", "v"))
+        self.assert_readable(client)
+        self.delete(client, 1)
+        self.await_room(client)
+
+    def start_members(self, *sizes, shards=0):
+        options = ("--cluster-consistency", "strict", "--cluster-replicas", 2) if shards else ()
+        members = ReplicaSet(self.on_disks(*sizes), *options, shards=shards)
+        self.addCleanup(members.disconnect)
+        return members.start()
+
+    def fill_together(self, members):
+        self.fill(members.primary())
+        members.kill_primary_and_return()
+        primary = members.primary()
+        wait_until(lambda: primary.call("EXISTS", "{k}0") == (":", b"1"), RESUME_TIMEOUT_S, "it reads")
+        self.assert_readable(primary)
+        self.fill(primary)
+        self.delete(primary, 0.5)
+        self.await_room(primary)
+        self.assert_readable(primary)
+        self.assert_never_failed(*(node.server for node in members.nodes))
+
+    def test_a_set_with_equal_volumes(self):
+        self.fill_together(self.start_members(*[48 * MIB] * 3))
+
+    @heavy
+    def test_a_strict_cluster_with_equal_volumes(self):
+        self.fill_together(self.start_members(*[48 * MIB] * 3, shards=1))
+
+    def test_replicas_with_less_room_than_their_primary(self):
+        members = self.start_members(512 * MIB, 96 * MIB, 96 * MIB)
+        primary = members.nodes[0]
+        if not primary.is_primary():
+            members.primary().text("FAILOVER", "TO", "127.0.0.1", primary.port)
+            wait_until(primary.is_primary, RESUME_TIMEOUT_S, "the largest member leads")
+            members.start()
+        self.fill(primary)
+        self.assertEqual(info(primary, "storage")["storage_disk_full"], "0")
+        self.assert_readable(primary)
+        self.delete(primary, 0.8)
+        self.await_room(primary)
+
+    @heavy
+    def test_a_site_with_less_room_than_its_peer(self):
+        large = Site(self.new_server, "large").start().create()
+        small = Site(self.on_disks(DISK_BYTES), "small").start().join(large)
+        self.addCleanup(large.disconnect)
+        self.addCleanup(small.disconnect)
+        await_links(large, small)
+        keys = [f"key{number}" for number in range(4000)]
+        for key in keys:
+            self.assertEqual(large.call("SET", key, os.urandom(20_000)), self.OK)
+        wait_until(lambda: "nearly full" in small.text("INFO", "sites"), RESUME_TIMEOUT_S,
+                   "the site takes no more rows")
+        self.assertEqual(small.call("DEL", keys[0]), (":", b"1"))
+        large.call("DEL", *keys)
+        small.call("DEL", *keys)
+        await_links(large, small, timeout_s=RESUME_TIMEOUT_S)
+        self.await_room(small)
 
 
 def info(connection, section="replication"):

@@ -4,6 +4,8 @@ import os
 import pathlib
 import shutil
 import signal
+import subprocess
+import tempfile
 import time
 
 import redis
@@ -13,8 +15,8 @@ from harness.certificates import Certificate
 from harness.cli import cli
 from harness.cluster import SETTLE_TIMEOUT_S, Node
 from harness.dashboard import WebNode
-from harness.quick import heavy
-from harness.server import free_port
+from harness.quick import IS_QUICK, heavy
+from harness.server import free_port, server_under_test
 from harness.sites import Site, await_links, await_writes
 
 
@@ -486,6 +488,100 @@ class BadInput(SitesCase):
         edge = self.site("shop").join(hub, "--edge", "--write", "{shop}")
         edge.nodes[0].server.process.send_signal(signal.SIGKILL)
         hub.await_state("shop", "retired")
+
+
+class Restarts(SitesCase):
+    """Deletions wait for a link while their site restarts. Every other time it is killed."""
+
+    KEYS = [f"{{till}}{number}" for number in range(2000)]
+    ROUNDS = 4 if IS_QUICK else 100
+
+    def fill(self, site):
+        site.text("MSET", *(word for key in self.KEYS for word in (key, "v")))
+
+    def test_a_site_of_one_node(self):
+        eu, us = self.pair()
+        node = us.nodes[0]
+        for number in range(self.ROUNDS):
+            self.fill(us)
+            await_writes(eu, us)
+            self.part(eu, us)
+            self.assertEqual(int(us.text("DEL", *self.KEYS)), len(self.KEYS))
+            node.kill() if number % 2 else node.server.stop()
+            node.start()
+            self.unite(eu, us)
+            self.assertEqual((node.keys(), eu.nodes[0].keys()), (0, 0), f"restart {number}")
+        self.assertEqual(eu.do("compare"), "us: equal\n")
+        self.assertNotIn("older version", node.server.log_tail())
+
+    def start_edge(self, directory):
+        program = os.path.join(os.environ.get("SYNTROPY_E2E_TOOLS", ""), "embedded_edge")
+        edge = self.enterContext(subprocess.Popen([program, directory], stdin=subprocess.PIPE,
+                                                  stdout=subprocess.PIPE, text=True))
+        self.addCleanup(edge.kill)
+
+        def ask(line):
+            print(line, file=edge.stdin, flush=True)
+            return edge.stdout.readline().strip()
+        return edge, ask
+
+    def test_an_embedded_edge(self):
+        hub = self.site("hub").create()
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        edge, ask = self.start_edge(directory)
+        invitation = hub.do("invite", "till", "--edge", "--write", "{till}")
+        self.assertEqual((ask("join " + invitation.strip()), ask("sync")), ("ok", "ok"))
+        for number in range(self.ROUNDS):
+            self.assertEqual((ask(f"put {len(self.KEYS)}"), ask("sync")), ("ok", "ok"))
+            hub.do("pause", "till")
+            self.eventually(lambda ask=ask: ask("state") == "paused", "the link is paused")
+            self.assertEqual(ask(f"erase {len(self.KEYS)}"), "ok")
+            self.assertEqual(hub.nodes[0].keys(), len(self.KEYS))
+            edge.kill() if number % 2 else edge.stdin.close()
+            self.assertEqual(edge.wait(), -signal.SIGKILL if number % 2 else 0)
+            edge, ask = self.start_edge(directory)
+            hub.do("resume", "till")
+            self.eventually(lambda ask=ask: ask("sync") == "ok", "the edge is in sync")
+            self.assertEqual((ask("count"), hub.nodes[0].keys(), ask("state")),
+                             ("0", 0, "following"), f"restart {number}")
+
+    def lose_deletions(self, *scope):
+        """Release 0ee27506 loses the deletions of keys that are older than the watermark."""
+        release = os.environ.get("SYNTROPY_E2E_0EE27506")
+        if not release:
+            self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
+        eu, us = self.site("eu").create(), self.site("us")
+        node = us.nodes[0]
+        node.server.binary = release
+        node.server.restart()
+        us.join(eu, *scope).await_state("eu", "following")
+        self.fill(us)
+        us.text("SET", "{till}probe", "v")
+        us.text("DEL", "{till}probe")
+        self.eventually(lambda: eu.nodes[0].keys() == len(self.KEYS) and int(
+            node.fields("INFO", "merkle")["merkle_rows"]) == len(self.KEYS) + 2, "a purge")
+        self.part(eu, us)
+        us.call("DEL", *self.KEYS)
+
+        def has_lost():
+            """The loss is a race of its start."""
+            node.server.restart()
+            return cli("verify", f"127.0.0.1:{node.port}")[0] == 1
+        self.eventually(has_lost, "the tombstones are lost")
+        node.server.binary = server_under_test()
+        node.server.restart()
+        eu.do("resume", "us")
+        us.await_state("eu", "following")
+        eu.await_state("us", "following")
+        self.assertEqual(eu.do("compare"), "us: equal\n")
+        self.assertEqual((node.keys(), eu.nodes[0].keys()), (len(self.KEYS), len(self.KEYS)))
+        node.server.await_log("deleted keys may have returned")
+
+    def test_a_core_site_that_has_lost_deletions(self):
+        self.lose_deletions()
+
+    def test_an_edge_that_has_lost_deletions(self):
+        self.lose_deletions("--edge", "--write", "{till}")
 
 
 if __name__ == "__main__":

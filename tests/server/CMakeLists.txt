@@ -46,6 +46,10 @@ syntropy_test(
     node/health_watch_test.cc
   LINK memory_engine syntropy_backup syntropy_node syntropy::jemalloc)
 
+syntropy_test(
+  store_tests SOURCES node/disk_reserve_test.cc node/open_store_test.cc
+  LINK memory_engine syntropy_node syntropy::jemalloc)
+
 # GCC has no macro that tells.
 if(SYNTROPY_SANITIZE STREQUAL "undefined")
   target_compile_definitions(server_tests PRIVATE SYNTROPY_SANITIZE_UNDEFINED)

@@ -9,6 +9,7 @@
 
 #include "server/sites/group/invitation.h"
 #include "server/sites/log_shipper.h"
+#include "server/sites/lost_deletions.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/site_rows.h"
 #include "storage/row/local_keys.h"
@@ -19,6 +20,7 @@
 #include "storage/upkeep/part_sweeper.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
+#include "tests/support/temp_dir.h"
 
 namespace syntropy::testing {
 namespace {
@@ -34,7 +36,7 @@ struct LoneStore {
     options.part_limits.elements = max_row_elements;
     keyspace = std::move(*Keyspace::open(engine, clock, purge, options));
     EXPECT_TRUE(LogApplier(*keyspace).begin_lineage(LineageId::random(random)).ok());
-    store.emplace(*keyspace, home);
+    store.emplace(*keyspace, home, [this] { return is_disk_spent; });
   }
 
   void run(const std::function<void(Tick&)>& command) {
@@ -102,6 +104,7 @@ struct LoneStore {
   MemoryEngine engine{&purge};
   std::unique_ptr<Keyspace> keyspace;
   LoneHome home;
+  bool is_disk_spent = false;
   std::optional<SiteStore> store;
 };
 
@@ -121,6 +124,45 @@ class SiteStoreTest : public ::testing::Test {
   LinkedStore eu_{clock_, 1};
   LinkedStore us_{clock_, 3};
 };
+
+TEST_F(SiteStoreTest, ASiteThatHasLostTombstonesAgreesWithItsPeerAgain) {
+  const TempDir dir;
+  const std::unique_ptr<RowTrees> trees =
+      std::move(*RowTrees::open(*eu_.keyspace, {.dir = dir / "trees", .background = false}));
+  ASSERT_TRUE(trees->make_ready().ok());
+  eu_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "v", 0); });
+  const std::vector<SiteRow> of_peer = eu_.rows();
+  pass_time();
+  eu_.purge_all();
+  pass_time();
+  eu_.run([](Tick& tick) { tick.erase(0, "key"); });
+  eu_.purge.set_mode(PurgePolicy::Mode::kImmediate);
+  ASSERT_TRUE(eu_.engine.compact({}, {}).ok() && eu_.rows().empty());
+  eu_.purge.set_mode(PurgePolicy::Mode::kNever);
+  const auto compare = [&] {
+    const LinkTerms terms =
+        make_link_terms(eu_.keyspace->site().list()->own(), {.id = 2, .databases = 1}, {},
+                        SlotRanges::all(), eu_.store->reign().lineage);
+    const SlotStamps watermark;
+    return *eu_.store->merge(terms, of_peer, {.watermark = &watermark});
+  };
+  EXPECT_EQ(compare().refused, 1U);
+
+  EXPECT_EQ(*check_deletions(*trees), DeletionState::kLost);
+  EXPECT_TRUE(TreeVerifier(*trees).verify({0, kSlotCount - 1})->wrong_leaves.empty());
+  EXPECT_EQ(*check_deletions(*trees), DeletionState::kLost);
+  EXPECT_EQ(compare().changed, 1U);
+  EXPECT_EQ(eu_.rows(), of_peer);
+}
+
+TEST_F(SiteStoreTest, ANearlyFullSiteTakesOnlyDeletions) {
+  us_.is_disk_spent = true;
+  eu_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "v", 0); });
+  EXPECT_EQ(us_.merge(eu_.rows()).code(), StatusCode::kNoSpace);
+  eu_.run([](Tick& tick) { tick.erase(0, "key"); });
+  EXPECT_TRUE(us_.merge(eu_.rows()).ok());
+  EXPECT_EQ(us_.rows(), eu_.rows());
+}
 
 TEST_F(SiteStoreTest, ALinkShipsNothingPastAPatchFromBeforeTheGroup) {
   LoneStore lone(clock_, 5);

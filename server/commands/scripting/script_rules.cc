@@ -7,6 +7,7 @@
 #include "server/execution/access_checks.h"
 #include "server/execution/execution.h"
 #include "server/services/scripts/script_attempt.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
 
@@ -55,8 +56,15 @@ bool ScriptRules::is_replica() const {
   return upstream_of(call_.server) != NodeState::Upstream::kNone;
 }
 
-bool ScriptRules::lacks_room() const {
-  return (flags_ & kScriptAllowOom) == 0 && call_.server.evictor->is_full();
+std::string ScriptRules::refuse_growth() const {
+  if ((flags_ & kScriptAllowOom) != 0) return {};
+  const ScriptAttempt& attempt = *call_.client.attempt;
+  const NodeState node{.routing = attempt.routing,
+                       .write_acks = attempt.config->cluster.write_acks,
+                       .is_full = call_.server.evictor->is_full(),
+                       .is_disk_full = call_.server.disk->is_full()};
+  const RefusalCode refusal = check_room(call_.client, node);
+  return refusal == RefusalCode::kNone ? "" : admission_error({.refusal = refusal}, {}, node);
 }
 
 std::string ScriptRules::refuse_write() const {
@@ -77,8 +85,8 @@ std::string ScriptRules::refuse_script() const {
   if ((call_.spec.flags & kReadOnly) != 0) {
     return "ERR Can not execute a script with write flag using *_ro command.";
   }
-  if (lacks_room()) return std::string(kStoreIsFull);
-  return refuse_write();
+  const std::string refusal = refuse_growth();
+  return refusal.empty() ? refuse_write() : refusal;
 }
 
 std::string ScriptRules::refuse_command(const CommandSpec& spec,
@@ -101,8 +109,8 @@ std::string ScriptRules::refuse_command(const CommandSpec& spec,
   // Only the first write is refused, or half of the script would stay. The commit judges the rest.
   if ((spec.flags & kWrite) != 0 && !has_written_) {
     std::string refusal = refuse_write();
+    if (refusal.empty() && (spec.flags & kDenyOom) != 0) refusal = refuse_growth();
     if (!refusal.empty()) return refusal;
-    if ((spec.flags & kDenyOom) != 0 && lacks_room()) return std::string(kStoreIsFull);
     has_written_ = true;
   }
   if (!call_.server.has_slots()) return {};

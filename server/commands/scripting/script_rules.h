@@ -36,7 +36,7 @@ class ScriptRules {
 
  private:
   bool is_replica() const;
-  bool lacks_room() const;
+  std::string refuse_growth() const;
   std::string refuse_write() const;
   std::string_view refuse_keys(const CommandSpec& spec, std::span<const std::string_view> args);
 

@@ -20,6 +20,7 @@
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
 #include "server/services/stats/stats.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/services/upkeep/snapshots.h"
 #include "server/services/upkeep/store_rewriter.h"
@@ -75,6 +76,8 @@ void info_storage(const Call& call, InfoSection& out) {
   out.field("storage_live_bytes", engine.live_bytes);
   out.field("storage_disk_bytes", engine.disk_bytes);
   if (const auto room = free_disk_bytes(call.server)) out.field("storage_free_bytes", *room);
+  out.field("storage_reserve_bytes", call.server.disk->reserve_bytes());
+  out.flag("storage_disk_full", call.server.disk->is_full());
   out.field("storage_files", engine.files);
   out.field("storage_memtable_bytes", engine.memtable_bytes);
   out.field("storage_block_cache_bytes", engine.block_cache_bytes);

@@ -297,7 +297,7 @@ class Node {
   explicit Node(std::unique_ptr<State> state);
   Result<std::optional<std::string>> pop(std::string_view key, bool from_end);
   template <class T, class Change>
-  Result<T> change_stream(std::string_view key, const Change& change);
+  Result<T> change_stream(std::string_view key, const Change& change, uint64_t added_bytes = 0);
   template <class Read>
   Status read_elements(std::string_view key, bool of_hash, const Read& read);
 

@@ -8,13 +8,13 @@
 #include <cstring>
 #include <filesystem>
 
+#include "server/cluster/open_store.h"
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/unwritten_engine.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
@@ -152,7 +152,7 @@ Status DirectoryStore::begin(Engine& engine, const std::string& trees_dir) {
 Status DirectoryStore::lead() {
   if (keyspace_->replication_log() == nullptr) return {};
   SeededRandom random(system_seed());
-  return LogApplier(*keyspace_).begin_lineage(LineageId::random(random));
+  return lead_alone(*keyspace_, random);
 }
 
 // What a running node has dropped must not seem to be there: dead rows count in replicated stores
