@@ -191,6 +191,10 @@ class Membership final : private Roster, private ElectionView {
   /// Become a replica of `primary`; this node must own no slots.
   Status replicate(const NodeId& primary, TimeMs now);
   Status fail_over(FailoverMode mode, TimeMs now);
+  /// Makes this node the primary of a shard that has lost its majority, and forgets `lost`
+  /// (ShardGroup::recover()). kInvalidArgument: this node is a witness, or leads a majority, or still
+  /// hears one of `lost`.
+  Status recover(const std::vector<NodeId>& lost, TimeMs now);
   /// Gives up the manual failover of this replica, if one is under way.
   void cancel_failover(TimeMs now);
   /// Election::writes_paused.

@@ -472,6 +472,32 @@ Status Membership::fail_over(FailoverMode mode, TimeMs now) {
   return started;
 }
 
+Status Membership::recover(const std::vector<NodeId>& lost, TimeMs now) {
+  if (options_.place.is_witness) return Status::invalid_argument("a witness has no data to serve");
+  if (group_.leadership().has_majority)
+    return Status::invalid_argument("a majority of the members follows this node");
+  for (const NodeId& node : lost) {
+    if (node == self_ || (is_member(node) && liveness(node) == Liveness::kAlive))
+      return Status::invalid_argument("node " + node.hex() + " isn't lost: this node hears it");
+  }
+  if (role_.primary) {
+    if (Status taken = fail_over(FailoverMode::kTakeover, now); !taken.ok()) return taken;
+  }
+  introduce(now);
+  // No replica will take its place, so it need not wait for one.
+  end_loss(now);
+  tell_replication(now);
+  ready_.routing_changed = true;
+  group_.recover();
+  group_due_ = true;
+  Status forgotten;
+  for (const NodeId& node : lost) {
+    if (forgotten.ok() && is_member(node)) forgotten = forget(node, now);
+  }
+  pump(now);
+  return forgotten;
+}
+
 void Membership::cancel_failover(TimeMs now) {
   election_.cancel_manual(now);
   pump(now);
