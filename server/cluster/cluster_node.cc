@@ -402,9 +402,9 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   if (ready.follow) joining_ = what_to_keep(ready);
   if (ready.store || (unstored_ && at >= store_retry_at_)) {
     const Status stored = store();
-    unstored_ = !stored.ok();
-    if (unstored_) {
-      store_retry_at_ = at + kStoreRetryMs;
+    const bool was_unstored = std::exchange(unstored_, !stored.ok());
+    if (unstored_) store_retry_at_ = at + kStoreRetryMs;
+    if (unstored_ && !was_unstored) {
       spdlog::error("cluster: cannot store the cluster state, so no messages are sent: {}",
                     stored.message());
     }
