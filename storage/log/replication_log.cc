@@ -133,7 +133,7 @@ uint64_t ReplicationLog::unread_bytes() const {
 
 std::optional<uint64_t> ReplicationLog::most_applied() const {
   const std::lock_guard lock(mutex_);
-  return applied_.empty() ? std::nullopt : std::optional(*applied_.rbegin());
+  return applied_.empty() ? std::nullopt : std::optional(*applied_.begin());
 }
 
 Status ReplicationLog::check_writer(uint64_t generation) const {

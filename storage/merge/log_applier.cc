@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include <algorithm>
 #include <array>
 #include <cassert>
 #include <shared_mutex>
@@ -132,7 +133,7 @@ Status apply_item(Tick& tick, const LogItem& item) {
       return RowPurger(tick).purge_row(item.row_key, item.stamp).status();
     case LogItem::Kind::kSpoolRecord:
     case LogItem::Kind::kUnitRecord:
-      break;  // only the log that this node follows says which spools and units it has
+      break;  // only the primary that this node follows says which spools and units it has
   }
   return {};
 }
@@ -146,6 +147,7 @@ bool needs_whole_copy(const LogItem& item) {
 Status merge_in(Tick& tick, std::string_view records) {
   return for_each_row(tick, records, [&](const LogItem& item) {
     if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
+    if (item.kind == LogItem::Kind::kSpoolRecord) return store_spool_record(tick, item);
     return needs_whole_copy(item) ? Status() : apply_item(tick, item);
   });
 }
@@ -454,6 +456,7 @@ Status LogApplier::stop_writing(Keep keep) {
     if (!done.ok()) return done;
   }
   const Status moved = move(std::nullopt, [&] {
+    keyspace_.spools().spoil_open();
     LogPosition position = log().position();
     if (keep == Keep::kLog) return position;
     LogPosition afresh;
@@ -470,17 +473,23 @@ Status LogApplier::stop_writing(Keep keep) {
 
 Status LogApplier::follow(const History& history, uint64_t offset,
                           const std::optional<LogPoint>& owed,
-                          std::span<const std::string> discards, std::string_view records) {
-  // Only the writer of the lineage in which a spool came here is sure to end it.
+                          std::span<const std::string> discards, std::string_view records,
+                          const PrimarySpools& spools) {
   const LogPosition own = log().position();
-  const bool goes_on = offset == own.offset && !history.empty() && !own.history.empty() &&
-                       history.back().id == own.history.back().id;
-  if (!goes_on && keyspace_.spools().pending_count() != 0) {
+  const bool keeps_log = offset == own.offset && !history.empty() && !own.history.empty();
+  // Finishing a spool here takes long, and this node acknowledges nothing meanwhile. So it leaves the
+  // spool to a primary that is sure to end it: one that has written it, or says that it holds it.
+  const auto is_left_to_primary = [&](SpoolId id) {
+    if (spools.is_strict || !keeps_log) return spools.is_strict;
+    return history.back().id == own.history.back().id || std::ranges::count(spools.ids, id) != 0;
+  };
+  if (!std::ranges::all_of(keyspace_.spools().pending_ids(), is_left_to_primary)) {
     const Status owes = owe_spools();
     return owes.ok() ? Status::unavailable("the rows of a long write are handed over first") : owes;
   }
-  if (const Status removed = goes_on ? Status() : unlogged_spools().remove_garbage(); !removed.ok())
-    return removed;
+  // Chunks without a header are no garbage while the log goes on, because it may bring that header.
+  const Status removed = keeps_log ? Status() : unlogged_spools().remove_garbage();
+  if (!removed.ok()) return removed;
   LogChange change;
   change.kind = LogChange::Kind::kMove;
   change.position = {history, offset, owed};
@@ -533,8 +542,6 @@ Status LogApplier::add_purges(std::string_view records, LogRecordBuilder* purges
 }
 
 Status LogApplier::arrive(const History& history, uint64_t offset) {
-  // The part of the log that was skipped has ended them, or the primary still writes their rows.
-  if (const Status dropped = unlogged_spools().drop_all(); !dropped.ok()) return dropped;
   return move(std::nullopt, [&] { return LogPosition{history, offset, std::nullopt}; });
 }
 

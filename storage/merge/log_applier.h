@@ -83,6 +83,14 @@ struct RowSender {
   bool operator==(const RowSender&) const = default;
 };
 
+/// What a node knows about the spools of the primary that it begins to follow.
+struct PrimarySpools {
+  /// The shard is strict. Its primary has all spools of its log, and needs no others.
+  bool is_strict = false;
+  /// The ids of the spools that the primary has named as open or pending.
+  std::span<const uint64_t> ids = {};
+};
+
 class LogApplier {
  public:
   /// The keyspace must be replicated, and outlive this.
@@ -141,18 +149,20 @@ class LogApplier {
   /// has applied spools that this primary may lack, and has to hand over their rows first.
   /// The same commit removes the rows of `discards`, as discard() does, and then merges `records`.
   Status follow(const History& history, uint64_t offset, const std::optional<LogPoint>& owed,
-                std::span<const std::string> discards = {}, std::string_view records = {});
+                std::span<const std::string> discards = {}, std::string_view records = {},
+                const PrimarySpools& spools = {});
   /// Merges whole records, which begin at `offset` in the log and are appended to it. Errors:
   /// kInvalidArgument when the log ends elsewhere, kUnavailable when this node is the writer,
   /// kCorruption when they are no records, kNotFound when this node lacks the base of a patch;
   /// nothing has changed then.
   Status append(uint64_t offset, std::string_view records);
-  /// Merges whole records that are not the continuation of the log. The rows are owed until the log
-  /// has come to `source`. What they purge is passed over: rows that were purged may yet come in
+  /// Merges whole records that are not the continuation of the log, and stores their spool records.
+  /// The rows are owed until the log has come to `source`.
+  /// What they purge is passed over: rows that were purged may yet come in
   /// from elsewhere, and a node that lacks rows may not refuse any because of a watermark. Errors
   /// as append().
   Status merge(std::string_view records, const LogPoint& source);
-  /// The store now has all that the primary's log has up to `offset`. Its spools are dropped.
+  /// The store now has all that the primary's log has up to `offset`: its rows and its spools.
   Status arrive(const History& history, uint64_t offset);
   /// Before arrive(): what the records that merge() was given purge, and stores their marks of sites.
   Status purge_as_told(std::string_view records);

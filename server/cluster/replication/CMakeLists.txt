@@ -5,12 +5,13 @@ syntropy_library(
           bundle_exchange.cc
           commit_point.cc
           comparison.cc
+          copy/spool_copy.cc
+          copy/unit_copy.cc
           known_commit.cc
           primary_session.cc
           replica_session.cc
           rollback_exchange.cc
           stream.cc
           tree_sessions.cc
-          unit_copy.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees)
 syntropy_lump(syntropy_replication 12)

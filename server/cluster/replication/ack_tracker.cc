@@ -6,8 +6,8 @@
 
 namespace syntropy {
 
-void AckTracker::acknowledged(ReplicaKey replica, uint64_t offset) {
-  replicas_[replica] = offset;
+void AckTracker::acknowledged(ReplicaKey replica, uint64_t offset, TimeMs progress_until) {
+  replicas_[replica] = {offset, progress_until};
   meet();
 }
 
@@ -22,9 +22,10 @@ AckTracker::Token AckTracker::wait(uint64_t offset, size_t needed, TimeMs deadli
   return add({offset, {.replicas = needed}, deadline});
 }
 
-AckTracker::Token AckTracker::wait(uint64_t offset, WriteAcks acks, TimeMs deadline) {
+AckTracker::Token AckTracker::wait(uint64_t offset, WriteAcks acks, TimeMs deadline,
+                                   TimeMs stall_timeout_ms) {
   assert(acks != WriteAcks::kOne);
-  return add({offset, {.acks = acks}, deadline});
+  return add({offset, {.acks = acks}, deadline, stall_timeout_ms});
 }
 
 AckTracker::Token AckTracker::add(const Wait& wait) {
@@ -42,7 +43,7 @@ std::optional<uint64_t> AckTracker::reached(const Need& need) const {
   if (need.replicas > replicas_.size()) return std::nullopt;
   std::vector<uint64_t> offsets;
   offsets.reserve(replicas_.size());
-  for (const auto& [key, offset] : replicas_) offsets.push_back(offset);
+  for (const auto& [key, replica] : replicas_) offsets.push_back(replica.offset);
   std::sort(offsets.begin(), offsets.end(), std::greater<>());
   return offsets[need.replicas - 1];
 }
@@ -74,9 +75,27 @@ void AckTracker::meet() {
   for (const Token token : met) finish(token, true);
 }
 
+TimeMs AckTracker::stall_deadline(const Wait& wait) const {
+  TimeMs progress_until = 0;
+  for (const auto& [key, replica] : replicas_) {
+    if (replica.offset < wait.offset)
+      progress_until = std::max(progress_until, replica.progress_until);
+  }
+  if (progress_until == 0 || wait.stall_timeout_ms == 0) return 0;
+  return progress_until + wait.stall_timeout_ms;
+}
+
 void AckTracker::tick(TimeMs now) {
   while (!by_deadline_.empty() && by_deadline_.begin()->first <= now) {
-    finish(by_deadline_.begin()->second, false);
+    const Token token = by_deadline_.begin()->second;
+    Wait& wait = waits_.at(token);
+    if (const TimeMs deadline = stall_deadline(wait); deadline > now) {
+      by_deadline_.erase(by_deadline_.begin());
+      wait.deadline = deadline;
+      by_deadline_.insert({deadline, token});
+    } else {
+      finish(token, false);
+    }
   }
 }
 
@@ -99,7 +118,7 @@ TimeMs AckTracker::next_deadline() const {
 size_t AckTracker::replicas_at(uint64_t offset) const {
   return static_cast<size_t>(
       std::count_if(replicas_.begin(), replicas_.end(),
-                    [&](const auto& replica) { return replica.second >= offset; }));
+                    [&](const auto& replica) { return replica.second.offset >= offset; }));
 }
 
 }  // namespace syntropy

@@ -33,8 +33,9 @@ class AckTracker {
     size_t replicas = 0;  // that have the offset now
   };
 
-  /// The replica follows and has acknowledged the log up to `offset`.
-  void acknowledged(ReplicaKey replica, uint64_t offset);
+  /// The replica follows and has acknowledged the log up to `offset`. It counts as making progress beyond
+  /// that offset until `progress_until`.
+  void acknowledged(ReplicaKey replica, uint64_t offset, TimeMs progress_until = 0);
   /// It no longer follows.
   void remove(ReplicaKey replica);
 
@@ -43,8 +44,10 @@ class AckTracker {
   /// Waits until `needed` replicas have the log up to `offset`, `deadline` has come (UINT64_MAX:
   /// never), or fail_all(). The outcome is in take_outcomes(), perhaps at once.
   Token wait(uint64_t offset, size_t needed, TimeMs deadline);
-  /// Waits in that way until the commit point for `acks`, which is not kOne, has reached `offset`.
-  Token wait(uint64_t offset, WriteAcks acks, TimeMs deadline);
+  /// Waits in that way until the commit point for `acks`, which is not kOne, has reached `offset`. The
+  /// wait outlasts `deadline` until no replica that lacks the offset has made progress for
+  /// `stall_timeout_ms`. 0: progress doesn't count.
+  Token wait(uint64_t offset, WriteAcks acks, TimeMs deadline, TimeMs stall_timeout_ms = 0);
   /// Gives up a wait: its client has gone. No outcome follows.
   void cancel(Token token);
   void tick(TimeMs now);
@@ -73,15 +76,22 @@ class AckTracker {
     uint64_t offset;
     Need need;
     TimeMs deadline;
+    TimeMs stall_timeout_ms = 0;
+  };
+  struct Replica {
+    uint64_t offset = 0;  // that it has acknowledged
+    TimeMs progress_until = 0;
   };
 
   Token add(const Wait& wait);
   /// Up to where the log meets the need. Unset: not at all.
   std::optional<uint64_t> reached(const Need& need) const;
+  /// When the wait ends unless a replica makes more progress. 0: progress doesn't keep it.
+  TimeMs stall_deadline(const Wait& wait) const;
   void finish(Token token, bool met);
   void meet();
 
-  std::map<ReplicaKey, uint64_t> replicas_;  // the offset that each has acknowledged
+  std::map<ReplicaKey, Replica> replicas_;
   CommitPoint point_;
   std::map<Token, Wait> waits_;
   /// By need: the waits by offset, so that an acknowledgement looks at those alone that it meets.

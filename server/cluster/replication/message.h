@@ -30,6 +30,7 @@
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "membership/shard/leadership.h"
 #include "storage/base/slot_ranges.h"
@@ -88,6 +89,8 @@ struct StoreMarks {
   HlcStamp purged = 0;
   /// Slots of other shards. Rows of these that it hasn't got any more nobody needs.
   SlotRanges foreign;
+  /// The ids of its open and pending spools. Older versions name none.
+  std::vector<uint64_t> spools = {};
 };
 
 /// What comes now. Sent until a ReplicaAck shows that it came.
@@ -99,7 +102,7 @@ struct Begin {
   /// Rows have to be compared as well, because the log doesn't reach back.
   bool copy = false;
   uint64_t log_offset = 0;  // where LogData begins: `common`, or the moment of the primary's rows
-  StoreMarks marks;         // copy: of the primary
+  StoreMarks marks;         // of the primary; without a copy, only its spools
 };
 
 struct LogData {

@@ -120,7 +120,10 @@ void PrimarySession::begin() {
   begin_ = Begin{session_, {}, plan_.common, taken_, false, 0, {}};
   // The reader holds the backlog from here on, so look at what it covers afterwards.
   if (plan_.common) reader_ = std::make_unique<LogReader>(log_, *plan_.common);
-  if (reader_ && !compared && can_read_backlog()) return begin_to_stream();
+  if (reader_ && !compared && can_read_backlog()) {
+    begin_->marks.spools = rows_.spools();
+    return begin_to_stream();
+  }
   reader_.reset();
   whole_rows_ = std::make_unique<WholeRows>(log_);  // before the rows are frozen
   state_ = State::kCopying;
@@ -247,6 +250,8 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   // Acknowledgements may come out of order; within a session they only grow.
   if (message.following < ack_.following || message.acknowledged > message.applied) return;
   if (message.applied > log_.offset() || message.synced > message.applied) return;
+  note_progress(message, now);
+  ack_.log_received = std::max(ack_.log_received, message.log_received);
   ack_.synced = std::max(ack_.synced, message.synced);
   if (ack_.synced < sync_to_ && ack_.promise.term == 0) sync_due_ = 0;
   ack_.following = message.following;
@@ -259,6 +264,25 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   state_ = State::kStreaming;
   if (options_.check_interval_ms == 0) return whole_rows_.reset();
   if (check_at_ == UINT64_MAX && check_ended_) check_at_ = now;
+}
+
+void PrimarySession::note_progress(const ReplicaAck& message, TimeMs now) {
+  // A record is stored in one commit and one sync, which report nothing until they end. So the replica
+  // gets time by the record's size, at a rate far below that of a sound node.
+  constexpr uint64_t kMinStoredBytesPerMs = 256;
+  // A replica whose sync hangs goes on to receive and apply later records. That is no progress.
+  const bool awaits_sync = ack_.acknowledged < ack_.applied;
+  const bool has_more = message.log_received > ack_.log_received || message.applied > ack_.applied;
+  const bool has_advanced = message.acknowledged > ack_.acknowledged || (has_more && !awaits_sync);
+  if (!message.following || !has_advanced) return;
+  const uint64_t received = std::min(message.log_received, log_.offset());
+  const uint64_t unstored = received - std::min(received, message.acknowledged);
+  progress_until_ = now + unstored / kMinStoredBytesPerMs;
+}
+
+// A replica that stores a record still sends its heartbeats.
+TimeMs PrimarySession::progress_until() const {
+  return std::min(progress_until_, last_heard_ + options_.heartbeat_ms);
 }
 
 PrimarySession::Ready PrimarySession::take_ready(TimeMs now, uint64_t log_end) {

@@ -100,6 +100,9 @@ class PrimarySession {
   bool following() const { return ack_.following; }
   /// The replica's latest. acknowledged() counts for no other term.
   const Promise& promise() const { return ack_.promise; }
+  /// Up to when the replica counts as making progress with the oldest part of the log that it hasn't
+  /// acknowledged. That is in the future while it may still be storing a long record. 0: it has made none.
+  TimeMs progress_until() const;
   /// When the replica was last heard.
   TimeMs last_heard() const { return last_heard_; }
   /// Why the session was closed; empty while it isn't.
@@ -123,6 +126,7 @@ class PrimarySession {
   void on(const ReplicaAck& message, TimeMs now);
   void on(const Ask& message, TimeMs now);
   void on(const ReplyAck& message, TimeMs now);
+  void note_progress(const ReplicaAck& message, TimeMs now);
   Status check_mode(const Follow& message) const;
   void begin();
   bool can_read_backlog() const;
@@ -169,7 +173,8 @@ class PrimarySession {
   std::unique_ptr<WholeRows> whole_rows_;
   std::optional<StreamSender> log_out_;
   bool copied_ = false;
-  ReplicaAck ack_;
+  ReplicaAck ack_;  // the greatest of each offset so far
+  TimeMs progress_until_ = 0;
   uint64_t sync_to_ = 0;
   TimeMs sync_due_ = UINT64_MAX;  // when the replica is asked for it (again)
 

@@ -36,8 +36,11 @@ bool can_hand_over_log(ReplicationLog& log, uint64_t from) {
   return true;
 }
 
-StoreOpResult result_of_records(const Status& applied) {
-  return {applied, {}, /*missed_patch=*/applied.is(StatusCode::kNotFound)};
+StoreOpResult result_of_records(LogApplier& applier, const StoreOp& op, const Status& applied) {
+  const bool missed_patch = applied.is(StatusCode::kNotFound);
+  // The node's rows are not those of its log, so a strict shard must not elect it before its next copy.
+  const Status marked = missed_patch && op.is_strict ? applier.begin_discard() : Status();
+  return {marked.ok() ? applied : marked, {}, missed_patch};
 }
 
 // A patch stands for a long row, and a commit that patches a row twice has to copy that row. So a
@@ -55,12 +58,14 @@ StoreOpResult apply_store_op(LogApplier& applier, const StoreOp& op) {
     if (!noted.ok()) return {noted, {}};
   }
   switch (op.kind) {
-    case StoreOp::Kind::kFollow:
-      return {applier.follow(op.history, op.offset, op.owed, op.discards, op.records), {}};
+    case StoreOp::Kind::kFollow: {
+      const PrimarySpools spools{op.is_strict, op.spools};
+      return {applier.follow(op.history, op.offset, op.owed, op.discards, op.records, spools), {}};
+    }
     case StoreOp::Kind::kAppend:
-      return result_of_records(applier.append(op.offset, op.records));
+      return result_of_records(applier, op, applier.append(op.offset, op.records));
     case StoreOp::Kind::kMerge:
-      return result_of_records(applier.merge(op.records, op.source));
+      return result_of_records(applier, op, applier.merge(op.records, op.source));
     case StoreOp::Kind::kArrive: {
       const Status purged = op.records.empty() ? Status() : applier.purge_as_told(op.records);
       if (!purged.ok()) return {purged, {}};
@@ -97,6 +102,7 @@ void ReplicaSession::forget_session() {
   log_in_.reset();
   comparison_.reset();
   purges_.clear();
+  holds_log_ = false;
   pulled_rows_ = 0;
   acknowledged_ = sync_to_ = synced_ = 0;
   is_syncing_ = false;
@@ -275,6 +281,7 @@ void ReplicaSession::stored(const StoreOpResult& result, TimeMs now) {
   if (!result.status.ok()) return fail(std::string(result.status.message()), now);
   if (*kind == StoreOp::Kind::kCompare && comparison_) {
     pulled_rows_ = result.step.pulled;
+    holds_log_ = result.step.holds_log;
     comparison_->worked(result.step);
     if (state_ == State::kHandingOver) discards_ = result.step.discards;
     units_ = result.step.units;
@@ -308,6 +315,7 @@ StoreOp ReplicaSession::follow_op() {
   // A log that the primary's has nothing in common with is no history to go on from.
   if (begin_->common) op.history = begin_->history;
   op.offset = begin_->common.value_or(0);
+  op.spools = begin_->marks.spools;
   op.records = std::exchange(units_, {});
   op.discards = std::exchange(discards_, {});
   op.owed = begin_->owed ? begin_->owed : log_.position().owed;
@@ -346,7 +354,7 @@ std::optional<StoreOp> ReplicaSession::next_op() {
 }
 
 std::optional<StoreOp> ReplicaSession::next_log_op() {
-  if (!log_in_->has_records()) return std::nullopt;
+  if (!log_in_->has_records() || holds_log_) return std::nullopt;
   // The rows here are frozen first. Old rows that the log brings, as the parts of a collection that was
   // spread, would look like rows that the primary has purged.
   if (state_ == State::kCopying && !comparison_->begun()) return std::nullopt;
@@ -440,6 +448,7 @@ ReplicaSession::Ready ReplicaSession::take_ready(TimeMs now) {
   if (!op_) {
     ready.op = next_op();
     if (ready.op) {
+      ready.op->is_strict = is_strict_;
       op_ = ready.op->kind;
       op_session_ = session_;
     }

@@ -44,6 +44,8 @@ struct StoreOp {
   std::optional<LogPoint> owed;  // kFollow
   std::string records;           // kFollow, kAppend, kMerge; of kArrive: what was purged meanwhile
   std::vector<std::string> discards;  // kFollow: row keys
+  std::vector<uint64_t> spools;  // kFollow: StoreMarks::spools of the primary
+  bool is_strict = false;        // ReplicaSession::is_strict()
   LogPoint source;               // kMerge
   std::optional<ComparisonAsker::Work> comparison;  // kCompare
   std::shared_ptr<RowQuestions> under_way;  // kAppend, kMerge: is told the records; may be null
@@ -197,6 +199,7 @@ class ReplicaSession {
   std::optional<ComparisonAsker> comparison_;
   uint64_t pulled_rows_ = 0;
   LogRecordBuilder purges_;          // of the log while rows come: for kArrive
+  bool holds_log_ = false;           // RowStep::holds_log of the last step
   bool comparison_next_ = false;     // rows and log take turns
   std::optional<StoreOp::Kind> op_;  // under way; outlives the session that asked for it
   ReplicationSessionId op_session_ = 0;

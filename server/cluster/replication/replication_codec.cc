@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/log/log_record.h"
+#include "storage/row/spool_records.h"
 
 namespace syntropy {
 namespace {
@@ -36,6 +38,10 @@ enum Type : uint8_t {
 constexpr uint8_t kStrictFlag = 1;
 constexpr uint8_t kLacksBaseFlag = 2;
 
+// StoreMarks::spools follow the flushes as one more log record, which erases this chunk of each spool.
+// No spool has that chunk, and older versions pass over spool records there.
+constexpr uint32_t kNamingChunk = UINT32_MAX;
+
 // --- writing -------------------------------------------------------------------------------------
 
 void put_optional(std::string* out, const std::optional<uint64_t>& offset) {
@@ -61,6 +67,10 @@ void put_marks(std::string* out, const StoreMarks& marks) {
   put_fixed64_le(out, marks.purged);
   marks.foreign.encode(out);
   out->append(marks.flushes);
+  LogRecordBuilder names;
+  for (const SpoolId id : marks.spools)
+    names.add_spool_record(encode_spool_key({kSpoolPrefix, id, kNamingChunk}), {});
+  if (!names.empty()) out->append(*names.take());
 }
 
 uint8_t put(std::string* out, const Follow& message) {
@@ -263,9 +273,35 @@ bool read_ranges(ByteReader* in, SlotRanges* slots) {
   return true;
 }
 
+// Empty unless all items of the records name spools.
+std::vector<SpoolId> spools_named_by(std::string_view records) {
+  std::vector<SpoolId> ids;
+  LogRecordReader reader(records);
+  LogItem item;
+  Result<bool> more = reader.next(&item);
+  for (; more.ok() && *more; more = reader.next(&item)) {
+    const bool is_erasure = item.kind == LogItem::Kind::kSpoolRecord && item.row_value.empty();
+    const std::optional<SpoolKey> key = is_erasure ? decode_spool_key(item.row_key) : std::nullopt;
+    if (!key || key->prefix != kSpoolPrefix || key->number != kNamingChunk) return {};
+    ids.push_back(key->id);
+  }
+  return more.ok() ? ids : std::vector<SpoolId>();
+}
+
 bool read_marks(ByteReader* in, StoreMarks* marks) {
-  return in->read_fixed64_le(&marks->clock) && in->read_fixed64_le(&marks->purged) &&
-         read_ranges(in, &marks->foreign) && read_rest(in, &marks->flushes);
+  if (!in->read_fixed64_le(&marks->clock) || !in->read_fixed64_le(&marks->purged) ||
+      !read_ranges(in, &marks->foreign) || !read_rest(in, &marks->flushes)) {
+    return false;
+  }
+  // The flushes are one record, or none.
+  const Result<size_t> first_record = log_record_size(marks->flushes);
+  for (const size_t flushes : {size_t{0}, first_record.ok() ? *first_record : 0}) {
+    marks->spools = spools_named_by(std::string_view(marks->flushes).substr(flushes));
+    if (marks->spools.empty()) continue;
+    marks->flushes.resize(flushes);
+    break;
+  }
+  return true;
 }
 
 // A last field, which is left out when it is 0.

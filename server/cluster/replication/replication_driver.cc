@@ -176,7 +176,8 @@ void ReplicationDriver::pause_writes(std::function<void(const LogPoint&)> stoppe
       const WriteAcks acks = acks_.tracker.most_awaited();
       if (acks == WriteAcks::kOne) return tell(point);
       await({acks, leadership_.term, point.offset}, transport_.now() + kLastWritesMs,
-            [this, tell, point](bool) { transport_.post([tell, point] { tell(point); }); });
+            [this, tell, point](bool) { transport_.post([tell, point] { tell(point); }); },
+            /*is_deadline_fixed=*/true);
       events_.pumped();
     });
   });
@@ -622,7 +623,7 @@ TimeMs ReplicationDriver::next_deadline() const {
 void ReplicationDriver::note_ack(StreamId stream, Downstream& replica) {
   const PrimarySession& session = *replica.session;
   if (!session.following()) return;
-  acks_.tracker.acknowledged(stream, session.acknowledged());
+  acks_.tracker.acknowledged(stream, session.acknowledged(), session.progress_until());
   syncs_.tracker.acknowledged(stream, session.synced());
   advance_commit_point();
   tell_outcomes();
@@ -698,9 +699,11 @@ void ReplicationDriver::set_commit_point(const CommitPoint& point) {
 }
 
 void ReplicationDriver::await(const Copies& copies, TimeMs deadline,
-                              std::function<void(bool)> done) {
+                              std::function<void(bool)> done, bool is_deadline_fixed) {
   if (copies.term != leadership_.term || leadership_.config.empty()) return done(false);
-  acks_.callbacks.emplace(acks_.tracker.wait(copies.offset, copies.acks, deadline),
+  const bool may_extend = !is_deadline_fixed && deadline != UINT64_MAX;
+  const TimeMs stall_timeout_ms = may_extend ? deadline - std::min(deadline, transport_.now()) : 0;
+  acks_.callbacks.emplace(acks_.tracker.wait(copies.offset, copies.acks, deadline, stall_timeout_ms),
                           [done = std::move(done)](bool met, uint64_t) { done(met); });
   tell_outcomes();
   hasten_shipping();

@@ -164,8 +164,10 @@ class ReplicationDriver final : private CommitListener {
   /// Cluster::await_shard_synced().
   void await_all_synced(TimeMs deadline, std::function<void(const Status&)> done);
   /// Calls `done` with whether the log is committed as `copies` says. False at `deadline`, and when the
-  /// log doesn't commit under that term, or no longer.
-  void await(const Copies& copies, TimeMs deadline, std::function<void(bool met)> done);
+  /// log doesn't commit under that term, or no longer. While a replica makes progress towards the offset,
+  /// the time until `deadline` begins anew, unless `is_deadline_fixed`.
+  void await(const Copies& copies, TimeMs deadline, std::function<void(bool met)> done,
+             bool is_deadline_fixed = false);
   /// The members that haven't acknowledged the log up to `offset` in this term.
   std::vector<NodeId> lacking(uint64_t offset) const;
   /// What the shard's group has decided and stored. `self` is this node. `has_outsiders`: a node of

@@ -89,6 +89,8 @@ struct RowStep {
   /// Rows that have come are not stored yet, so that the requests can leave first. The next step must
   /// follow at once, without replies.
   bool has_unstored_rows = false;
+  /// None of the other side's log may be stored before the next step.
+  bool holds_log = false;
   uint64_t differences = 0;  // rows, so far
   uint64_t pulled = 0;       // rows that came, the same
   uint64_t pushed = 0;       // rows that went, the same
@@ -136,6 +138,8 @@ class RowSessions {
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it
   /// may never have had.
   virtual HlcStamp purged_for_sure() const = 0;
+  /// StoreMarks::spools, as of now.
+  virtual std::vector<uint64_t> spools() const { return {}; }
   /// Keyspace::latest_stamp().
   virtual HlcStamp latest_stamp() const = 0;
   /// Whether all nodes of the shard read that level.

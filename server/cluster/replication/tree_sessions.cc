@@ -8,9 +8,11 @@
 #include "merkle/reconciler.h"
 #include "merkle/responder.h"
 #include "server/cluster/replication/bundle_exchange.h"
+#include "server/cluster/replication/copy/spool_copy.h"
+#include "server/cluster/replication/copy/unit_copy.h"
 #include "server/cluster/replication/rollback_exchange.h"
-#include "server/cluster/replication/unit_copy.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/log_record.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
@@ -82,6 +84,7 @@ class TreeSessions::Answers final : public RowAnswers {
     Result<RowTrees::Frozen> frozen = sessions_.freeze(SlotRanges::all(), [this] {
       position_ = sessions_.keyspace_.replication_log()->position();
       marks_.purged = sessions_.keyspace_.purged_up_to();
+      marks_.spools = sessions_.spools();
     });
     if (!frozen.ok()) return frozen.status();
     Result<std::string> own_flushes = flushes_of(frozen->rows.coverage);
@@ -102,6 +105,8 @@ class TreeSessions::Answers final : public RowAnswers {
     if (is_rollback_request(request)) return answer_rollback(sessions_.keyspace_, request);
     if (is_unit_request(request))
       return answer_units(sessions_.keyspace_.engine(), *rows_->frozen().rows.snapshot, request);
+    if (is_spool_request(request))
+      return answer_spools(sessions_.keyspace_.engine(), *rows_->frozen().rows.snapshot, request);
     std::string reply = responder_->answer(request);
     rows_->rest();
     return reply;
@@ -160,6 +165,8 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       options_.most_outstanding = kPushesOutstanding;
     }
   }
+
+  bool is_copy() const { return options_.pull && !options_.push; }
 
   Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override {
     if (const Status cleared = clear_way(theirs); !cleared.ok()) return cleared;
@@ -368,7 +375,9 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 };
 
 std::shared_ptr<RowQuestions> TreeSessions::questions(RowFlow flow, const SlotRanges& slots) {
-  return std::make_shared<Questions>(*this, flow, slots);
+  auto rows = std::make_shared<Questions>(*this, flow, slots);
+  if (!rows->is_copy()) return rows;
+  return std::make_shared<SpoolCopyQuestions>(keyspace_.engine(), applier_, std::move(rows));
 }
 
 std::shared_ptr<RowQuestions> TreeSessions::bundle_questions(uint64_t offset,
@@ -423,6 +432,8 @@ SlotRanges TreeSessions::foreign() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return foreign_;
 }
+
+std::vector<uint64_t> TreeSessions::spools() const { return keyspace_.spools().ids(); }
 
 HlcStamp TreeSessions::purged_for_sure() const {
   const LogPosition position = keyspace_.replication_log()->position();

@@ -5,8 +5,8 @@
 // node may apply a spool, at any time and more than once, and a later write of the key always wins.
 //
 // The writer of the log applies spools, and its replicas follow it. A replica that is promoted goes on
-// where the log has ended. A node that begins to follow another lineage finishes its spools itself, and
-// hands over their rows (storage/merge/log_applier.h).
+// where the log has ended. In a shard that merges, a node whose next primary may lack a spool finishes
+// that spool itself, and hands over its rows (storage/merge/log_applier.h).
 //
 // Thread safety: any thread that may wait for the disk, and doesn't hold the keyspace's lock.
 #pragma once
@@ -34,8 +34,8 @@ class SpoolApplier {
 
   /// False: step() would do nothing now.
   bool has_work() const;
-  /// Whether even the quickest replica has many steps yet to apply. A client's write that waits for a
-  /// copy would wait for all of them, so the next step should wait instead.
+  /// Whether a replica has many steps yet to apply. A client's write may need that replica's copy, as after
+  /// a failover. It would wait for all of these steps, so the next step should wait instead.
   bool is_ahead_of_replicas() const;
   /// At most one commit. True: call it again. Errors are those of reading and of Tick::commit().
   Result<bool> step();

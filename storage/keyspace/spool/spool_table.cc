@@ -182,6 +182,23 @@ bool SpoolTable::has_spool(SpoolId id) const {
   return open_.contains(id) || std::ranges::find(pending_, id, &Pending::id) != pending_.end();
 }
 
+std::vector<SpoolId> SpoolTable::ids() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<SpoolId> ids;
+  ids.reserve(open_.size() + pending_.size());
+  for (const auto& [id, keys] : open_) ids.push_back(id);
+  for (const Pending& one : pending_) ids.push_back(one.id);
+  return ids;
+}
+
+std::vector<SpoolId> SpoolTable::pending_ids() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<SpoolId> ids;
+  ids.reserve(pending_.size());
+  for (const Pending& one : pending_) ids.push_back(one.id);
+  return ids;
+}
+
 bool SpoolTable::is_in_use(SpoolId id) const {
   const std::lock_guard lock(mutex_);
   return has_spool(id);

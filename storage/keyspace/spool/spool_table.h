@@ -4,7 +4,7 @@
 //   pending   its header is committed. Its value is locked against all, until the header is erased.
 //
 // A lock holds for a key's name in all databases. Spool records of any other id are *garbage* on the
-// writer of the log. On a replica they may belong to a spool that is open on its primary.
+// writer of the log. On a replica they may belong to a spool that is open on its primary, or was on an earlier one.
 //
 // Invariant: the pending spools are those whose header is in the store.
 //
@@ -96,6 +96,9 @@ class SpoolTable {
   void note_step(uint64_t log_offset);
   /// That of the step before the last kMaxStepsAhead; 0 if there was none.
   uint64_t earlier_step() const;
+  /// Of the open and the pending spools. An id may come twice.
+  std::vector<SpoolId> ids() const;
+  std::vector<SpoolId> pending_ids() const;
   /// Whether the id is that of an open or a pending spool.
   bool is_in_use(SpoolId id) const;
   bool may_have_garbage() const { return may_have_garbage_.load(); }
@@ -131,8 +134,8 @@ class SpoolTable {
 
   // --- for listeners that keep the records of spools -------------------------------------------------
 
-  /// No spool that is open now becomes pending: a new listener may have missed its first chunks. Call it
-  /// under the keyspace's lock.
+  /// No spool that is open now becomes pending: a new listener may have missed its first chunks, or the next
+  /// primary may erase them. Call it under the keyspace's lock.
   void spoil_open();
   /// While one lives, the background commits of spools should wait, because a listener is behind.
   class Brake {

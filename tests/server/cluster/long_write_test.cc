@@ -142,8 +142,7 @@ TEST_F(LongWriteTest, OldPrimaryHandsOverAllOfASpoolThatTheNewOneLacks) {
   expect_members_everywhere(kMembers);
 }
 
-// The two logs are equal, so only the spool itself says that the old primary has more.
-TEST_F(LongWriteTest, OldPrimaryHandsOverASpoolThatACopiedReplicaLacks) {
+TEST_F(LongWriteTest, CopiedReplicaFinishesItWithoutTheOldPrimary) {
   replica().kill();
   spool();
   const std::string other = keys_in(slots_, 2).back();
@@ -154,18 +153,38 @@ TEST_F(LongWriteTest, OldPrimaryHandsOverASpoolThatACopiedReplicaLacks) {
   replica().start();
   run(5000);
   await_replica();
-  ASSERT_EQ(pending(replica()), 0U);
+  primary().kill();
+  await_promotion();
+  finish(replica());
+  EXPECT_EQ(members_at(replica(), key_).size(), kMembers);
+}
+
+TEST_F(LongWriteTest, OldPrimaryLeavesASpoolToTheNewOneThatHoldsIt) {
+  spool();
+  await_replica();
+  primary().kill();
+  await_promotion();
+  primary().start();
+  run(5000);
+  ASSERT_TRUE(at_rest());
+  EXPECT_EQ(pending(primary()), 1U);
+  finish(replica());
+  expect_members_everywhere(kMembers);
+}
+
+// An older version drops its spools at the end of a copy. The two logs are equal then, so only the spool
+// itself says that the old primary has more.
+TEST_F(LongWriteTest, OldPrimaryHandsOverASpoolThatTheNewOneHasDropped) {
+  spool();
+  await_replica();
+  LogChange unlogged;
+  unlogged.kind = LogChange::Kind::kNone;
+  ASSERT_TRUE(SpoolApplier(replica().keyspace(), unlogged).drop_all().ok());
   ASSERT_TRUE(primary().engine().sync().ok());
   primary().kill();
   await_promotion();
   primary().start();
-  const auto follows = [&] {
-    return pending(primary()) == 0 && !primary().log().position().owed &&
-           primary().cluster().replication().primary.state ==
-               ReplicationStatus::Link::State::kConnected;
-  };
-  ASSERT_TRUE(run_until(follows, kLongMs));
-  EXPECT_EQ(members_at(replica(), key_).size(), kMembers);
+  expect_members_everywhere(kMembers);
 }
 
 TEST_F(LongWriteTest, ReplicaHandsOverAllOfASpoolThatItsPrimaryHasLost) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
+#include "storage/log/log_record.h"
 
 namespace syntropy {
 namespace {
@@ -99,6 +100,21 @@ TEST(ReplicationCodec, MessagesAboutSlotsAreReadBackAndNothingElseIs) {
   EXPECT_FALSE(is_slot_message(63));
   EXPECT_FALSE(is_slot_message(70));
   EXPECT_FALSE(decode_slot_message(70, {}).ok());
+}
+
+TEST(ReplicationCodec, SpoolsAreNamedInARecordBehindTheFlushes) {
+  LogRecordBuilder flush;
+  flush.add_flush(1, 2);
+  for (const std::string& flushes : {std::string(), *flush.take()}) {
+    Begin begin;
+    begin.session = 1;
+    begin.marks = {flushes, 7, 5, {}, {3, UINT64_MAX}};
+    const ReplicationFrame frame = encode_frame(PrimaryMessage(begin));
+    const Result<PrimaryMessage> read = decode_primary_message(frame.type, frame.payload);
+    ASSERT_TRUE(read.ok());
+    EXPECT_EQ(std::get<Begin>(*read).marks.flushes, flushes);
+    EXPECT_EQ(std::get<Begin>(*read).marks.spools, begin.marks.spools);
+  }
 }
 
 TEST(ReplicationCodec, FieldsKeepTheirValues) {

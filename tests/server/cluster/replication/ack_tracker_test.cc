@@ -49,6 +49,23 @@ TEST(AckTracker, WaitForTheCommitPointEndsWithItsTerm) {
   EXPECT_EQ(tracker.waiting(), 1u) << "WAIT goes on";
 }
 
+TEST(AckTracker, OnlyProgressTowardsItsOffsetKeepsAWait) {
+  AckTracker tracker;
+  tracker.wait(10, WriteAcks::kAll, /*deadline=*/100, /*stall_timeout_ms=*/100);
+  const AckTracker::Token fixed = tracker.wait(10, WriteAcks::kAll, /*deadline=*/100);
+  tracker.acknowledged(1, 5, /*progress_until=*/90);
+  tracker.acknowledged(2, 10, /*progress_until=*/1000);
+  tracker.tick(100);
+  Outcomes outcomes = tracker.take_outcomes();
+  ASSERT_EQ(outcomes.size(), 1u);
+  EXPECT_EQ(outcomes[0].token, fixed);
+  EXPECT_EQ(tracker.next_deadline(), 190u);
+  tracker.tick(190);
+  outcomes = tracker.take_outcomes();
+  ASSERT_EQ(outcomes.size(), 1u);
+  EXPECT_FALSE(outcomes[0].met);
+}
+
 TEST(AckTracker, WaitIsMetWhenEnoughReplicasHaveTheOffset) {
   AckTracker tracker;
   tracker.acknowledged(1, 5);

@@ -1,4 +1,4 @@
-#include "server/cluster/replication/unit_copy.h"
+#include "server/cluster/replication/copy/unit_copy.h"
 
 #include <set>
 

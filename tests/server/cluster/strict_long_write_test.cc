@@ -1,0 +1,290 @@
+// In a strict set, a long write (storage/keyspace/spool/) stays whole over a failover, and holds up no
+// other write. In these scenes only the test applies spools.
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "storage/keyspace/spool/spool_applier.h"
+#include "storage/types/element_writer.h"
+#include "storage/types/hash.h"
+#include "tests/server/cluster/quorum_scene.h"
+#include "tests/simulation/long_writes.h"
+
+namespace syntropy::testing {
+namespace {
+
+class StrictLongWrite : public QuorumScene {
+ protected:
+  static constexpr size_t kMembers = 40;
+  static constexpr size_t kLongRecordBytes = size_t{1} << 20;
+
+  // Node 0 is the primary, and node 1 its first successor.
+  void SetUp() override {
+    settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
+    settings_.strict = true;
+    settings_.places[0].priority = 1;
+    settings_.places[1].priority = 2;
+    settings_.declare({"shop", 1, 2}, 3);
+    for (size_t i = 0; i < 3; ++i) {
+      nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, i + 1, watch_));
+      node(i).start();
+    }
+    run(15'000);
+    ASSERT_TRUE(at_rest() && all_are_members() && admits(node(0)));
+  }
+
+  /// Writes all members at node 0, or removes all but the first. `halfway` runs while the spool is open.
+  void spool(bool removes = false, const std::function<void()>& halfway = {}) {
+    const auto command = [&](Tick& tick) {
+      ElementWriter writer(tick, {0, key_, RowKind::kSet, /*replaces=*/!removes});
+      for (size_t i = removes ? 1 : 0; i < kMembers; ++i) {
+        const std::string member = std::to_string(i) + padding_;
+        removes ? writer.remove(member) : writer.put(member);
+        if (!halfway || i != kMembers / 2) continue;
+        writer.finish();  // writes the chunks so far
+        halfway();
+      }
+      writer.finish();
+    };
+    ASSERT_TRUE(write_through_spool(node(0), node(0).generation(), key_, command).ok());
+  }
+  size_t pending(size_t index) { return node(index).keyspace().spools().pending_count(); }
+  void step(size_t index) { ASSERT_TRUE(SpoolApplier(node(index).keyspace()).step().ok()); }
+  void finish(size_t index) { ASSERT_TRUE(SpoolApplier(node(index).keyspace()).finish().ok()); }
+  auto spool_records(size_t index) {
+    return scan(node(index).engine(), kSpoolRecordsBegin, kSpoolRecordsEnd);
+  }
+
+  bool is_in_sync(size_t index, size_t primary) {
+    return node(index).cluster().replication().primary.state ==
+               ReplicationStatus::Link::State::kConnected &&
+           node(index).is_member() &&
+           node(index).log().position() == node(primary).log().position();
+  }
+  void await_sync(size_t index, size_t primary = 0) {
+    ASSERT_TRUE(run_until([&] { return is_in_sync(index, primary); }, kFailoverMs));
+  }
+  void restart_empty(size_t index) {
+    node(index).kill();
+    node(index).new_disk();
+    node(index).start();
+  }
+  void outrun_backlog() {
+    for (const uint64_t end = node(0).log().offset() + 2 * settings_.backlog_bytes;
+         node(0).log().offset() < end;) {
+      ASSERT_TRUE(put(node(0), other_key_).ok());
+      run(1);
+    }
+  }
+  void hand_over(size_t from, size_t to) {
+    ASSERT_TRUE(run_until(
+        [&] { return node(from).cluster().hand_over({.to = node(to).id()}).ok(); }, kFailoverMs));
+    ASSERT_TRUE(run_until([&] { return admits(node(to)); }, kFailoverMs));
+  }
+  /// The primary finishes its spools, and each node that is up gets that many members.
+  void expect_members(size_t primary, size_t count) {
+    finish(primary);
+    for (size_t i = 0; i < nodes_.size(); ++i) {
+      if (!node(i).up()) continue;
+      if (i != primary) await_sync(i, primary);
+      EXPECT_EQ(members_at(node(i), key_).size(), count) << i;
+      EXPECT_EQ(pending(i), 0U) << i;
+    }
+  }
+
+  /// Writes one record at node 0. The result is set when the wait for a majority has ended.
+  std::shared_ptr<std::optional<Status>> write_record(size_t bytes) {
+    const auto write = [&](Tick& tick) {
+      tick.put(0, key_, RowKind::kString, std::string(bytes, 'x'), 0);
+    };
+    EXPECT_TRUE(node(0).write(node(0).generation(), write).ok());
+    ClusterNode& primary = node(0).cluster();
+    auto result = std::make_shared<std::optional<Status>>();
+    primary.await(
+        {WriteAcks::kMajority, primary.gate().routing()->quorum.term, node(0).log().offset()},
+        SimNode::kWriteAcksTimeoutMs, [result](const Status& ended) { *result = ended; });
+    return result;
+  }
+  void expect_late_commit() {
+    const auto result = write_record(kLongRecordBytes);
+    const auto has_ended = [&] { return result->has_value(); };
+    EXPECT_FALSE(run_until(has_ended, 2 * SimNode::kWriteAcksTimeoutMs));
+    ASSERT_TRUE(run_until(has_ended, kFailoverMs));
+    EXPECT_TRUE((*result)->ok()) << (*result)->message();
+  }
+
+  std::string padding_;  // of each member
+};
+
+// --- a copy brings the spools ----------------------------------------------------------------------
+
+TEST_F(StrictLongWrite, CopiedMemberFinishesItAfterAHandOver) {
+  spool();
+  step(0);
+  restart_empty(1);
+  await_sync(1);
+  hand_over(0, 1);
+  expect_members(1, kMembers);
+}
+
+TEST_F(StrictLongWrite, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
+  spool();
+  finish(0);
+  node(1).kill();
+  spool(/*removes=*/true);
+  outrun_backlog();
+  node(1).start();
+  await_sync(1);
+  run(3 * settings_.node_timeout);  // until node 2 knows that node 1 is back
+  node(0).kill();
+  ASSERT_EQ(await_heir(1, 2), &node(1));
+  ASSERT_TRUE(run_until([&] { return admits(node(1)); }, kFailoverMs));
+  expect_members(1, 1);
+}
+
+TEST_F(StrictLongWrite, CopyBringsTheChunksOfAnOpenSpool) {
+  spool(/*removes=*/false, [&] {
+    restart_empty(1);
+    await_sync(1);
+  });
+  hand_over(0, 1);
+  expect_members(1, kMembers);
+}
+
+TEST_F(StrictLongWrite, CopyBringsManyPagesWhileThePrimaryErasesThem) {
+  padding_.assign(20'000, 'x');
+  node(1).kill();
+  node(2).kill();
+  spool();
+  network_.set_link(node(0).host(), node(1).host(), 5, 10);
+  node(1).start();
+  ASSERT_TRUE(run_until([&] { return pending(1) == 1; }, kFailoverMs));
+  // The last chunk is erased here, as if it were applied, while the first page is all that has come.
+  const auto erase_last = [&](Tick& tick) {
+    put_spool_record(tick.store_to_write(), *decode_spool_key(spool_records(0).rbegin()->first),
+                     {});
+  };
+  ASSERT_LT(spool_records(1).size(), spool_records(0).size());
+  ASSERT_TRUE(node(0).write(kSpoolGeneration, erase_last).ok());
+  await_sync(1);
+  EXPECT_TRUE(spool_records(1) == spool_records(0));
+}
+
+TEST_F(StrictLongWrite, CopyEndsASpoolThatThePrimaryHasFinished) {
+  spool();
+  await_sync(1);
+  node(1).kill();
+  finish(0);
+  outrun_backlog();
+  node(1).start();
+  expect_members(0, kMembers);
+  EXPECT_TRUE(spool_records(1).empty());
+}
+
+TEST_F(StrictLongWrite, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
+  restart_empty(1);
+  for (int steps = 0; !is_in_sync(1, 0); ++steps) {
+    ASSERT_LT(steps, 2000);
+    step(0);
+    if (pending(0) == 0) spool();
+    run(20);
+  }
+  EXPECT_TRUE(spool_records(1) == spool_records(0));
+  hand_over(0, 1);
+  expect_members(1, kMembers);
+}
+
+// --- a failover ------------------------------------------------------------------------------------
+
+TEST_F(StrictLongWrite, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
+  spool(/*removes=*/false, [&] {
+    await_sync(2);
+    node(2).kill();
+  });
+  hand_over(0, 1);
+  node(2).start();
+  await_sync(2, 1);
+  hand_over(1, 2);
+  expect_members(2, kMembers);
+}
+
+TEST_F(StrictLongWrite, MembersLeaveItToTheNextPrimary) {
+  spool();
+  hand_over(0, 1);
+  await_sync(0, 1);
+  await_sync(2, 1);
+  run(100);
+  EXPECT_EQ(set_nx(node(1), other_key_, WriteAcks::kAll), Reply::kAbsent);
+  EXPECT_EQ(node(1).cluster().replication().full_syncs, 0U);
+  for (const size_t index : {0, 2}) EXPECT_LT(members_at(node(index), key_).size(), kMembers);
+  expect_members(1, kMembers);
+}
+
+TEST_F(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) {
+  spool();
+  await_sync(1);
+  await_sync(2);
+  cut_off(0);
+  finish(0);
+  ASSERT_EQ(await_heir(1, 2), &node(1));
+  heal(0);
+  await_sync(0, 1);
+  hand_over(1, 0);
+  expect_members(0, kMembers);
+}
+
+TEST_F(StrictLongWrite, StepsWaitForTheSlowestReplica) {
+  spool();
+  await_sync(2);
+  run(100);
+  node(2).stop();
+  finish(0);
+  run(500);
+  ASSERT_TRUE(is_in_sync(1, 0));
+  EXPECT_TRUE(SpoolApplier(node(0).keyspace()).is_ahead_of_replicas());
+}
+
+TEST_F(StrictLongWrite, ReplicaThatHasMissedAPatchIsNotElected) {
+  const auto set_field = [&](std::string_view field, std::string_view value) {
+    const std::string_view pair[] = {field, value};
+    return node(0).write(node(0).generation(),
+                         [&](Tick& tick) { set_fields(tick, 0, key_, pair); });
+  };
+  ASSERT_TRUE(set_field("long", std::string(1000, 'x')).ok());
+  await_sync(1);
+  ASSERT_TRUE(LogApplier(node(1).keyspace()).discard({{row_key_of(key_)}}).ok());
+  ASSERT_TRUE(set_field("short", "y").ok());
+  const auto has_missed = [&] { return node(1).cluster().replication().missed_patches != 0; };
+  ASSERT_TRUE(run_until(has_missed, kFailoverMs));
+  node(0).kill();
+  EXPECT_TRUE(node(1).log().position().owed.has_value());
+}
+
+// --- a long record ---------------------------------------------------------------------------------
+
+TEST_F(StrictLongWrite, RequestWaitsWhileReplicasReceiveALongRecord) {
+  for (const size_t index : {1, 2}) network_.set_link(node(0).host(), node(index).host(), 30, 40);
+  expect_late_commit();
+}
+
+TEST_F(StrictLongWrite, RequestWaitsWhileReplicasStoreALongRecord) {
+  for (const size_t index : {1, 2}) node(index).work().set_sync_delay(3000);
+  expect_late_commit();
+}
+
+TEST_F(StrictLongWrite, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites) {
+  for (const size_t index : {1, 2}) node(index).work().set_sync_delay(kFailoverMs);
+  const auto result = write_record(1);
+  for (TimeMs waited = 0; waited < 2 * SimNode::kWriteAcksTimeoutMs; waited += 50) {
+    (void)put(node(0), other_key_);
+    run(50);
+  }
+  ASSERT_TRUE(result->has_value());
+  EXPECT_FALSE((*result)->ok());
+}
+
+}  // namespace
+}  // namespace syntropy::testing
