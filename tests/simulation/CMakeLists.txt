@@ -7,10 +7,13 @@ syntropy_library(
           expiring_keys.cc
           disk_trouble.cc
           faulty_transport.cc
+          impairments.cc
           inherited_values.cc
           ledger.cc
+          liveness.cc
           long_writes.cc
           majority_clients.cc
+          mix.cc
           network_trouble.cc
           observer.cc
           operator.cc
@@ -24,7 +27,7 @@ syntropy_library(
           virtual_work.cc
           world.cc
   LINK syntropy_admission memory_engine memory_network syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
-syntropy_lump(simulation 24)
+syntropy_lump(simulation 14)
 
 syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation syntropy::jemalloc)
 

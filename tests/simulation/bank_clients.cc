@@ -96,7 +96,7 @@ size_t BankClients::transfer(Tick& tick, size_t bank, size_t from) {
 }
 
 void BankClients::show(const Expected& expected, const Seen& seen, size_t state) {
-  if (!world_.options().strict) return;
+  if (!world_.mix().strict) return;
   Bank& bank = banks_[expected.bank];
   const std::string shown = "is shown in state " + std::to_string(state);
   if (!bank.descends(seen.state, expected.state)) {
@@ -111,7 +111,7 @@ void BankClients::show(const Expected& expected, const Seen& seen, size_t state)
     fail(expected.bank, shown + " with a lock that was shown as expired");
   }
   if (!seen.has_lock) bank.expired_locks.insert(lock);
-  if (!world_.past().breaks_strictness()) ++world_.figures().linearized;
+  if (world_.is_linearizable()) ++world_.figures().linearized;
 }
 
 void BankClients::check() {
@@ -138,14 +138,14 @@ void BankClients::check_set_aside(size_t bank, size_t last) {
     }
   }
   world_.figures().set_aside += set_aside.size();
+  if (!set_aside.empty()) world_.reach(RareState::kTransactionSetAside);
   const std::vector<State>& states = banks_[bank].states;
   for (size_t id = 1; id < states.size(); ++id) {
     const bool is_there = banks_[bank].descends(last, id);
     if (is_there && set_aside.contains(id)) {
       return fail(bank, "has transfer " + std::to_string(id) + ", which is set aside too");
     }
-    const bool is_required =
-        states[id].is_acknowledged && (world_.options().strict || !world_.past().may_have_lost);
+    const bool is_required = states[id].is_acknowledged && !world_.may_have_lost();
     if (is_required && !is_there && !set_aside.contains(id)) {
       return fail(bank, "has lost the acknowledged transfer " + std::to_string(id));
     }
@@ -155,7 +155,8 @@ void BankClients::check_set_aside(size_t bank, size_t last) {
 bool BankClients::is_checked() const {
   const Past& past = world_.past();
   if (world_.figures().flushes != 0) return false;
-  if (world_.options().strict) return !past.breaks_strictness();
+  if (world_.mix().strict) return world_.is_linearizable();
+  if (!world_.mix().reads(FormatLevel::kTerms)) return false;  // transactions are merged row by row
   return past.changed_disks == 0 && past.forgotten.empty();
 }
 

@@ -9,6 +9,7 @@
 #include "storage/row/local_records.h"
 #include "storage/row/score.h"
 #include "storage/types/list.h"
+#include "tests/simulation/liveness.h"
 
 namespace syntropy::testing {
 namespace {
@@ -80,23 +81,23 @@ Clients::Clients(World& world)
       expiring_keys_(world.network(), world.random(),
                      [&world](std::string what) { world.fail(std::move(what)); }),
       streams_(world.options().seed),
-      long_writes_(world.options().seed),
+      long_writes_(world),
       reshaping_(world),
       majorities_(world),
       banks_(world) {
   world.on_resume([this](SimNode& node) { ask_at_once(node); });
 }
 
-void Clients::begin(bool flushes) {
+void Clients::begin() {
   client();
   client_of_expiring_keys();
   client_of_streams();
   client_of_banks();
-  if (!world_.options().strict) client_of_majorities();
-  if (world_.options().long_writes) client_of_long_writes();
-  if (world_.options().patches) client_of_reshaped_keys();
-  if (world_.options().was_standalone) client_of_inherited_values();
-  if (flushes) flush_some();
+  if (!world_.mix().strict) client_of_majorities();
+  if (world_.mix().has_long_writes()) client_of_long_writes();
+  if (world_.mix().patches) client_of_reshaped_keys();
+  if (world_.mix().was_standalone) client_of_inherited_values();
+  if (world_.mix().flushes) flush_some();
 }
 
 const std::set<uint16_t>& Clients::slots() {
@@ -106,6 +107,7 @@ const std::set<uint16_t>& Clients::slots() {
     ExpiringKeys::add_slots(&slots);
     MajorityClients::add_slots(&slots);
     BankClients::add_slots(&slots);
+    LivenessCheck::add_slots(&slots);
     return slots;
   }();
   return kSlots;
@@ -120,7 +122,7 @@ void Clients::client() {
           ? element_key(world_.random().below(kCollectionKeys), world_.random().below(kElements))
           : kKinds[kind] + std::to_string(world_.random().below(keys_of(kind)));
   // In some runs most shards have no writes.
-  if (world_.options().seed % 7 == 0 && slot_of(key) >= kSlotCount / 4) return;
+  if (world_.mix().quiet_shards && slot_of(key) >= kSlotCount / 4) return;
   constexpr WriteAcks kLevels[] = {WriteAcks::kMajority, WriteAcks::kAll, WriteAcks::kOne,
                                    WriteAcks::kOne};
   const WriteAcks acks = kLevels[world_.random().below(std::size(kLevels))];
@@ -166,11 +168,7 @@ void Clients::client_of_inherited_values() {
 void Clients::client_of_long_writes() {
   if (!world_.troubled() || world_.over()) return;
   world_.in(1 + world_.random().below(300), [this] { client_of_long_writes(); });
-  const std::string key =
-      LongWriteClients::kKeys[world_.random().below(std::size(LongWriteClients::kKeys))];
-  const std::optional<Admitted> request = admit_anywhere(world_, key);
-  if (!request || !long_writes_.request(*request, key)) return;
-  world_.observer().served(*request->node, slot_of(key), world_.past().forced);
+  long_writes_.request();
 }
 
 void Clients::client_of_reshaped_keys() {
@@ -187,7 +185,7 @@ void Clients::client_of_majorities() {
 
 void Clients::client_of_banks() {
   if (!world_.troubled() || world_.over()) return;
-  const TimeMs max_pause_ms = world_.options().strict ? 15 : 60;
+  const TimeMs max_pause_ms = world_.mix().strict ? 15 : 60;
   world_.in(1 + world_.random().below(max_pause_ms), [this] { client_of_banks(); });
   banks_.request();
 }
@@ -195,49 +193,17 @@ void Clients::client_of_banks() {
 // What clients have sent while a node stood still lies in its sockets, and comes before anything that
 // the others have to tell it.
 void Clients::ask_at_once(SimNode& node) {
-  if (world_.options().strict) banks_.read_at(node);
+  if (world_.mix().strict) banks_.read_at(node);
   for (int i = 0; i < kRequestsAtOnce && !world_.over(); ++i) {
     const std::string& key = keys_of_clients()[world_.random().below(keys_of_clients().size())];
     if (const auto request = admit_at(node, key)) return execute(*request, key);
   }
 }
 
-// A write of that key, executed by that node now.
-Write Clients::write_at(SimNode& node, const std::string& key) {
-  Write write;
-  write.key = key;
-  write.node = node.index();
-  write.began = node.began();
-  write.clock_set = node.clock().set_at();
-  write.slow = world_.past().slow.count(node.index()) != 0;
-  const bool is_replaced = std::ranges::any_of(world_.nodes(), [&](const auto& other) {
-    return other.get() != &node && other->up() &&
-           other->membership().epochs().slots.contains(slot_of(key)) &&
-           other->membership().epochs().config_epoch >= node.membership().epochs().config_epoch;
-  });
-  write.replaced = world_.observer().may_be_split() && is_replaced;
-  write.history = node.log().position().history;
-  if (const auto at = world_.past().skewed_at.find(node.log().position().lineage());
-      at != world_.past().skewed_at.end())
-    write.skewed_at = at->second;
-  write.at = world_.now();
-  write.as_outsider =
-      world_.past().took_over && world_.past().forgotten.contains(node.index()) &&
-      std::ranges::any_of(world_.nodes(), [&](const auto& other) {
-        return other->up() && other->membership().members().find(node.id()) == nullptr;
-      });
-  if (world_.past().lost_at[node.index()] == 0 || world_.network().is_whole()) return write;
-  for (const auto& other : world_.nodes()) {
-    if (other->up() && other->membership().shard() == node.membership().shard())
-      write.lost_watermark = std::max(write.lost_watermark, other->keyspace().purged_up_to());
-  }
-  return write;
-}
-
 void Clients::execute(const Admitted& request, const std::string& key) {
   SimNode& node = *request.node;
   world_.note_purges(node);  // the write would hide that its row was purged since the last look
-  Write write = write_at(node, key);
+  Write write = world_.write_at(node, key);
   bool wrote = true;
   const Status done = execute_admitted(request, [&](Tick& tick) {
     const bool counter = key.front() == 'n';
@@ -256,7 +222,8 @@ void Clients::execute(const Admitted& request, const std::string& key) {
     } else if (key.front() == 'm') {
       tick.put(0, key, RowKind::kString, std::to_string(world_.random().below(1000)), 0);
     } else {
-      tick.put(0, key, RowKind::kString, std::string(1 + world_.random().below(150), 'v'), 0);
+      tick.put(0, key, RowKind::kString,
+               std::string(1 + world_.random().below(world_.mix().max_value_bytes), 'v'), 0);
     }
   });
   if (done.ok() && !wrote && write.kind == Write::Kind::kErase) found_nothing(request, write);
@@ -287,7 +254,7 @@ void Clients::change_element(Tick& tick, const std::string& key, Write* write) {
     return;
   }
   const uint64_t number = 1 + world_.random().below(60);
-  const size_t padding = world_.options().long_rows ? 900 : 0;
+  const size_t padding = world_.mix().long_rows ? 900 : 0;
   const std::string value = kind == RowKind::kHash ? std::string(padding + number, 'v')
                                                    : encode_score(static_cast<double>(number));
   ElementChange change;
@@ -314,14 +281,14 @@ void Clients::acknowledge(Ledger::Number number) {
 // A shard keeps the size that it was set up with, whoever is down, until an operator changes it or its
 // nodes forget it with their disks.
 size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
-  size_t members = world_.nodes().size() / world_.primaries();
+  size_t members = world_.nodes().size() / world_.mix().primaries;
   const Past& past = world_.past();
   if (past.took_over || !past.forgotten.empty() || past.changed_disks != 0 ||
       world_.figures().moves != 0) {
     members = std::max<size_t>(1, node.membership().group().leadership().config.members.size());
   }
   const size_t nodes = acks == WriteAcks::kAll ? members : members / 2 + 1;
-  if (!world_.options().witness) return nodes;
+  if (!world_.mix().witness) return nodes;
   // A witness has no copy. It may stand in for the replica until the last strict write is committed.
   const bool stands_in =
       acks == WriteAcks::kAll || node.membership().group().lineage_term() != Term{0};
@@ -331,8 +298,7 @@ size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
 void Clients::await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee) {
   const WriteAcks acks = guarantee.acks;
   const size_t asked = copies_needed(node, acks);
-  const bool durable =
-      world_.settings().sync == SyncPolicy::kAlways || node.membership().group().is_strict();
+  const bool durable = node.syncs_writes();
   when_released(node, /*wrote=*/true, guarantee, [this, &node, number, acks, asked, durable] {
     // A replica may have been forgotten meanwhile.
     const size_t needed = std::min(asked, copies_needed(node, acks));
@@ -414,7 +380,7 @@ void Clients::flush(SimNode& node) {
   ++world_.figures().flushes;
   std::vector<Ledger::Number> numbers;
   for (const std::string& key : keys) {
-    Write write = write_at(node, key);
+    Write write = world_.write_at(node, key);
     write.kind = Write::Kind::kErase;
     numbers.push_back(world_.ledger().add_rowless(std::move(write), Version{*stamp, UINT64_MAX}));
   }

@@ -29,11 +29,12 @@ class Clients {
   static const std::set<uint16_t>& slots();
 
   /// They send requests from now on, as long as the world is troubled.
-  void begin(bool flushes);
+  void begin();
 
   ExpiringKeys& expiring_keys() { return expiring_keys_; }
   StreamClients& streams() { return streams_; }
   InheritedValues& inherited() { return inherited_; }
+  LongWriteClients& long_writes() { return long_writes_; }
   BankClients& banks() { return banks_; }
 
  private:
@@ -46,7 +47,6 @@ class Clients {
   void client_of_majorities();
   void client_of_banks();
   void ask_at_once(SimNode& node);
-  Write write_at(SimNode& node, const std::string& key);
   void execute(const Admitted& request, const std::string& key);
   void change_element(Tick& tick, const std::string& key, Write* write);
   void acknowledge(Ledger::Number number);

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/row/local_keys.h"
+#include "tests/simulation/liveness.h"
+
 namespace syntropy::testing {
 
 void DiskTrouble::keep_copy() {
@@ -62,36 +65,47 @@ void DiskTrouble::fail_disk() {
   node.disk().maybe_fail_tables(error);
 }
 
-// Until the next time, or the end of its process.
-void DiskTrouble::slow_disk() {
-  SimNode& node = world_.any_node();
-  if (!node.up()) return;
-  const TimeMs delay = world_.random().one_in(3) ? 0 : world_.random().below(1500);
-  world_.trace("a sync of " + node.name() + " takes " + std::to_string(delay) + " ms more");
-  node.work().set_sync_delay(delay);
+// Equal volumes fill together.
+void DiskTrouble::fill_disk() {
+  SimNode& chosen = world_.any_node();
+  const bool fills_all = world_.random().one_in(4);
+  for (const auto& node : world_.nodes()) {
+    if (!fills_all && node.get() != &chosen) continue;
+    world_.trace("the disk of " + node->name() + " is full");
+    node->disk().log().set_full(true);
+  }
 }
 
-void DiskTrouble::old_disk() {
-  SimNode& node = world_.any_node();
-  OlderDisk copy = std::move(copies_[node.index()]);
-  if (copy.disk == nullptr || !node.up() || has_last_copy(node)) return;
-  world_.trace(node.name() + " comes back with an older disk");
-  const auto held = world_.held_by(node);
-  // Nobody can tell what it lacks of the log of the shard that it went to since.
-  const bool other_shard = !node.log().position().common_offset(copy.position);
-  node.kill();
-  world_.past().lost_at[node.index()] = world_.now();
-  node.replace_disk(std::move(copy.disk));
-  world_.past().lost_unnoticed = true;
-  world_.past().may_have_lost = true;
-  world_.figures().lost_with_disks +=
-      world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));
-  world_.ledger().disk_changed(node.index(), node.engine());
-  if (other_shard) world_.ledger().brought_back(node.engine());
-  disk_changed(node);
-  world_.in(50 + world_.random().below(3 * world_.settings().node_timeout),
-            [this, &node] { processes_.start_again(node); });
+void DiskTrouble::slow_disk() {
+  constexpr TimeMs kSlowMs = LivenessCheck::kSlowSyncMs;
+  SimNode& chosen = world_.any_node();
+  const bool slows_all = world_.random().one_in(6);
+  const TimeMs delay_ms = world_.random().one_in(2) ? kSlowMs : world_.random().below(kSlowMs);
+  for (const auto& node : world_.nodes()) {
+    if (!slows_all && node.get() != &chosen) continue;
+    world_.trace("a sync of " + node->name() + " takes " + std::to_string(delay_ms) + " ms more");
+    node->set_sync_delay(delay_ms);
+  }
 }
+
+void DiskTrouble::hang_disk(DiskHang hang) {
+  SimNode& node = world_.any_node();
+  if (node.disk_hang() != DiskHang::kNone) return;
+  world_.trace("the disk of " + node.name() + (hang == DiskHang::kSyncs ? " hangs" : " is frozen"));
+  node.hang_disk(hang);
+}
+
+void DiskTrouble::repair() {
+  for (const auto& node : world_.nodes()) {
+    if (node->can_start() && node->sync_delay_ms() == 0) continue;
+    world_.trace("the disk of " + node->name() + " works again");
+    node->disk().log().set_full(false);
+    node->set_sync_delay(0);
+    node->hang_disk(DiskHang::kNone);
+  }
+}
+
+// --- lost writes ---------------------------------------------------------------------------------
 
 // Whether others know where it is: without its disk it doesn't know where they are.
 bool DiskTrouble::is_known(const SimNode& node) const {
@@ -102,48 +116,141 @@ bool DiskTrouble::is_known(const SimNode& node) const {
   });
 }
 
-void DiskTrouble::empty_disk() {
-  SimNode& node = world_.any_node();
-  // Nobody remembers the slots of who is forgotten but its own disk.
-  if (!node.up() || world_.is_forgotten(node) || has_last_copy(node) || !is_known(node)) return;
-  world_.trace(node.name() + " comes back with an empty disk");
-  const auto held = world_.held_by(node);
-  node.kill();
-  world_.past().lost_at[node.index()] = world_.now();
-  node.empty_disk();
-  copies_[node.index()] = {};
-  world_.past().may_have_lost = true;
-  world_.figures().lost_with_disks +=
-      world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));
-  world_.ledger().disk_changed(node.index(), node.engine());
-  disk_changed(node);
-  world_.in(50 + world_.random().below(3 * world_.settings().node_timeout),
-            [this, &node] { processes_.start_again(node); });
+bool DiskTrouble::may_lose(SimNode& node, Loss loss) {
+  if (!node.up() || !node.can_start() || has_last_copy(node)) return false;
+  // Nobody remembers the slots of a forgotten node but its own disk.
+  const bool is_remembered = !world_.is_forgotten(node) && is_known(node);
+  std::string state;
+  switch (loss) {
+    case Loss::kOldCopy:
+      return copies_[node.index()].disk != nullptr;
+    case Loss::kEmptied:
+      return is_remembered;
+    case Loss::kLostFile:
+      return true;
+    case Loss::kFlippedBit:
+    case Loss::kCutLog:
+      // The node must still know who it is.
+      return is_remembered &&
+             node.disk().tables().get_durable(meta_key("cluster/state"), &state).ok();
+  }
+  return false;
 }
 
-void DiskTrouble::lost_file() {
+void DiskTrouble::lose_writes(Loss loss) {
   SimNode& node = world_.any_node();
-  if (!node.up() || has_last_copy(node)) return;
-  world_.trace(node.name() + " is salvaged after the loss of a file");
+  if (world_.random().one_in(2)) return lose_writes_of_bare_majority(node, loss);
+  if (lose_writes_of(node, loss))
+    processes_.start_in(world_.downtime_ms(3 * world_.settings().node_timeout), node);
+}
+
+// A minority is down while the others commit. Then all are down, and this node loses writes. It comes back
+// with that minority, and they are a majority. The members that have the writes come last.
+void DiskTrouble::lose_writes_of_bare_majority(SimNode& node, Loss loss) {
+  const TimeMs timeout = world_.settings().node_timeout;
+  if (!node.up()) return;
+  std::vector<SimNode*> lagging = world_.peers_of(node);
+  const size_t minority = lagging.size() / 2;
+  std::erase_if(lagging, [](SimNode* peer) { return !peer->membership().primary(); });
+  while (lagging.size() > minority)
+    lagging.erase(lagging.begin() + static_cast<ptrdiff_t>(world_.random().below(lagging.size())));
+  for (SimNode* const peer : lagging) {
+    world_.trace("kill " + peer->name() + ", which will miss writes");
+    peer->kill();
+  }
+  if (loss == Loss::kOldCopy) copies_[node.index()] = {node.copy_disk(), node.log().position()};
+  world_.in(100 + world_.random().below(timeout), [this, &node, loss, lagging, timeout] {
+    if (!world_.troubled() || world_.over()) return;
+    for (SimNode* const peer : lagging) processes_.start_in(1 + world_.random().below(300), *peer);
+    if (!may_lose(node, loss)) return;
+    const std::vector<SimNode*> keepers = world_.peers_of(node);
+    (void)lose_writes_of(node, loss);
+    if (!lagging.empty()) world_.reach(RareState::kDamageBesideLaggingMember);
+    processes_.start_in(1 + world_.random().below(300), node);
+    for (SimNode* const keeper : keepers) {
+      world_.trace("kill " + keeper->name() + ", which has those writes");
+      keeper->kill();
+      processes_.start_in(timeout + world_.random().below(4 * timeout), *keeper);
+    }
+    world_.renew_spell();
+  });
+}
+
+bool DiskTrouble::lose_writes_of(SimNode& node, Loss loss) {
+  if (!may_lose(node, loss)) return false;
   const auto held = world_.held_by(node);
   const OlderDisk& copy = copies_[node.index()];
-  const bool other_shard =
+  // Nobody can tell what the copy lacks of the log of the shard that the node went to since.
+  const bool is_of_other_shard =
       copy.disk != nullptr && !node.log().position().common_offset(copy.position);
   node.kill();
   world_.past().lost_at[node.index()] = world_.now();
-  const auto first = static_cast<uint16_t>(world_.random().below(kSlotCount));
-  const auto last = static_cast<uint16_t>(first + world_.random().below(kSlotCount - first));
-  const bool own_too = world_.random().one_in(2);
-  node.lose_rows(first, last, copy.disk.get(), own_too);
   world_.past().may_have_lost = true;
+  const bool brings_rows_back = change_disk(node, loss) && is_of_other_shard;
   world_.figures().lost_with_disks +=
       world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));
   world_.ledger().disk_changed(node.index(), node.engine());
-  // As with an older disk: it says that it is of the shard in which it was then.
-  if (own_too && other_shard) world_.ledger().brought_back(node.engine());
+  if (brings_rows_back) world_.ledger().brought_back(node.engine());
+  if (loss == Loss::kOldCopy) {
+    world_.past().lost_unnoticed = true;
+    world_.impairments().lose_writes_unnoticed(node);
+  } else {
+    world_.impairments().lose_writes(node);
+  }
   disk_changed(node);
-  world_.in(50 + world_.random().below(3 * world_.settings().node_timeout),
-            [this, &node] { processes_.start_again(node); });
+  return true;
+}
+
+// Returns whether the node's own records are now those of its older copy.
+bool DiskTrouble::change_disk(SimNode& node, Loss loss) {
+  OlderDisk& copy = copies_[node.index()];
+  switch (loss) {
+    case Loss::kOldCopy:
+      world_.trace(node.name() + " comes back with an older disk");
+      node.replace_disk(std::exchange(copy, {}).disk);
+      return true;
+    case Loss::kEmptied:
+      world_.trace(node.name() + " comes back with an empty disk");
+      node.empty_disk();
+      copy = {};
+      return false;
+    case Loss::kLostFile:
+      return lose_file(node);
+    case Loss::kFlippedBit:
+      damage_log(node,
+                 world_.random().one_in(2) ? LogDamage::kFlippedBit : LogDamage::kFlippedLastBit);
+      return false;
+    case Loss::kCutLog:
+      damage_log(node, LogDamage::kCut);
+      return false;
+  }
+  return false;
+}
+
+bool DiskTrouble::lose_file(SimNode& node) {
+  world_.trace(node.name() + " is salvaged after the loss of a file");
+  const auto first = static_cast<uint16_t>(world_.random().below(kSlotCount));
+  const auto last = static_cast<uint16_t>(first + world_.random().below(kSlotCount - first));
+  const bool own_too = world_.random().one_in(2);
+  node.lose_rows(first, last, copies_[node.index()].disk.get(), own_too);
+  return own_too;
+}
+
+// If the node refuses to start, the operator does what its error says.
+void DiskTrouble::damage_log(SimNode& node, LogDamage damage) {
+  constexpr const char* kWhat[] = {"has a flipped bit", "has a flipped bit near its end", "is cut"};
+  if (!node.disk().damage_log(damage)) return;
+  world_.trace("the log of " + node.name() + " " + kWhat[static_cast<size_t>(damage)]);
+  const LogSurvey survey = node.disk().engine().survey();
+  if (survey.damage.ok()) return;
+  if (survey.breaks_tables) {
+    world_.trace(node.name() + " is salvaged");
+    world_.reach(RareState::kStartAfterStoreSalvage);
+    return node.salvage();
+  }
+  world_.trace(node.name() + " will start with wal-recovery salvage");
+  world_.reach(RareState::kStartAfterLogSalvage);
+  node.disk().options().on_damage = LogDamagePolicy::kKeepPrefix;
 }
 
 }  // namespace syntropy::testing

@@ -1,4 +1,5 @@
-// DiskTrouble: disks of a simulation fail, are slow, lose a file, or are replaced by older or empty ones.
+// DiskTrouble: disks of a simulation fail, fill up, are slow or hang. They lose a file or a part of the log,
+// or are replaced by older or empty ones.
 //
 // Thread safety: none.
 #pragma once
@@ -17,14 +18,23 @@ class DiskTrouble {
   DiskTrouble(World& world, ProcessTrouble& processes)
       : world_(world), processes_(processes), copies_(world.nodes().size()) {}
 
+  /// How a disk loses writes.
+  enum class Loss : uint8_t { kOldCopy, kEmptied, kLostFile, kFlippedBit, kCutLog };
+
   // Kinds of trouble. Each draws the node that it hits.
   void fail_disk();
+  void fill_disk();
   void slow_disk();
-  void old_disk();
-  void empty_disk();
-  void lost_file();
+  void hang_disk(DiskHang hang);
+  /// In half of the cases, the writes are some that only a bare majority has.
+  void lose_writes(Loss loss);
 
-  /// Now and then copies a node's disk, which old_disk() and lost_file() bring back.
+  /// Kills the node, and changes its disk. The caller starts it. False: nothing has happened, because
+  /// nobody could bring this node or its shard back.
+  bool lose_writes_of(SimNode& node, Loss loss);
+  /// No disk is full, slow or hung any more.
+  void repair();
+  /// Now and then copies a node's disk, which some losses bring back.
   void keep_copy();
 
  private:
@@ -33,6 +43,11 @@ class DiskTrouble {
     LogPosition position;              // where the log stood
   };
 
+  void lose_writes_of_bare_majority(SimNode& node, Loss loss);
+  bool may_lose(SimNode& node, Loss loss);
+  bool change_disk(SimNode& node, Loss loss);
+  bool lose_file(SimNode& node);
+  void damage_log(SimNode& node, LogDamage damage);
   bool has_last_copy(SimNode& node);
   bool is_known(const SimNode& node) const;
   uint64_t claim_known_of(const NodeId& node);

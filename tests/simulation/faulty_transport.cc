@@ -19,12 +19,17 @@ Status FaultyTransport::start(TransportHandler& handler) {
 }
 
 void FaultyTransport::post(std::function<void()> job) {
-  inner_->post([this, job = std::move(job)]() mutable { process_.run(std::move(job)); });
+  const TimeMs busy_ms = watch_.busy_ms ? watch_.busy_ms() : 0;
+  if (busy_ms != 0) return process_.in(busy_ms, on_loop(std::move(job)));
+  inner_->post([this, job = std::move(job)]() mutable { process_.run(on_loop(std::move(job))); });
 }
 
 void FaultyTransport::set_alarm(TimeMs at) { inner_->set_alarm(at); }
 
 void FaultyTransport::send(const Peer& to, uint8_t type, std::string payload) {
+  if (process_.is_blocked()) {
+    return process_.run([this, to, type, bytes = std::move(payload)] { send(to, type, bytes); });
+  }
   watch_.sent(to.id, type, payload);
   inner_->send(to, type, std::move(payload));
 }
@@ -45,7 +50,8 @@ Status FaultyTransport::on_message(const Remote& from, uint8_t type, std::string
   for (int i = 0; i < copies; ++i) {
     const bool late = i > 0 || chance(trouble_.late_per_mille);
     const TimeMs delay = late && trouble_.late_ms != 0 ? 1 + random_.below(trouble_.late_ms) : 0;
-    auto job = [this, from, type, bytes = std::string(payload)] { deliver(from, type, bytes); };
+    auto job =
+        on_loop([this, from, type, bytes = std::string(payload)] { deliver(from, type, bytes); });
     if (delay == 0) {
       process_.run(std::move(job));
     } else {
@@ -56,29 +62,29 @@ Status FaultyTransport::on_message(const Remote& from, uint8_t type, std::string
 }
 
 void FaultyTransport::on_connected(const Remote& remote) {
-  process_.run([this, remote] { handler_->on_connected(remote); });
+  process_.run(on_loop([this, remote] { handler_->on_connected(remote); }));
 }
 
 void FaultyTransport::on_disconnected(const Remote& remote, const Status& why) {
-  process_.run([this, remote, why] { handler_->on_disconnected(remote, why); });
+  process_.run(on_loop([this, remote, why] { handler_->on_disconnected(remote, why); }));
 }
 
 void FaultyTransport::on_unreachable(const Peer& peer, Unreachable kind, const Status& why) {
-  process_.run([this, peer, kind, why] { handler_->on_unreachable(peer, kind, why); });
+  process_.run(on_loop([this, peer, kind, why] { handler_->on_unreachable(peer, kind, why); }));
 }
 
 void FaultyTransport::on_stranger(const PeerAddress& address, const Status& why) {
-  process_.run([this, address, why] { handler_->on_stranger(address, why); });
+  process_.run(on_loop([this, address, why] { handler_->on_stranger(address, why); }));
 }
 
 void FaultyTransport::on_twin(const PeerAddress& address, bool later) {
-  process_.run([this, address, later] { handler_->on_twin(address, later); });
+  process_.run(on_loop([this, address, later] { handler_->on_twin(address, later); }));
 }
 
 void FaultyTransport::later(StreamId stream, std::function<void()> job) {
-  process_.run([this, stream, job = std::move(job)] {
+  process_.run(on_loop([this, stream, job = std::move(job)] {
     if (!closed_.contains(stream)) job();
-  });
+  }));
 }
 
 void FaultyTransport::on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) {
@@ -106,7 +112,7 @@ void FaultyTransport::on_alarm(TimeMs now) {
   if (std::exchange(alarmed_at_, now) != now) alarms_ = 0;
   if (++alarms_ == kMostAlarms) watch_.spins();
   if (alarms_ >= kMostAlarms) return;
-  process_.run([this] { handler_->on_alarm(inner_->now()); });
+  process_.run(on_loop([this] { handler_->on_alarm(inner_->now()); }));
 }
 
 }  // namespace syntropy::testing

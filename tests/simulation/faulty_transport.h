@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/base/random.h"
@@ -33,12 +34,17 @@ class FaultyTransport final : public Transport, private TransportHandler {
     std::function<void(const Status&)> refused;
     /// A node wants to be woken again and again, at one moment.
     std::function<void()> spins;
+    /// How long the thread that posts a job has worked since virtual time stands. Empty: not at all.
+    std::function<TimeMs()> busy_ms = {};
   };
 
   /// `now`: the node's own time. `trouble` may change at any time. All outlive this.
   FaultyTransport(Process& process, const std::string& host, const BusOptions& options,
                   std::function<TimeMs()> now, const MessageTrouble& trouble, Random& random,
                   Watch watch);
+
+  /// Whether the caller runs on the transport's loop.
+  bool is_on_loop() const { return is_on_loop_; }
 
   Status listen(const PeerAddress& address) override { return inner_->listen(address); }
   uint16_t port() const override { return inner_->port(); }
@@ -75,12 +81,21 @@ class FaultyTransport final : public Transport, private TransportHandler {
   void on_stream_closed(StreamId stream, const Status& why) override;
   void on_alarm(TimeMs now) override;
 
+  template <class Job>
+  auto on_loop(Job job) {
+    return [this, job = std::move(job)] {
+      const bool was_on_loop = std::exchange(is_on_loop_, true);
+      job();
+      is_on_loop_ = was_on_loop;
+    };
+  }
   bool chance(uint64_t per_mille) { return per_mille != 0 && random_.below(1000) < per_mille; }
   void deliver(const Remote& from, uint8_t type, const std::string& payload);
   /// Of streams: dropped when the stream was closed while the process was stopped.
   void later(StreamId stream, std::function<void()> job);
 
   Process& process_;
+  bool is_on_loop_ = false;
   TimeMs alarmed_at_ = 0;
   int alarms_ = 0;  // at that time
   const MessageTrouble& trouble_;

@@ -364,6 +364,20 @@ std::string Ledger::check(const std::function<Engine*(const std::string&)>& stor
   return {};
 }
 
+std::string Ledger::find_destroyed(const std::function<Engine*(const std::string&)>& store_of,
+                                   const std::set<std::string>& set_aside) const {
+  for (const Write& write : writes_) {
+    if (!required(write) || set_aside.contains(std::string(whole_key(write)))) continue;
+    Engine& engine = *store_of(write.key);
+    if (has_write(engine, write) || superseded(write, engine)) continue;
+    // A deletion has had its effect if there is no row.
+    if (write.kind == Write::Kind::kErase && !row_of(engine, write.row_key)) continue;
+    return "a committed write is destroyed, and not set aside: " + describe(write) +
+           state_of(write.row_key, engine);
+  }
+  return {};
+}
+
 std::string Ledger::check_row(const std::string& row_key, Engine& engine,
                               const std::vector<Number>& numbers, bool is_set_aside) const {
   const std::optional<std::string> value = row_of(engine, row_key);

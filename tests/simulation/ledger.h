@@ -98,6 +98,10 @@ class Ledger {
   /// all rows that are set aside. The first violation in words.
   std::string check(const std::function<Engine*(const std::string& key)>& store_of,
                     const std::set<std::string>& set_aside) const;
+  /// Instead of check(), where a strict shard may lack committed writes: the first required write that
+  /// neither its owner has, nor is set aside, in words.
+  std::string find_destroyed(const std::function<Engine*(const std::string& key)>& store_of,
+                             const std::set<std::string>& set_aside) const;
   /// After check(): an acknowledged increment that an older write has erased, and whose key is not among
   /// those that are set aside. The first in words.
   std::string find_erased_increment(const std::function<Engine*(const std::string& key)>& store_of,

@@ -1,5 +1,6 @@
 #include "tests/simulation/long_writes.h"
 
+#include "storage/base/slot.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/types/element_writer.h"
@@ -7,13 +8,7 @@
 namespace syntropy::testing {
 namespace {
 
-constexpr int kEditionMembers = 24;
-
-std::set<std::string> edition(const std::string& name, int step) {
-  std::set<std::string> members;
-  for (int i = 0; i < kEditionMembers; i += step) members.insert(name + ":" + std::to_string(i));
-  return members;
-}
+constexpr const char* kLongKeys[] = {"{k1}long", "{k2}long", "{k3}long"};
 
 std::string edition_of(const std::set<std::string>& members) {
   return members.empty() ? "" : members.begin()->substr(0, members.begin()->find(':'));
@@ -45,10 +40,21 @@ std::set<std::string> members_at(SimNode& node, const std::string& key) {
   return members;
 }
 
-bool LongWriteClients::request(const Admitted& admitted, const std::string& key) {
-  SimNode& node = *admitted.node;
-  if (!node.keyspace().can_spool()) return false;
+std::set<std::string> LongWriteClients::edition(const std::string& name, size_t step) const {
+  std::set<std::string> members;
+  for (size_t i = 0; i < world_.mix().long_write_elements; i += step)
+    members.insert(name + ":" + std::to_string(i));
+  return members;
+}
+
+void LongWriteClients::request() {
+  const std::string key = kLongKeys[random_.below(std::size(kLongKeys))];
+  const std::optional<Admitted> admitted = admit_anywhere(world_, key);
+  if (!admitted) return;
+  SimNode& node = *admitted->node;
+  if (!node.keyspace().can_spool() || node.keyspace().spools().is_locked(key, true)) return;
   const std::set<std::string> present = members_at(node, key);
+  if (world_.is_linearizable()) expect_whole(node, key, present);
   const std::string name = edition_of(present);
   // While rows of another node are on their way, an edition may be here in part.
   const bool removes = present == edition(name, 1) && random_.one_in(2);
@@ -60,15 +66,24 @@ bool LongWriteClients::request(const Admitted& admitted, const std::string& key)
     }
     writer.finish();
   };
-  return write_through_spool(node, admitted.routing->generation, key, command).ok();
+  if (write_through_spool(node, admitted->routing->generation, key, command).ok())
+    world_.observer().served(node, slot_of(key), world_.past().forced);
 }
 
-std::string LongWriteClients::check(SimNode& owner, const std::string& key) {
-  const std::set<std::string> members = members_at(owner, key);
+void LongWriteClients::check() {
+  if (!world_.mix().has_long_writes() || world_.may_have_lost()) return;
+  for (const char* const key : kLongKeys) {
+    SimNode* const owner = world_.find(world_.node(0).membership().slots().owner(slot_of(key)));
+    if (owner != nullptr) expect_whole(*owner, key, members_at(*owner, key));
+  }
+}
+
+void LongWriteClients::expect_whole(SimNode& node, const std::string& key,
+                                    const std::set<std::string>& members) {
   const std::string name = edition_of(members);
-  if (members.empty() || members == edition(name, 1) || members == edition(name, 2)) return {};
-  return "a long write is torn: " + key + " has " + std::to_string(members.size()) +
-         " members of edition " + name;
+  if (members.empty() || members == edition(name, 1) || members == edition(name, 2)) return;
+  world_.fail("a long write is torn: " + key + " has " + std::to_string(members.size()) +
+              " members of edition " + name + " on " + node.name());
 }
 
 }  // namespace syntropy::testing

@@ -22,20 +22,22 @@ std::set<std::string> members_at(SimNode& node, const std::string& key);
 
 /// Clients that replace a set by one of a new *edition*, or remove the odd members of its edition.
 ///
-/// At rest, unless a disk or a member was lost, each set is one whole edition: all its members, or
-/// all even ones. No spool is pending.
+/// A set is *whole* if it is one edition: all its members, or all even ones. A strict primary shows only
+/// whole sets. In merge mode they are whole at rest, unless a disk or a member was lost.
 class LongWriteClients {
  public:
-  static constexpr const char* kKeys[] = {"{k1}long", "{k2}long", "{k3}long"};
+  explicit LongWriteClients(World& world) : world_(world), random_(world.options().seed) {}
 
-  explicit LongWriteClients(uint64_t seed) : random_(seed) {}
-
-  /// A request about the key. True when it wrote something.
-  bool request(const Admitted& admitted, const std::string& key);
-  /// The first violation in words.
-  static std::string check(SimNode& owner, const std::string& key);
+  /// Sends a request to a node that admits it, if there is one.
+  void request();
+  /// At rest.
+  void check();
 
  private:
+  std::set<std::string> edition(const std::string& name, size_t step) const;
+  void expect_whole(SimNode& node, const std::string& key, const std::set<std::string>& members);
+
+  World& world_;
   SeededRandom random_;
   uint64_t editions_ = 0;
 };

@@ -50,6 +50,7 @@ void MajorityClients::execute(const Admitted& request, size_t slot, bool writes)
 
 void MajorityClients::check_write(size_t slot, size_t number, const std::vector<size_t>& unseen) {
   if (world_.past().breaks_majority() || world_.figures().flushes != 0) return;
+  if (!world_.mix().reads(FormatLevel::kTerms)) return;  // a replaced primary is not fenced off
   const auto fail = [&](size_t other, const char* which) {
     world_.fail("a majority has acknowledged " + key_of(slot, number) + " without " +
                 key_of(slot, other) + ", which " + which);

@@ -82,6 +82,18 @@ void NetworkTrouble::bridge() {
   }
 }
 
+// Both still reach all others.
+void NetworkTrouble::cut_link() {
+  SimNode& node = world_.any_node();
+  const std::vector<SimNode*> peers = node.up() ? world_.peers_of(node) : std::vector<SimNode*>();
+  if (peers.empty()) return;
+  SimNode& peer = *peers[world_.random().below(peers.size())];
+  const bool is_one_way = world_.random().one_in(4);
+  world_.trace(node.name() + " doesn't reach " + peer.name() + (is_one_way ? "" : ", nor back"));
+  cut(node, peer);
+  if (!is_one_way) cut(peer, node);
+}
+
 void NetworkTrouble::heal_network() {
   world_.trace("the network is whole");
   for (auto& a : world_.nodes()) {

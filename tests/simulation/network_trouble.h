@@ -18,6 +18,7 @@ class NetworkTrouble {
   void isolate();
   void one_way();
   void bridge();
+  void cut_link();
   void heal_network();
   void slow_links();
   void message_trouble();

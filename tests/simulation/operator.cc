@@ -12,7 +12,7 @@ void Operator::clean_up() {
   for (TimeMs ms = 0; ms < 10'000; ms += 1000) world_.in(ms, [this] { meet_forgotten(); });
   for (TimeMs ms = 5000; ms < 15'000; ms += 1000) world_.in(ms, [this] { employ_forgotten(); });
   world_.in(5000, [this] { assign_unowned(); });
-  if (world_.options().witness) world_.in(10'000, [this] { give_up_lost_writes(); });
+  if (world_.mix().witness) world_.in(10'000, [this] { give_up_lost_writes(); });
 }
 
 // A disk with the only copy of committed writes is gone, so the witness lets no node be elected.
@@ -29,13 +29,14 @@ void Operator::give_up_lost_writes() {
   witness.kill();
   witness.empty_disk();
   ++world_.past().changed_disks;
+  world_.impairments().lose_writes(witness);
   world_.observer().disk_changed(witness.id(), [](const NodeId&) { return UINT64_MAX; });
   processes_.start_again(witness);
 }
 
 void Operator::fail_over() {
   SimNode& node = world_.any_node();
-  if (world_.options().set && node.running() && node.cluster().hand_over({}).ok()) {
+  if (world_.mix().is_set() && node.running() && hand_over(node, NodeId())) {
     return world_.trace(node.name() + " hands over");
   }
   if (!node.running() || !node.membership().primary()) return;
@@ -49,8 +50,58 @@ void Operator::fail_over() {
   if (!begun.ok()) return;
   world_.trace("failover to " + node.name() + ", mode " + std::to_string(static_cast<int>(mode)));
   if (mode != FailoverMode::kDefault) world_.past().forced = true;
-  if (mode == FailoverMode::kTakeover) world_.past().took_over = true;
+  if (mode == FailoverMode::kTakeover) {
+    world_.past().took_over = true;
+    world_.impairments().take_over(node);
+  }
   node.cluster().obey_membership();
+}
+
+// FAILOVER with a TIMEOUT: the pause of the writes is the operator's choice.
+bool Operator::hand_over(SimNode& primary, const NodeId& to) {
+  return primary.cluster().hand_over({.to = to, .timeout_ms = world_.mix().node_timeout_ms}).ok();
+}
+
+void Operator::fail_over_after_long_write() {
+  const auto has_spool = [](SimNode& primary) {
+    return primary.keyspace().spools().pending_count() != 0;
+  };
+  replace_primary_when(world_.any_node(), has_spool, world_.now() + world_.mix().node_timeout_ms);
+}
+
+void Operator::fail_over_to_filled() {
+  SimNode& heir = world_.any_node();
+  if (!heir.up() || !heir.membership().primary() || heir.is_witness()) return;
+  if (!disks_.lose_writes_of(heir, DiskTrouble::Loss::kEmptied)) return;
+  processes_.start_in(1 + world_.random().below(300), heir);
+  const auto is_filled = [this, &heir](SimNode&) {
+    return !world_.impairments().is_impaired(heir);
+  };
+  replace_primary_when(heir, is_filled, world_.now() + 3000 + 3 * world_.mix().node_timeout_ms);
+}
+
+void Operator::replace_primary_when(SimNode& heir, std::function<bool(SimNode&)> is_due,
+                                    TimeMs until) {
+  if (!world_.troubled() || world_.over() || world_.now() >= until || heir.is_witness()) return;
+  const NodeId id = heir.running() ? heir.membership().primary() : NodeId();
+  SimNode* const primary = id ? world_.find(id) : nullptr;
+  if (primary != nullptr && primary->running() && is_due(*primary))
+    return replace_primary(*primary, heir);
+  world_.in(1 + world_.random().below(20), [this, &heir, is_due = std::move(is_due), until] {
+    replace_primary_when(heir, is_due, until);
+  });
+}
+
+void Operator::replace_primary(SimNode& primary, SimNode& heir) {
+  world_.renew_spell();
+  if (world_.random().one_in(3))
+    return processes_.kill_for(primary, 4 * world_.mix().node_timeout_ms);
+  const bool has_begun = world_.mix().is_set()
+                             ? hand_over(primary, heir.id())
+                             : heir.membership().fail_over(FailoverMode::kDefault, heir.now()).ok();
+  if (!has_begun) return;
+  world_.trace(primary.name() + " hands over to " + heir.name());
+  heir.cluster().obey_membership();
 }
 
 void Operator::switch_mode() {
@@ -82,6 +133,7 @@ bool Operator::forget(SimNode& node, SimNode& other) {
   world_.trace(node.name() + " forgets " + other.name());
   node.cluster().obey_membership();
   world_.past().forgotten.insert(other.index());
+  world_.impairments().forget(other);
   world_.past().may_have_lost = true;
   world_.figures().lost_with_disks +=
       world_.ledger().give_up(world_.held_by(other), world_.other_stores(other));
@@ -153,7 +205,7 @@ void Operator::move_slots() {
   if (world_.random().one_in(3))
     world_.in(10 + world_.random().below(120),
               [this, &node] { processes_.lose_power_of_shard(node); });
-  if (world_.random().one_in(4) && !world_.options().strict)
+  if (world_.random().one_in(4) && !world_.mix().strict)
     lose_receiver(node, target.membership().shard(), world_.now() + 1000);
 }
 

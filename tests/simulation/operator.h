@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <set>
 #include <vector>
 
+#include "tests/simulation/disk_trouble.h"
 #include "tests/simulation/process_trouble.h"
 #include "tests/simulation/world.h"
 
@@ -14,10 +16,15 @@ namespace syntropy::testing {
 
 class Operator {
  public:
-  Operator(World& world, ProcessTrouble& processes) : world_(world), processes_(processes) {}
+  Operator(World& world, ProcessTrouble& processes, DiskTrouble& disks)
+      : world_(world), processes_(processes), disks_(disks) {}
 
   // Kinds of trouble. Each draws the nodes that it hits.
   void fail_over();
+  /// The primary is replaced, in order or by its death, as soon as it has a pending spool.
+  void fail_over_after_long_write();
+  /// A replica gets an empty disk, and replaces its primary as soon as it is in sync.
+  void fail_over_to_filled();
   /// From strict to merge, or back.
   void switch_mode();
   void forget_and_meet();
@@ -28,6 +35,10 @@ class Operator {
   void clean_up();
 
  private:
+  bool hand_over(SimNode& primary, const NodeId& to);
+  void replace_primary_when(SimNode& heir, std::function<bool(SimNode& primary)> is_due,
+                            TimeMs until);
+  void replace_primary(SimNode& primary, SimNode& heir);
   bool forget(SimNode& node, SimNode& other);
   void meet_forgotten();
   void employ_forgotten();
@@ -39,6 +50,7 @@ class Operator {
 
   World& world_;
   ProcessTrouble& processes_;
+  DiskTrouble& disks_;
   std::set<uint16_t> set_slots_;  // that set_slot() has given to another node
 };
 

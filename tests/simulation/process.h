@@ -1,5 +1,5 @@
 // Process: one life of a simulated node. What was under way when it ends never happens; what
-// happens while it is stopped (SIGSTOP) waits, in order.
+// happens while it is halted (SIGSTOP), or blocked by its disk, waits in order.
 //
 // Thread safety: none.
 #pragma once
@@ -20,38 +20,56 @@ class Process {
  public:
   explicit Process(MemoryNetwork& network) : network_(network) {}
 
-  bool stopped() const { return stopped_; }
-  void stop() { stopped_ = true; }
+  bool stopped() const { return is_halted_ || is_blocked_; }
+  bool is_halted() const { return is_halted_; }
+  bool is_blocked() const { return is_blocked_; }
+  void stop() { is_halted_ = true; }
   /// `first` comes before what was held: clients are as quick as the node's own timers.
   void resume(const std::function<void()>& first) {
-    stopped_ = false;
+    is_halted_ = false;
     first();
-    while (!stopped_ && !held_.empty()) {
+    run_held();
+  }
+  /// A call to the disk doesn't return. The job that has made the call still runs to its end.
+  void block() { is_blocked_ = true; }
+  void unblock() {
+    is_blocked_ = false;
+    run_held();
+  }
+
+  /// Now, or when the process goes on.
+  void run(std::function<void()> job) {
+    if (!stopped() && held_.empty()) return job();
+    held_.push_back(std::move(job));
+  }
+  /// As run(), in so many milliseconds, unless the process has ended by then.
+  void in(TimeMs ms, std::function<void()> job) {
+    meanwhile_in(ms, [this, job = std::move(job)]() mutable { run(std::move(job)); });
+  }
+  /// In so many milliseconds, even if the process is stopped then; never if it has ended.
+  template <class Job>
+  void meanwhile_in(TimeMs ms, Job job) {
+    network_.at(network_.now() + ms,
+                [alive = std::weak_ptr(alive_), job = std::move(job)]() mutable {
+                  if (!alive.expired()) job();
+                });
+  }
+  MemoryNetwork& network() { return network_; }
+
+ private:
+  void run_held() {
+    while (!stopped() && !held_.empty()) {
       const auto job = std::move(held_.front());
       held_.pop_front();
       job();
     }
   }
 
-  /// Now, or when the process goes on.
-  void run(std::function<void()> job) {
-    if (!stopped_ && held_.empty()) return job();
-    held_.push_back(std::move(job));
-  }
-  /// As run(), in so many milliseconds, unless the process has ended by then.
-  void in(TimeMs ms, std::function<void()> job) {
-    network_.at(network_.now() + ms,
-                [this, alive = std::weak_ptr(alive_), job = std::move(job)]() mutable {
-                  if (!alive.expired()) run(std::move(job));
-                });
-  }
-  MemoryNetwork& network() { return network_; }
-
- private:
   MemoryNetwork& network_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
   std::deque<std::function<void()>> held_;
-  bool stopped_ = false;
+  bool is_halted_ = false;
+  bool is_blocked_ = false;
 };
 
 /// Why a process stands still, which its clocks tell apart.

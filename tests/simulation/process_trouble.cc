@@ -15,6 +15,7 @@ bool knows_only_contacts(const MembershipState& state) {
 
 void ProcessTrouble::start_again(SimNode& node) {
   if (node.up() || world_.over()) return;
+  if (!node.can_start()) return start_in(100, node);
   // Who comes back finds one of the others where it was, and is found by all from there; unless it has
   // lost its disk, and hasn't heard of them again.
   const auto stored = StateStore(node.engine()).load();
@@ -27,16 +28,32 @@ void ProcessTrouble::start_again(SimNode& node) {
   world_.trace(node.name() + " starts at " + node.host());
   links_.reconnect(node);
   world_.observer().restarted(node);
+  if (node.disk().engine().survey().lost_tail) world_.reach(RareState::kStartWithTornTail);
   node.start();
+  node.disk().options().on_damage = LogDamagePolicy::kRefuse;  // a salvage is for one start
+}
+
+void ProcessTrouble::start_in(TimeMs ms, SimNode& node) {
+  world_.in(ms, [this, &node] { start_again(node); });
+}
+
+void ProcessTrouble::kill_for(SimNode& node, TimeMs max_ms) {
+  world_.trace("kill " + node.name());
+  node.kill();
+  start_in(world_.downtime_ms(max_ms), node);
+}
+
+void ProcessTrouble::upgrade() {
+  SimNode& node = world_.any_node();
+  if (!node.up() || node.formats() == kNewestFormatLevel) return;
+  world_.trace(node.name() + " is upgraded");
+  kill_for(node, world_.settings().node_timeout);
+  node.install(kNewestFormatLevel);
 }
 
 void ProcessTrouble::kill() {
   SimNode& node = world_.any_node();
-  if (!node.up()) return;
-  world_.trace("kill " + node.name());
-  node.kill();
-  world_.in(50 + world_.random().below(4 * world_.settings().node_timeout),
-            [this, &node] { start_again(node); });
+  if (node.up()) kill_for(node, 4 * world_.settings().node_timeout);
 }
 
 // Nobody hears from it, not even that its connections are gone.
@@ -76,16 +93,17 @@ void ProcessTrouble::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs mo
     held.push_back(world_.held_by(*node));
   }
   for (SimNode* const node : nodes) power_off(*node);
-  const bool is_synced = world_.settings().sync == SyncPolicy::kAlways ||
-                         (world_.options().strict && !world_.past().left_strict);
+  const bool is_synced = world_.settings().sync == SyncPolicy::kAlways || world_.is_always_strict();
   size_t lost = 0;
   for (size_t i = 0; i < nodes.size(); ++i) {
     SimNode& node = *nodes[i];
     world_.past().may_have_lost |= !is_synced;
     world_.past().lost_unnoticed |= !is_synced;
+    is_synced ? world_.impairments().lose_power(node)
+              : world_.impairments().lose_writes_unnoticed(node);
     lost += world_.ledger().lose_since(held[i], node.engine(), world_.other_stores(node));
     world_.ledger().disk_changed(node.index(), node.engine());
-    world_.in(50 + world_.random().below(most_ms), [this, &node] { start_again(node); });
+    start_in(world_.downtime_ms(most_ms), node);
   }
   world_.figures().lost_with_disks += lost;
   if (lost != 0 && is_synced) {
@@ -98,7 +116,7 @@ void ProcessTrouble::stop_process() {
   if (!node.running()) return;
   world_.trace(node.name() + " is stopped");
   node.stop();
-  world_.in(50 + world_.random().below(4 * world_.settings().node_timeout), [this, &node] {
+  world_.in(world_.downtime_ms(4 * world_.settings().node_timeout), [this, &node] {
     if (!node.up()) return;
     world_.trace(node.name() + " goes on");
     node.resume();

@@ -20,9 +20,14 @@ class ProcessTrouble {
   void lose_all_power();
   void stop_process();
   void die_unheard();
+  void upgrade();
 
   void lose_power_of_shard(SimNode& primary);
-  /// Does nothing if the node is up. The node may get another address.
+  /// Kills the node, which is up, and starts it again after World::downtime_ms().
+  void kill_for(SimNode& node, TimeMs max_ms);
+  void start_in(TimeMs ms, SimNode& node);
+  /// Does nothing if the node is up. The node may get another address. If its disk hangs or is full, it
+  /// starts when that is over.
   void start_again(SimNode& node);
 
  private:

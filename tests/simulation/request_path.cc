@@ -9,7 +9,7 @@
 namespace syntropy::testing {
 
 std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish& wish) {
-  if (!node.running()) return std::nullopt;
+  if (!node.running() || (wish.writes && node.is_frozen())) return std::nullopt;
   const std::shared_ptr<const Routing> routing = node.cluster().gate().routing();
   const NodeState state{
       .in_cluster = true,
@@ -45,7 +45,7 @@ std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const
 
 bool may_still_execute(const Admitted& request) {
   const SimNode& node = *request.node;
-  return node.running() && node.began() == request.began && node.may_serve();
+  return node.running() && node.began() == request.began && node.may_serve() && !node.is_frozen();
 }
 
 Status execute_admitted(const Admitted& request, const std::function<void(Tick&)>& command) {
@@ -56,15 +56,15 @@ Status execute_admitted(const Admitted& request, const std::function<void(Tick&)
 }
 
 void when_released(SimNode& node, bool wrote, const Guarantee& guarantee,
-                   std::function<void()> reply) {
+                   std::function<void()> reply, TimeMs timeout_ms) {
   const Commit commit{.status = node.engine().health(),
                       .applied = true,
                       .wrote = wrote,
                       .point = node.work().sync_point()};
   const GateWaits waits{
       .copies =
-          [&node](const Copies& wanted, GateWaits::Done done) {
-            node.cluster().await(wanted, SimNode::kWriteAcksTimeoutMs, std::move(done));
+          [&node, timeout_ms](const Copies& wanted, GateWaits::Done done) {
+            node.cluster().await(wanted, timeout_ms, std::move(done));
           },
       .sync = [&node](Durability::Point,
                       GateWaits::Done done) { node.work().when_durable(std::move(done)); }};

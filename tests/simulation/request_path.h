@@ -38,7 +38,8 @@ struct Wish {
 std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish& wish = {});
 /// At a random one of the nodes that admit it, be it an old primary. Nullopt if none does.
 std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const Wish& wish = {});
-/// For a request that has waited since: the same process runs, and it has a lease.
+/// For a request that has waited since: the same process runs, it has a lease, and its volume is not
+/// frozen.
 bool may_still_execute(const Admitted& request);
 
 /// Runs `command` in a tick of its own, and commits that.
@@ -47,6 +48,6 @@ Status execute_admitted(const Admitted& request, const std::function<void(Tick&)
 /// After a commit that has succeeded: calls `reply` when its gate opens, and never if that fails.
 /// What a tick without writes has read is no promise on a failed disk, so there is no reply then.
 void when_released(SimNode& node, bool wrote, const Guarantee& guarantee,
-                   std::function<void()> reply);
+                   std::function<void()> reply, TimeMs timeout_ms = SimNode::kWriteAcksTimeoutMs);
 
 }  // namespace syntropy::testing

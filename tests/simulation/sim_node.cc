@@ -60,7 +60,8 @@ ClusterNodeOptions SimNode::cluster_options() {
   session.stream = {.window_bytes = 8 * 1024, .piece_bytes = 2 * 1024, .retry_ms = 2000};
   session.store_bytes = 4 * 1024;
   session.heartbeat_ms = 300;
-  session.timeout_ms = 4 * settings_.node_timeout;
+  session.timeout_ms = settings_.replication_timeout_ms != 0 ? settings_.replication_timeout_ms
+                                                             : 4 * settings_.node_timeout;
   session.check_interval_ms = settings_.node_timeout;
   session.backoff_min_ms = 50;
   session.backoff_max_ms = 500;
@@ -72,13 +73,14 @@ ClusterNodeOptions SimNode::cluster_options() {
   options.pause_clients = [this](TimeMs span) { clients_wait_until_ = network_.now() + span; };
   options.resume_clients = [this] { clients_wait_until_ = 0; };
   if (tenant_ != nullptr) options.listeners.receive_sites = std::bind_front(&Tenant::receive_sites, tenant_);
+  if (frontend_ != nullptr) options.relay = frontend_->relay_events();
   SlotExportOptions& moves = options.mover.exports;
   moves.stream = session.stream;
   moves.few_rows = 3;
   moves.short_ms = 1;
   moves.pause_ms = 200;
   moves.retry_ms = 100;
-  moves.silence_ms = session.timeout_ms;
+  moves.silence_ms = 4 * settings_.node_timeout;
   moves.rate.percent = 25;
   moves.patience_ms = 20 * settings_.node_timeout;
   options.mover.sweep_ms = 200;
@@ -126,6 +128,33 @@ void SimNode::start() {
   process_->in(random_.below(kExpireMs), [this] { expire(); });
   if (settings_.spool_step_ms != 0) apply_spools();
   if (tenant_ != nullptr) tenant_->begin_life();
+  if (frontend_ != nullptr && started.ok()) frontend_->begin_life();
+}
+
+void SimNode::set_sync_delay(TimeMs delay_ms) {
+  sync_delay_ms_ = delay_ms;
+  if (work_) work_->set_sync_delay(delay_ms);
+}
+
+void SimNode::hang_disk(DiskHang hang) {
+  disk_hang_ = hang;
+  if (!work_) return;
+  work_->set_hang(hang);
+  if (hang == DiskHang::kNone) process_->unblock();
+}
+
+// A call can't wait in virtual time. So it takes effect, and nothing follows until it would have returned.
+void SimNode::on_disk_call(MemorySegments::Call call) {
+  if (!process_ || !transport_ || !work_) return;
+  if (call == MemorySegments::Call::kAppend) work_->note_commit();
+  if (!transport_->is_on_loop() || process_->is_blocked()) return;
+  const bool is_sync = call == MemorySegments::Call::kSync;
+  if (is_frozen() || (is_sync && disk_hang_ != DiskHang::kNone)) return process_->block();
+  if (!is_sync || sync_delay_ms_ == 0) return;
+  process_->block();
+  process_->meanwhile_in(sync_delay_ms_, [this] {
+    if (disk_hang_ == DiskHang::kNone) process_->unblock();
+  });
 }
 
 void SimNode::live_standalone(const std::function<void(Tick&)>& write) {
@@ -165,11 +194,16 @@ Status SimNode::start_cluster(const StateStore::Stored& identity) {
       [this](const Status& why) {
         watch_.violation(name() + " doesn't understand: " + std::string(why.message()));
       },
-      [this] { watch_.violation(name() + " wants to be woken again and again, at one moment"); }};
+      [this] { watch_.violation(name() + " wants to be woken again and again, at one moment"); },
+      [this] { return work_ ? work_->busy_ms() : 0; }};
   transport_ = std::make_unique<FaultyTransport>(
       *process_, host_, bus, [this] { return now(); }, settings_.messages, random_, watch);
   work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,
                                         random_);
+  work_->set_sync_delay(sync_delay_ms_);
+  if (settings_.jobs_take_spool_steps)
+    work_->charge_for_spools(keyspace_->spools(), settings_.spool_step_ms);
+  disk_->log().watch(std::bind_front(&SimNode::on_disk_call, this));
   cluster_ = std::make_unique<ClusterNode>(
       ClusterNode::Parts{*transport_, *keyspace_, *trees_, *work_, clock_, random_},
       cluster_options(), identity);
@@ -180,6 +214,7 @@ Status SimNode::start_cluster(const StateStore::Stored& identity) {
 // As the server's workers do.
 void SimNode::apply_spools() {
   process_->in(settings_.spool_step_ms, [this] { apply_spools(); });
+  if (is_frozen()) return;
   if (!SpoolApplier(*keyspace_).step().ok() && engine().health().ok())
     watch_.violation(name() + " can't apply a spool");
 }
@@ -200,7 +235,7 @@ void SimNode::stop() {
 }
 
 void SimNode::resume() {
-  if (!process_->stopped()) return;
+  if (!process_->is_halted()) return;
   clock_.go_on();
   process_->resume([this] {
     if (watch_.goes_on) watch_.goes_on(*this);
@@ -215,6 +250,7 @@ void SimNode::end() {
   work_.reset();
   cluster_.reset();
   transport_.reset();
+  if (ended && frontend_ != nullptr) frontend_->end_life();
   trees_.reset();
   keyspace_.reset();
   purge_.forget_flush_stamps();  // the next life may have another disk
@@ -261,10 +297,23 @@ void SimNode::lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* old
   encode_row_position(last_slot + 1, 0, 0, &to);
   replace(from, to);
   if (own_too && older != nullptr) replace(kLocalKeysBegin, std::string(1, kExpiryPrefix));
+  finish_salvage(std::move(done));
+}
+
+void SimNode::salvage() {
+  const LogDamagePolicy usual =
+      std::exchange(disk_->options().on_damage, LogDamagePolicy::kKeepAll);
+  Status opened = disk_->open();
+  disk_->options().on_damage = usual;
+  finish_salvage(std::move(opened));
+}
+
+void SimNode::finish_salvage(Status done) {
   if (done.ok()) done = make_derived_records(engine(), clock_.wall_ms(), 60'000, {}).status();
   if (done.ok()) done = StateStore(engine()).lose_rows(random_).status();
   if (done.ok()) done = engine().sync();
   if (!done.ok()) watch_.violation(name() + " can't be salvaged: " + std::string(done.message()));
+  disk_->kill();
 }
 
 bool SimNode::clients_wait() const { return network_.now() < clients_wait_until_; }

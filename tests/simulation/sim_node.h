@@ -1,6 +1,6 @@
 // SimNode: a whole node in virtual time: the ClusterNode, replication and storage code of the
 // server, with its log and write-back, on a disk in memory.
-// It can lose its process or its power, stand still, and come back
+// It can lose its process or its power, stand still, wait for a slow or hung disk, and come back
 // with its disk, with an older copy of it, with what was salvaged of it, or with an empty one.
 //
 // Thread safety: none.
@@ -27,12 +27,14 @@ namespace syntropy::testing {
 /// The same for all nodes of a run.
 struct SimSettings {
   TimeMs node_timeout = 1000;
+  TimeMs replication_timeout_ms = 0;  // repl-timeout; 0: four node timeouts
   SyncPolicy sync = SyncPolicy::kEverySecond;
   uint64_t backlog_bytes = 16 * 1024;
   size_t min_patch_saving = ReplicationLogOptions().min_patch_saving;
   PartLimits part_limits;
   size_t row_cache_bytes = size_t{64} << 10;
   TimeMs spool_step_ms = 0;    // between two steps of the SpoolApplier; 0: there are none
+  bool jobs_take_spool_steps = false;  // a job of StoreWork that applies a spool takes as long
   bool syncs_lie = false;      // nothing is ever durable but by the store of the cluster's state
   bool purge = false;          // compactions drop what is dead
   bool no_linger = false;      // slots that were given up have no owner at once
@@ -70,6 +72,17 @@ class SimNode {
     virtual Result<std::vector<std::string>> receive_sites(const NodeId& from, std::string_view message) = 0;
   };
 
+  /// What serves clients in the node's process.
+  class Frontend {
+   public:
+    virtual ~Frontend() = default;
+    virtual RelayLinks::Events relay_events() = 0;
+    /// The store is open, and the cluster has started.
+    virtual void begin_life() = 0;
+    /// The cluster is gone, and the store is still open.
+    virtual void end_life() = 0;
+  };
+
   /// All outlive the node.
   SimNode(size_t index, MemoryNetwork& network, const SimSettings& settings, uint64_t seed,
           const Watch& watch);
@@ -77,6 +90,8 @@ class SimNode {
 
   /// Before the first start(). The tenant kills the node before it goes.
   void set_tenant(Tenant* tenant) { tenant_ = tenant; }
+  /// Before the first start(). The frontend kills the node before it goes.
+  void set_frontend(Frontend* frontend) { frontend_ = frontend; }
 
   size_t index() const { return index_; }
   const std::string& host() const { return host_; }
@@ -95,6 +110,7 @@ class SimNode {
   void configure();
   /// While down: comes back as a version that announces this level.
   void install(FormatLevel formats) { formats_ = formats; }
+  FormatLevel formats() const { return formats_; }
   /// While down: comes back with another address.
   void change_address();
   void swap_address(SimNode& other) { host_.swap(other.host_); }
@@ -105,6 +121,22 @@ class SimNode {
   /// Its process, or its machine.
   void stop();
   void resume();
+
+  /// Each sync takes so much longer, also in later lives. If the cluster's loop waits for a sync, the
+  /// whole process stands still that long.
+  void set_sync_delay(TimeMs delay_ms);
+  TimeMs sync_delay_ms() const { return sync_delay_ms_; }
+  /// Until the next call. If the cluster's loop makes a call that hangs, the whole process stands still.
+  void hang_disk(DiskHang hang);
+  DiskHang disk_hang() const { return disk_hang_; }
+  /// A thread that writes would not come back, so no write may begin.
+  bool is_frozen() const { return disk_hang_ == DiskHang::kWrites; }
+  /// False: a start would hang or fail.
+  bool can_start() { return disk_hang_ == DiskHang::kNone && !disk_->log().is_full(); }
+  /// Whether a commit waits for a sync.
+  bool syncs_writes() {
+    return settings_.sync == SyncPolicy::kAlways || membership().group().is_strict();
+  }
 
   /// The disk as it is now.
   std::unique_ptr<MemoryDisk> copy_disk() { return disk_->copy(); }
@@ -117,6 +149,8 @@ class SimNode {
   /// While down: a file is lost that held the rows of these slots, and the store is salvaged. What
   /// `older` (null: nothing) has of them comes back, and of the node's own records if `own_too`.
   void lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* older, bool own_too);
+  /// While down: `syntropy salvage`, which keeps every commit that can be read.
+  void salvage();
 
   /// Whether clients that write are served now; if so, by the authority of generation().
   bool serves(uint16_t slot) const;
@@ -154,6 +188,8 @@ class SimNode {
   ClusterNodeOptions cluster_options();
   Status start_cluster(const StateStore::Stored& identity);
   Status start_alone();
+  void on_disk_call(MemorySegments::Call call);
+  void finish_salvage(Status done);
   void expire();
   void apply_spools();
   void end();
@@ -167,10 +203,13 @@ class SimNode {
   SeededRandom random_;
   const Watch& watch_;
   Tenant* tenant_ = nullptr;
+  Frontend* frontend_ = nullptr;
   SimClock clock_;
   PurgePolicy purge_;
   SeededRandom disk_random_;  // so that the disk moves no other draw
   std::unique_ptr<MemoryDisk> disk_;
+  TimeMs sync_delay_ms_ = 0;
+  DiskHang disk_hang_ = DiskHang::kNone;
   NodeId id_;
   TimeMs began_ = 0;
   TimeMs clients_wait_until_ = 0;

@@ -1,86 +1,136 @@
-// simulate_cluster: runs seeds of the simulation.
-//
-//   simulate_cluster --seed 17            one seed, with a trace of what happens
-//   simulate_cluster --seed 17 --key k0   and of what the nodes have of that key
-//   simulate_cluster --seeds 2000 [--from 1]
-//   simulate_cluster ... --moves --disks  slots move all the time, disks fail in all runs
-//   simulate_cluster ... --few-primaries  one or two shards, which elect by themselves
-//   simulate_cluster ... --strict         cluster-consistency strict
-//   simulate_cluster ... --set            replica sets of either mode, half of them with a witness
-//   simulate_cluster ... --was-standalone such sets, whose first member has values from before
+// simulate_cluster: runs seeds of the simulation. kUsage says how.
 //
 // Ends with 1 at the first violation, whose seed it prints. Progress goes to standard error.
 #include <spdlog/spdlog.h>
 
+#include <array>
+#include <charconv>
 #include <chrono>
 #include <cstdio>
-#include <cstdlib>
-#include <cstring>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "tests/simulation/simulation.h"
 
+namespace syntropy::testing {
 namespace {
 
-using syntropy::testing::Simulation;
-using syntropy::testing::SimulationFigures;
-using syntropy::testing::SimulationOptions;
+constexpr const char* kUsage =
+    R"(usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]] [FLAG...]
+  --seed N       one seed, with a trace of what happens; --key adds what the nodes have of a key
+  --seeds N      so many seeds; --keep-going goes on after a violation
+Each seed draws its own mix. These flags narrow it:
+  --set, --cluster, --few-primaries    the layout; few primaries can't elect, so their shards do
+  --strict, --merge                    the mode
+  --witness, --was-standalone          a set with a witness, or whose first member has older values
+  --long-writes, --long-rows, --patches   clients that write through spools, in place, or as patches
+  --moves, --disks                     slots move all the time; writes and syncs fail often
+  --troubles A,B                       only these of: %s
+A run of %llu seeds or more that is not narrowed fails unless it reaches every rare state.
+)";
 
 constexpr uint64_t kSeedsPerReport = 500;
+constexpr uint64_t kSeedsForRareStates = 500;
 
 struct Arguments {
   uint64_t from = 1;
   uint64_t seeds = 20;
   bool one = false;
   bool keep_going = false;
-  bool moves = false;
-  bool disks = false;
-  bool long_writes = false;
-  bool long_rows = false;
-  bool patches = false;
-  bool few_primaries = false;
-  bool strict = false;
-  bool set = false;
-  bool was_standalone = false;
+  Narrowing narrowing;
   std::string key;
 };
 
-bool parse(int count, char** words, Arguments* arguments) {
-  for (int i = 1; i < count; ++i) {
-    const std::string word = words[i];
-    bool* const flag = word == "--keep-going"      ? &arguments->keep_going
-                       : word == "--moves"         ? &arguments->moves
-                       : word == "--disks"         ? &arguments->disks
-                       : word == "--long-writes"   ? &arguments->long_writes
-                       : word == "--long-rows"     ? &arguments->long_rows
-                       : word == "--patches"       ? &arguments->patches
-                       : word == "--few-primaries" ? &arguments->few_primaries
-                       : word == "--strict"        ? &arguments->strict
-                       : word == "--set"           ? &arguments->set
-                       : word == "--was-standalone" ? &arguments->was_standalone
-                                                   : nullptr;
-    if (flag != nullptr) {
-      *flag = true;
-      continue;
-    }
-    if (i + 1 == count) return false;
-    const char* const text = words[++i];
-    const uint64_t value = std::strtoull(text, nullptr, 10);
-    if (word == "--seed") {
-      arguments->from = value;
-      arguments->seeds = 1;
-      arguments->one = true;
-    } else if (word == "--key") {
-      arguments->key = text;
-    } else if (word == "--seeds") {
-      arguments->seeds = value;
-    } else if (word == "--from") {
-      arguments->from = value;
-    } else {
-      return false;
-    }
+bool parse_flag(std::string_view word, Arguments* arguments) {
+  Narrowing& narrowing = arguments->narrowing;
+  const std::pair<std::string_view, bool*> flags[] = {
+      {"--keep-going", &arguments->keep_going},
+      {"--witness", &narrowing.witness},
+      {"--was-standalone", &narrowing.was_standalone},
+      {"--long-writes", &narrowing.long_writes},
+      {"--long-rows", &narrowing.long_rows},
+      {"--patches", &narrowing.patches},
+      {"--moves", &narrowing.moves},
+      {"--disks", &narrowing.disks}};
+  for (const auto& [name, flag] : flags) {
+    if (word == name) return *flag = true;
+  }
+  if (word == "--set") {
+    narrowing.layout = Layout::kSet;
+  } else if (word == "--cluster") {
+    narrowing.layout = Layout::kCluster;
+  } else if (word == "--few-primaries") {
+    narrowing.layout = Layout::kFewPrimaries;
+  } else if (word == "--strict" || word == "--merge") {
+    narrowing.strict = word == "--strict";
+  } else {
+    return false;
   }
   return true;
+}
+
+bool parse_troubles(std::string_view names, std::vector<Trouble>* troubles) {
+  while (true) {
+    const size_t comma = names.find(',');
+    const std::optional<Trouble> trouble = parse_trouble(names.substr(0, comma));
+    if (!trouble) return false;
+    troubles->push_back(*trouble);
+    if (comma == std::string_view::npos) return true;
+    names.remove_prefix(comma + 1);
+  }
+}
+
+bool parse_number(std::string_view text, uint64_t* number) {
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), *number);
+  return error == std::errc() && end == text.end();
+}
+
+bool parse_option(std::string_view word, std::string_view value, Arguments* arguments) {
+  if (word == "--troubles") return parse_troubles(value, &arguments->narrowing.troubles);
+  if (word == "--seeds") return parse_number(value, &arguments->seeds);
+  if (word == "--from") return parse_number(value, &arguments->from);
+  if (word == "--seed") {
+    arguments->seeds = 1;
+    arguments->one = true;
+    return parse_number(value, &arguments->from);
+  }
+  if (word == "--key") arguments->key = value;
+  return word == "--key";
+}
+
+bool parse(int count, char** words, Arguments* arguments) {
+  for (int i = 1; i < count; ++i) {
+    const char* const word = words[i];
+    if (parse_flag(word, arguments)) continue;
+    const char* const value = ++i < count ? words[i] : "";
+    if (parse_option(word, value, arguments)) continue;
+    std::fprintf(stderr, "simulate_cluster: can't use '%s %s'\n", word, value);
+    return false;
+  }
+  return true;
+}
+
+void add(const SimulationFigures& figures, SimulationFigures* sum) {
+  using Figures = SimulationFigures;
+  for (const auto count :
+       {&Figures::writes, &Figures::acknowledged, &Figures::guaranteed, &Figures::ordered,
+        &Figures::linearized, &Figures::set_aside, &Figures::refused, &Figures::lost_with_disks,
+        &Figures::events, &Figures::compared, &Figures::purged, &Figures::absent, &Figures::flushes,
+        &Figures::moves, &Figures::moved, &Figures::trace_hash}) {
+    sum->*count += figures.*count;
+  }
+  sum->rest_ms = std::max(sum->rest_ms, figures.rest_ms);
+}
+
+// Returns how many no seed has reached.
+size_t print_rare_states(const std::array<uint64_t, kRareStateCount>& seeds) {
+  std::printf("seeds that have reached each rare state:\n");
+  for (size_t state = 0; state < kRareStateCount; ++state) {
+    std::printf("%7llu  %s\n", static_cast<unsigned long long>(seeds[state]),
+                std::string(describe(static_cast<RareState>(state))).c_str());
+  }
+  return static_cast<size_t>(std::ranges::count(seeds, 0));
 }
 
 void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
@@ -113,64 +163,51 @@ void report_progress(const Arguments& arguments, uint64_t done, double seconds) 
                static_cast<unsigned long long>(arguments.from), left / 60);
 }
 
+bool run_seeds(const Arguments& arguments) {
+  const auto began = std::chrono::steady_clock::now();
+  SimulationFigures sum;
+  std::array<uint64_t, kRareStateCount> reached{};
+  uint64_t violations = 0;
+  uint64_t done = 0;
+  for (; done < arguments.seeds && (violations == 0 || arguments.keep_going); ++done) {
+    if (done != 0 && done % kSeedsPerReport == 0)
+      report_progress(arguments, done, seconds_since(began));
+    const uint64_t seed = arguments.from + done;
+    Simulation simulation({.seed = seed,
+                           .narrowing = arguments.narrowing,
+                           .trace = arguments.one,
+                           .trace_key = arguments.key});
+    const std::string violation = simulation.run();
+    add(simulation.figures(), &sum);
+    for (size_t state = 0; state < kRareStateCount; ++state)
+      reached[state] += simulation.figures().reached[state];
+    if (violation.empty()) continue;
+    std::printf("seed %llu: %s\n  its mix: %s\n", static_cast<unsigned long long>(seed),
+                violation.c_str(), simulation.mix().text().c_str());
+    std::fflush(stdout);
+    ++violations;
+  }
+  print(done, sum, seconds_since(began));
+  if (arguments.one || done < arguments.seeds) return violations == 0;
+  const size_t missed = print_rare_states(reached);
+  if (missed == 0 || done < kSeedsForRareStates || arguments.narrowing != Narrowing())
+    return violations == 0;
+  std::printf("no seed has reached %zu of these states, so the checks say nothing about them\n",
+              missed);
+  return false;
+}
+
 }  // namespace
+}  // namespace syntropy::testing
 
 int main(int count, char** words) {
+  using namespace syntropy::testing;
   Arguments arguments;
   if (!parse(count, words, &arguments)) {
-    std::fprintf(
-        stderr,
-        "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
-        " [--keep-going] [--moves] [--disks] [--long-writes] [--long-rows] [--few-primaries]"
-        " [--patches] [--strict] [--set] [--was-standalone]\n");
+    std::fprintf(stderr, kUsage, trouble_names().c_str(),
+                 static_cast<unsigned long long>(kSeedsForRareStates));
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
-  const auto began = std::chrono::steady_clock::now();
-  SimulationFigures sum;
-  uint64_t violations = 0;
-  for (uint64_t i = 0; i < arguments.seeds; ++i) {
-    if (i != 0 && i % kSeedsPerReport == 0) report_progress(arguments, i, seconds_since(began));
-    SimulationOptions options;
-    options.seed = arguments.from + i;
-    options.trace = arguments.one;
-    options.trace_key = arguments.key;
-    options.moves = arguments.moves;
-    options.disks = arguments.disks;
-    options.long_writes = arguments.long_writes;
-    options.long_rows = arguments.long_rows;
-    options.patches = arguments.patches;
-    options.few_primaries = arguments.few_primaries;
-    options.strict = arguments.strict;
-    options.was_standalone = arguments.was_standalone;
-    const bool is_set = arguments.set || arguments.was_standalone;
-    Simulation simulation(is_set ? as_replica_set(options) : options);
-    const std::string violation = simulation.run();
-    const SimulationFigures& figures = simulation.figures();
-    sum.writes += figures.writes;
-    sum.acknowledged += figures.acknowledged;
-    sum.guaranteed += figures.guaranteed;
-    sum.ordered += figures.ordered;
-    sum.linearized += figures.linearized;
-    sum.set_aside += figures.set_aside;
-    sum.refused += figures.refused;
-    sum.lost_with_disks += figures.lost_with_disks;
-    sum.events += figures.events;
-    sum.compared += figures.compared;
-    sum.purged += figures.purged;
-    sum.absent += figures.absent;
-    sum.flushes += figures.flushes;
-    sum.moves += figures.moves;
-    sum.moved += figures.moved;
-    sum.trace_hash += figures.trace_hash;
-    sum.rest_ms = std::max(sum.rest_ms, figures.rest_ms);
-    if (violation.empty()) continue;
-    std::printf("seed %llu: %s\n", static_cast<unsigned long long>(options.seed),
-                violation.c_str());
-    std::fflush(stdout);
-    ++violations;
-    if (!arguments.keep_going) break;
-  }
-  print(arguments.seeds, sum, seconds_since(began));
-  return violations == 0 ? 0 : 1;
+  return run_seeds(arguments) ? 0 : 1;
 }

@@ -61,9 +61,11 @@ SlotRange share(size_t index, size_t of) {
 }  // namespace
 
 std::string Simulation::run() {
+  world_.trace(world_.mix().text());
   set_up();
   if (!world_.over()) begin_trouble();
   if (!world_.over()) world_.run_for(world_.options().trouble_ms);
+  while (!world_.over() && world_.now() < world_.spell_end()) world_.run_for(kLookMs);
   if (!world_.over()) rest();
   if (!world_.over()) check();
   return world_.violation();
@@ -74,6 +76,7 @@ std::string Simulation::run() {
 void Simulation::look() {
   if (world_.over()) return;
   world_.in(kLookMs, [this] { look(); });
+  world_.impairments().look([this](const SimNode& node) { return world_.is_forgotten(node); });
   for (auto& node : world_.nodes()) {
     world_.observer().look(*node, world_.past().took_over);
     look_at_comparisons(*node);
@@ -84,8 +87,7 @@ void Simulation::look() {
       (void)node->keyspace().all_heard(UINT64_MAX);
     }
     if (world_.options().trace) world_.trace_change(*node);
-    uint64_t& chained = world_.figures().chained;  // to ask a disk reads all its rows
-    if (world_.options().long_rows && chained == 0) chained = node->disk().chained_bytes() != 0;
+    note_rare_states(*node);
     if (world_.settings().purge && world_.random().one_in(20)) (void)node->engine().compact({}, {});
   }
 }
@@ -110,7 +112,7 @@ void Simulation::look_at_comparisons(SimNode& node) {
 void Simulation::look_at_deletions(SimNode& node) {
   // A replica that has yet to hear all that it has handed over goes through it once more.
   if (!node.running() || node.log().position().owed) return;
-  if (world_.options().strict && world_.past().breaks_elections()) return;
+  if (world_.excuse() != Excuse::kNone) return;
   const std::string returned =
       world_.ledger().find_returned(node.index(), node.began(), node.engine());
   if (!returned.empty()) world_.fail(returned);
@@ -122,7 +124,45 @@ void Simulation::note_moves(SimNode& node) {
     if (move.exports && move.state == "success" && moved_.insert(move.name).second) {
       world_.trace(node.name() + " has moved slots " + move.slots.text());
       ++world_.figures().moved;
+      world_.reach(RareState::kFinishedMove);
     }
+  }
+}
+
+void Simulation::note_rare_states(SimNode& node) {
+  Role& role = roles_[node.index()];
+  if (!node.up()) {
+    role = {};
+    return;
+  }
+  if (node.process().is_blocked()) world_.reach(RareState::kLoopBlockedByDisk);
+  // To ask a disk reads all its rows.
+  const bool may_chain = world_.mix().long_rows && !world_.has_reached(RareState::kPatchChain);
+  if (may_chain && node.disk().chained_bytes() != 0) world_.reach(RareState::kPatchChain);
+  const NodeId primary = node.membership().primary();
+  if (role.primary && !primary) note_promotion(node, role);
+  role.primary = primary;
+  if (!primary || node.is_witness() || !node.log().position().owed) return;
+  role.copied_at = world_.now();
+  SimNode* const source = world_.find(primary);
+  if (source != nullptr && source->up() && source->keyspace().spools().pending_count() != 0)
+    world_.reach(RareState::kCopyDuringLongWrite);
+}
+
+void Simulation::note_promotion(SimNode& node, const Role& before) {
+  const auto reach_if = [this](bool holds, RareState state) {
+    if (holds) world_.reach(state);
+  };
+  world_.reach(RareState::kPromotion);
+  reach_if(node.keyspace().spools().pending_count() != 0, RareState::kPromotionWithPendingSpool);
+  reach_if(before.copied_at != 0 && world_.now() < before.copied_at + world_.mix().node_timeout_ms,
+           RareState::kPromotionOfFilledMember);
+  for (const SimNode* const peer : world_.peers_of(node)) {
+    reach_if(peer->formats() != node.formats(), RareState::kPromotionBesideOldVersion);
+    if (peer->id() != before.primary) continue;
+    reach_if(peer->disk_hang() != DiskHang::kNone, RareState::kPromotionOverHungDisk);
+    reach_if(peer->sync_delay_ms() >= LivenessCheck::kSlowSyncMs,
+             RareState::kPromotionOverSlowDisk);
   }
 }
 
@@ -151,9 +191,9 @@ void Simulation::create_cluster() {
   for (size_t i = 0; i < world_.nodes().size(); ++i) {
     SimNode& node = world_.node(i);
     const Status done =
-        i < world_.primaries()
-            ? node.membership().add_slots({share(i, world_.primaries())}, world_.now())
-            : node.membership().replicate(world_.nodes()[i % world_.primaries()]->id(),
+        i < world_.mix().primaries
+            ? node.membership().add_slots({share(i, world_.mix().primaries)}, world_.now())
+            : node.membership().replicate(world_.nodes()[i % world_.mix().primaries]->id(),
                                           world_.now());
     if (!done.ok()) return world_.fail("set up: " + std::string(done.message()));
     node.cluster().obey_membership();
@@ -162,29 +202,27 @@ void Simulation::create_cluster() {
 
 void Simulation::set_up() {
   constexpr TimeMs kLatestStartMs = 2000;
-  if (world_.options().was_standalone) clients_.inherited().write_standalone();
+  if (world_.mix().was_standalone) clients_.inherited().write_standalone();
   for (auto& node : world_.nodes()) {
-    if (world_.options().set) {
+    if (world_.mix().is_set()) {
       world_.in(world_.random().below(kLatestStartMs), [&node] { node->start(); });
     } else {
       node->start();
     }
   }
   look();
-  if (!world_.options().set) create_cluster();
+  if (!world_.mix().is_set()) create_cluster();
   if (!world_.run_until([this] { return unrest().empty(); }, kSetUpMs)) {
     world_.fail("the new cluster doesn't come to rest: " + unrest());
   }
-  world_.trace("set up: " + std::to_string(world_.nodes().size()) + " nodes, node timeout " +
-               std::to_string(world_.settings().node_timeout) + ", " +
-               (world_.settings().sync == SyncPolicy::kAlways ? "always" : "everysec"));
+  world_.trace("set up");
 }
 
 void Simulation::begin_trouble() {
   world_.set_troubled(true);
-  troubles_.choose();
-  clients_.begin(troubles_.allow_flushes());
-  troubles_.strike();
+  clients_.begin();
+  liveness_.begin();
+  troubles_.begin();
 }
 
 // --- rest ----------------------------------------------------------------------------------------
@@ -305,63 +343,71 @@ std::string Simulation::compare_trees(SimNode& node, SimNode& primary) {
   return node.name() + " isn't found equal to its primary by their trees";
 }
 
-void Simulation::check_long_writes() {
-  for (const char* const key : LongWriteClients::kKeys) {
-    SimNode* const owner =
-        world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
-    const std::string torn = owner == nullptr ? "" : LongWriteClients::check(*owner, key);
-    if (!torn.empty()) world_.fail(torn);
-  }
-}
-
 void Simulation::check() {
   for (auto& node : world_.nodes()) {
     world_.observer().look(*node, world_.past().took_over);
-    const NodeId& primary_id = node->membership().primary();
-    if (!primary_id) continue;
-    if (node->is_witness()) {
-      if (!rows_of(node->engine()).empty()) world_.fail("the witness has rows");
-      continue;
-    }
-    SimNode& primary = *world_.find(primary_id);
-    clients_.expiring_keys().compare(*node, primary);
-    const auto mine = rows_of(node->engine());
-    const auto theirs = rows_of(primary.engine());
-    if (mine != theirs) {
-      world_.fail(node->name() + " has other rows than its primary, " + primary.name() + ": " +
-                  std::to_string(mine.size()) + " and " + std::to_string(theirs.size()) +
-                  "; the first is of " + first_difference(mine, theirs));
-    }
-    if (node->keyspace().key_count(0) != primary.keyspace().key_count(0)) {
-      world_.fail(node->name() + " counts other keys than its primary");
-    }
-    const std::string trees = compare_trees(*node, primary);
-    if (!trees.empty()) world_.fail(trees);
+    if (node->membership().primary()) check_replica(*node);
   }
-  if (world_.options().strict && world_.past().breaks_elections()) return;
+  if (world_.mix().strict && world_.impairments().has_lost_most_disks())
+    world_.reach(RareState::kMostDisksLost);
+  if (world_.excuse() != Excuse::kAll) check_writes();
+}
+
+void Simulation::check_replica(SimNode& node) {
+  if (node.is_witness()) {
+    if (!rows_of(node.engine()).empty()) world_.fail("the witness has rows");
+    return;
+  }
+  SimNode& primary = *world_.find(node.membership().primary());
+  clients_.expiring_keys().compare(node, primary);
+  const auto mine = rows_of(node.engine());
+  const auto theirs = rows_of(primary.engine());
+  if (mine != theirs) {
+    world_.fail(node.name() + " has other rows than its primary, " + primary.name() + ": " +
+                std::to_string(mine.size()) + " and " + std::to_string(theirs.size()) +
+                "; the first is of " + first_difference(mine, theirs));
+  }
+  if (node.keyspace().key_count(0) != primary.keyspace().key_count(0)) {
+    world_.fail(node.name() + " counts other keys than its primary");
+  }
+  const std::string trees = compare_trees(node, primary);
+  if (!trees.empty()) world_.fail(trees);
+}
+
+void Simulation::check_writes() {
   for (const auto& node : world_.nodes()) world_.note_purges(*node);
-  const bool may_have_lost = world_.past().may_have_lost || world_.figures().flushes != 0;
-  if (world_.options().was_standalone) clients_.inherited().check(may_have_lost);
+  const auto owner_of = [this](const std::string& key) {
+    return world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
+  };
+  const auto store_of = [&owner_of](const std::string& key) -> Engine* {
+    SimNode* const owner = owner_of(key);
+    return owner == nullptr ? nullptr : &owner->engine();
+  };
+  const std::set<std::string> set_aside = keys_set_aside(world_);
+  if (world_.is_always_strict() && !set_aside.empty())
+    world_.reach(RareState::kCommittedWriteSetAside);
+  if (world_.excuse() == Excuse::kSetAside) {
+    const std::string destroyed = world_.ledger().find_destroyed(store_of, set_aside);
+    if (!destroyed.empty()) world_.fail(destroyed);
+    return;
+  }
+  const bool may_have_lost = world_.may_have_lost() || world_.figures().flushes != 0;
+  if (world_.mix().was_standalone) clients_.inherited().check(may_have_lost);
   for (const char* const key : StreamClients::kKeys) {
-    SimNode* const owner =
-        world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
+    SimNode* const owner = owner_of(key);
     const std::string wrong =
         owner == nullptr ? "" : clients_.streams().check(*owner, key, may_have_lost);
     if (!wrong.empty()) world_.fail(wrong);
   }
   clients_.banks().check();
-  if (world_.options().long_writes && !world_.past().may_have_lost) check_long_writes();
-  const auto store_of = [this](const std::string& key) -> Engine* {
-    SimNode* owner = world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
-    return owner == nullptr ? nullptr : &owner->engine();
-  };
-  const std::set<std::string> set_aside = keys_set_aside(world_);
+  clients_.long_writes().check();
   std::string violation = world_.ledger().check(store_of, set_aside);
-  if (violation.empty() && !world_.past().may_have_lost) {
+  if (violation.empty() && !world_.may_have_lost()) {
     violation = world_.ledger().find_erased_increment(store_of, set_aside);
   }
   if (!violation.empty()) world_.fail(violation);
   world_.figures().purged += world_.ledger().purged();
+  if (world_.figures().purged != 0) world_.reach(RareState::kPurge);
 }
 
 }  // namespace syntropy::testing

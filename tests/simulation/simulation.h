@@ -1,9 +1,9 @@
 // Simulation: a cluster of whole nodes in virtual time, from its first CLUSTER MEET to rest after
-// trouble. Everything is drawn from one seed: the same seed gives the same run.
+// trouble. Everything is drawn from one seed (mix.h): the same seed gives the same run.
 //
 //   1. set up: nodes meet, primaries get slots, the others become replicas; a set forms by itself
 //   2. trouble: clients write and delete (clients.h), while the network, the disks, the clocks and
-//      the processes fail (troubles.h), each run with its own choice of kinds
+//      the processes fail (troubles.h); a sound majority must go on (liveness.h)
 //   3. rest: all is repaired; the cluster must become one again within a bounded time
 //   4. check: nothing acknowledged is lost, nothing deleted is back, all replicas are equal
 //
@@ -15,8 +15,10 @@
 
 #include <set>
 #include <string>
+#include <vector>
 
 #include "tests/simulation/clients.h"
+#include "tests/simulation/liveness.h"
 #include "tests/simulation/troubles.h"
 #include "tests/simulation/world.h"
 
@@ -28,13 +30,22 @@ class Simulation {
 
   /// Runs to the end; the first violation in words, or nothing.
   std::string run();
+  const Mix& mix() const { return world_.mix(); }
   const SimulationFigures& figures() const { return world_.figures(); }
 
  private:
+  /// Of a node, when it was looked at last.
+  struct Role {
+    NodeId primary;        // that it followed
+    TimeMs copied_at = 0;  // when it last copied rows; 0: never
+  };
+
   void look();
   void look_at_comparisons(SimNode& node);
   void look_at_deletions(SimNode& node);
   void note_moves(SimNode& node);
+  void note_rare_states(SimNode& node);
+  void note_promotion(SimNode& node, const Role& before);
 
   void set_up();
   void create_cluster();
@@ -44,12 +55,15 @@ class Simulation {
   std::string unrest();  // why not; empty: at rest
   static bool has_strays(SimNode& node, SimNode& primary);
   void check();
-  void check_long_writes();
+  void check_replica(SimNode& node);
+  void check_writes();
   static std::string compare_trees(SimNode& node, SimNode& primary);
 
   World world_;
   Clients clients_{world_};
   Troubles troubles_{world_};
+  LivenessCheck liveness_{world_};
+  std::vector<Role> roles_{world_.nodes().size()};  // by node
   std::set<std::string> moved_;  // moves that came to their end
 };
 

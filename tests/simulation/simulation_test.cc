@@ -13,7 +13,7 @@
 namespace syntropy::testing {
 namespace {
 
-constexpr uint64_t kSeeds = 40;  // tools/test --seeds runs more
+constexpr uint64_t kSeeds = 75;  // tools/test --seeds runs more
 constexpr uint64_t kMutantSeeds = 200;
 
 class ClusterSimulation : public ::testing::Test {
@@ -55,68 +55,63 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   EXPECT_GT(sum.set_aside, 0u);
 }
 
-// In this seed, the winner is cut off at once. Its sibling then asks for votes, and gives up.
-TEST_F(ClusterSimulation, APrimaryDoesNotServeAfterAWinnerThatNobodyHasHeard) {
-  EXPECT_EQ(Simulation({.seed = 10886}).run(), "") << "replay: simulate_cluster --seed 10886";
-}
-
-TEST_F(ClusterSimulation, LongWritesStayWhole) {
-  for (uint64_t seed = 1; seed <= quick_share(8); ++seed) {
-    Simulation simulation({.seed = seed, .long_writes = true});
-    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --long-writes --seed " << seed;
+// The sum of some figures.
+SimulationFigures run_narrowed(const Narrowing& narrowing, const char* flags, uint64_t seeds) {
+  SimulationFigures sum;
+  for (uint64_t seed = 1; seed <= quick_share(seeds); ++seed) {
+    Simulation simulation({.seed = seed, .narrowing = narrowing});
+    EXPECT_EQ(simulation.run(), "") << "replay: simulate_cluster " << flags << " --seed " << seed;
+    sum.ordered += simulation.figures().ordered;
+    sum.linearized += simulation.figures().linearized;
+    sum.reached |= simulation.figures().reached;
   }
+  return sum;
 }
 
 TEST_F(ClusterSimulation, LongRowsChangeInPlace) {
-  uint64_t chained = 0;
-  for (uint64_t seed = 1; seed <= quick_share(6); ++seed) {
-    Simulation simulation({.seed = seed, .long_rows = true});
-    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --long-rows --seed " << seed;
-    chained += simulation.figures().chained;
-  }
-  EXPECT_GT(chained, 0u);
+  const SimulationFigures sum = run_narrowed({.long_rows = true}, "--long-rows", 6);
+  EXPECT_TRUE(sum.reached[static_cast<size_t>(RareState::kPatchChain)]);
 }
 
 TEST_F(ClusterSimulation, ReplicasHaveTheBasesOfAllPatches) {
-  for (uint64_t seed = 1; seed <= quick_share(12); ++seed) {
-    const bool strict = seed % 4 == 0;
-    Simulation simulation({.seed = seed, .patches = true, .strict = strict});
-    ASSERT_EQ(simulation.run(), "")
-        << "replay: simulate_cluster --patches " << (strict ? "--strict " : "") << "--seed " << seed;
-  }
+  (void)run_narrowed({.patches = true}, "--patches", 12);
 }
 
 TEST_F(ClusterSimulation, ShardsElectByThemselves) {
-  uint64_t ordered = 0;
-  for (uint64_t seed = 1; seed <= quick_share(12); ++seed) {
-    Simulation simulation({.seed = seed, .few_primaries = true});
-    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --few-primaries --seed " << seed;
-    ordered += simulation.figures().ordered;
-  }
-  EXPECT_GT(ordered, 0u);
+  const Narrowing narrowing{.layout = Layout::kFewPrimaries, .strict = false};
+  EXPECT_GT(run_narrowed(narrowing, "--few-primaries --merge", 9).ordered, 0u);
 }
 
 TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
-  uint64_t linearized = 0;
-  for (uint64_t seed = 1; seed <= quick_share(15); ++seed) {
-    Simulation simulation({.seed = seed, .strict = true});
-    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --strict --seed " << seed;
-    linearized += simulation.figures().linearized;
-  }
-  EXPECT_GT(linearized, 0u);
+  EXPECT_GT(run_narrowed({.strict = true}, "--strict", 15).linearized, 0u);
 }
 
-TEST_F(ClusterSimulation, ReplicaSetsFormAndHeal) {
-  for (uint64_t seed = 1; seed <= quick_share(20); ++seed) {
-    ASSERT_EQ(Simulation(as_replica_set({.seed = seed})).run(), "")
-        << "replay: simulate_cluster --set --seed " << seed;
+TEST(SimulationMix, SeedsDrawEveryFeatureAndEveryTroubleWithoutAFlag) {
+  std::string mixes;
+  for (uint64_t seed = 1; seed <= 100; ++seed) mixes += draw_mix(seed, {}).text() + " \n";
+  for (const char* const feature :
+       {"strict set", "merging set", "strict cluster of 3", "merging cluster of 1", "witness",
+        "was standalone", "format level", "long writes", "long rows", "patches", "flushes"}) {
+    EXPECT_NE(mixes.find(feature), std::string::npos) << feature;
+  }
+  for (size_t kind = 0; kind <= static_cast<size_t>(Trouble::kRepair); ++kind) {
+    const std::string name(trouble_name(static_cast<Trouble>(kind)));
+    EXPECT_NE(mixes.find(" " + name + " "), std::string::npos) << name;
+    EXPECT_EQ(parse_trouble(name), static_cast<Trouble>(kind));
   }
 }
 
-TEST_F(ClusterSimulation, ValuesOfAStandaloneNodeGoOnInItsReplicaSet) {
-  for (uint64_t seed = 1; seed <= quick_share(8); ++seed) {
-    ASSERT_EQ(Simulation(as_replica_set({.seed = seed, .was_standalone = true})).run(), "")
-        << "replay: simulate_cluster --was-standalone --seed " << seed;
+TEST(SimulationMix, FlagForWhatASeedHasDrawnChangesNothing) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    const Mix mix = draw_mix(seed, {});
+    const Narrowing same{.layout = mix.layout,
+                         .strict = mix.strict,
+                         .witness = mix.witness,
+                         .was_standalone = mix.was_standalone,
+                         .long_writes = mix.has_long_writes(),
+                         .long_rows = mix.long_rows,
+                         .patches = mix.patches};
+    EXPECT_EQ(draw_mix(seed, same).text(), mix.text());
   }
 }
 

@@ -4,57 +4,43 @@
 
 namespace syntropy::testing {
 
-// Each run has some of the kinds, so that they are met alone as well as mixed.
-void Troubles::choose() {
-  const std::vector<Kind> all = {
-      Kind::kKill,        Kind::kLosePower,   Kind::kLoseAllPower,  Kind::kOldDisk,
-      Kind::kEmptyDisk,   Kind::kStopProcess, Kind::kPartition,     Kind::kIsolate,
-      Kind::kOneWay,      Kind::kBridge,      Kind::kSlowLinks,     Kind::kMessageTrouble,
-      Kind::kSetClocks,   Kind::kFailOver,    Kind::kForgetAndMeet, Kind::kMoveSlots,
-      Kind::kGlitchClock,
-  };
-  while (kinds_.empty()) {
-    const uint64_t share = 1 + world_.random().below(4);
-    for (const Kind kind : all) {
-      if (world_.random().below(4) < share) kinds_.push_back(kind);
-    }
-  }
-  if (!world_.options().set && (world_.options().moves || world_.options().seed % 5 == 0)) {
-    kinds_.resize(std::min<size_t>(kinds_.size(), 3));
-    kinds_.insert(kinds_.end(), 4, Kind::kMoveSlots);
-  }
-  if (world_.options().disks || world_.options().seed % 5 == 1) {
-    kinds_.insert(kinds_.end(), 2, Kind::kFailDisk);
-  }
-  // Of a quarter of the runs, which doesn't depend on what else they have.
-  if (world_.options().seed % 4 == 0) kinds_.push_back(Kind::kLostFile);
-  if (world_.options().seed % 4 == 1) kinds_.push_back(Kind::kDieUnheard);
-  if (world_.options().seed % 4 == 2) kinds_.push_back(Kind::kSetSlot);
-  if (world_.options().seed % 7 == 3)
-    kinds_.insert(kinds_.end(), {Kind::kSlowDisk, Kind::kFailOver});
-  flushes_ = world_.options().seed % 4 == 3;
-  if (flushes_) std::erase(kinds_, Kind::kMoveSlots);
-  if (world_.options().strict) {
-    std::erase(kinds_, Kind::kSetSlot);  // a strict shard refuses it
-    if (world_.options().seed % 11 == 0) kinds_.push_back(Kind::kSwitchMode);
-  }
-  kinds_.push_back(Kind::kHealNetwork);
+void Troubles::begin() {
+  until_ = world_.now() + world_.options().trouble_ms;
   clocks_.skew_clocks();
+  world_.in(100, [this] { strike(); });
 }
 
 void Troubles::strike() {
-  if (!world_.troubled() || world_.over()) return;
-  world_.in(100 + world_.random().below(3 * world_.settings().node_timeout), [this] { strike(); });
+  if (world_.now() >= until_ || world_.over()) return;
+  if (world_.now() < world_.spell_end())
+    return world_.in(world_.spell_end() - world_.now(), [this] { strike(); });
+  const Mix& mix = world_.mix();
+  world_.in(100 + world_.random().below(3 * mix.node_timeout_ms), [this] { strike(); });
   disks_.keep_copy();
   ++world_.figures().events;
-  cause(kinds_[world_.random().below(kinds_.size())]);
+  const Trouble trouble = mix.troubles[world_.random().below(mix.troubles.size())];
+  if (trouble != Trouble::kRepair && world_.random().below(100) < mix.spell_percent) {
+    // Faults that stand for good would soon leave no sound majority.
+    if (!world_.random().one_in(4)) repair(/*is_complete=*/true);
+    world_.begin_spell();
+  }
+  cause(trouble);
+}
+
+void Troubles::repair(bool is_complete) {
+  links_.heal_network();
+  if (is_complete || world_.random().one_in(2)) disks_.repair();
+  if (!is_complete) return;
+  world_.settings().messages = {};
+  world_.network().clear_links();
 }
 
 void Troubles::end() {
   world_.trace("trouble ends");
   world_.set_troubled(false);
-  world_.settings().messages = {};
-  world_.network().clear_links();
+  // Long writes need not outlast anything now.
+  world_.settings().spool_step_ms = std::min<TimeMs>(world_.settings().spool_step_ms, 20);
+  disks_.repair();
   for (auto& node : world_.nodes()) {
     // A frozen machine knows only by its date that it was frozen, so that is set after it goes on.
     if (node->up() && !node->running()) {
@@ -63,64 +49,82 @@ void Troubles::end() {
       node->clock().jump_to_ms(0);
     }
     if (node->up()) node->resume();
-    if (node->up()) node->work().set_sync_delay(0);
     node->disk().mend();
     processes_.start_again(*node);
   }
-  links_.heal_network();
+  repair(/*is_complete=*/true);
   operator_.clean_up();
 }
 
-void Troubles::cause(Kind kind) {
-  switch (kind) {
-    case Kind::kKill:
+void Troubles::cause(Trouble trouble) {
+  using Loss = DiskTrouble::Loss;
+  switch (trouble) {
+    case Trouble::kKill:
       return processes_.kill();
-    case Kind::kLosePower:
+    case Trouble::kLosePower:
       return processes_.lose_power();
-    case Kind::kLoseAllPower:
+    case Trouble::kLoseAllPower:
       return processes_.lose_all_power();
-    case Kind::kStopProcess:
+    case Trouble::kStopProcess:
       return processes_.stop_process();
-    case Kind::kDieUnheard:
+    case Trouble::kDieUnheard:
       return processes_.die_unheard();
-    case Kind::kFailDisk:
+    case Trouble::kUpgrade:
+      return processes_.upgrade();
+    case Trouble::kFailDisk:
       return disks_.fail_disk();
-    case Kind::kSlowDisk:
+    case Trouble::kSlowDisk:
       return disks_.slow_disk();
-    case Kind::kOldDisk:
-      return disks_.old_disk();
-    case Kind::kEmptyDisk:
-      return disks_.empty_disk();
-    case Kind::kLostFile:
-      return disks_.lost_file();
-    case Kind::kPartition:
+    case Trouble::kFillDisk:
+      return disks_.fill_disk();
+    case Trouble::kHangDisk:
+      return disks_.hang_disk(DiskHang::kSyncs);
+    case Trouble::kFreezeDisk:
+      return disks_.hang_disk(DiskHang::kWrites);
+    case Trouble::kOldDisk:
+      return disks_.lose_writes(Loss::kOldCopy);
+    case Trouble::kEmptyDisk:
+      return disks_.lose_writes(Loss::kEmptied);
+    case Trouble::kLostFile:
+      return disks_.lose_writes(Loss::kLostFile);
+    case Trouble::kFlipBit:
+      return disks_.lose_writes(Loss::kFlippedBit);
+    case Trouble::kCutLog:
+      return disks_.lose_writes(Loss::kCutLog);
+    case Trouble::kPartition:
       return links_.partition();
-    case Kind::kIsolate:
+    case Trouble::kIsolate:
       return links_.isolate();
-    case Kind::kOneWay:
+    case Trouble::kOneWay:
       return links_.one_way();
-    case Kind::kBridge:
+    case Trouble::kBridge:
       return links_.bridge();
-    case Kind::kHealNetwork:
-      return links_.heal_network();
-    case Kind::kSlowLinks:
+    case Trouble::kCutLink:
+      return links_.cut_link();
+    case Trouble::kSlowLinks:
       return links_.slow_links();
-    case Kind::kMessageTrouble:
+    case Trouble::kMessageTrouble:
       return links_.message_trouble();
-    case Kind::kSetClocks:
+    case Trouble::kSetClocks:
       return clocks_.set_clocks();
-    case Kind::kGlitchClock:
+    case Trouble::kGlitchClock:
       return clocks_.glitch_clock();
-    case Kind::kFailOver:
+    case Trouble::kFailOver:
       return operator_.fail_over();
-    case Kind::kForgetAndMeet:
+    case Trouble::kFailOverAfterLongWrite:
+      return operator_.fail_over_after_long_write();
+    case Trouble::kFailOverToFilled:
+      return operator_.fail_over_to_filled();
+    case Trouble::kForgetAndMeet:
       return operator_.forget_and_meet();
-    case Kind::kMoveSlots:
+    case Trouble::kMoveSlots:
       return operator_.move_slots();
-    case Kind::kSetSlot:
+    case Trouble::kSetSlot:
       return operator_.set_slot();
-    case Kind::kSwitchMode:
+    case Trouble::kSwitchMode:
       return operator_.switch_mode();
+    case Trouble::kRepair:
+      return repair(/*is_complete=*/false);
   }
 }
 

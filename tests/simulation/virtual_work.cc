@@ -28,12 +28,37 @@ void VirtualWork::next(Lane& lane) {
   lane.busy = !lane.jobs.empty();
   if (!lane.busy) return;
   const TimeMs takes = random_.one_in(50) ? random_.below(100) : random_.below(4);
-  process_.in(takes, [this, &lane] {
-    const std::function<void()> job = std::move(lane.jobs.front());
-    lane.jobs.pop_front();
-    job();
-    next(lane);
-  });
+  process_.in(takes, [this, &lane] { run_first(lane); });
+}
+
+void VirtualWork::run_first(Lane& lane) {
+  if (hang_ == DiskHang::kWrites && &lane == &lanes_[0]) {
+    return hung_.push_back([this, &lane] { run_first(lane); });
+  }
+  const std::function<void()> job = std::move(lane.jobs.front());
+  lane.jobs.pop_front();
+  if (spools_ != nullptr) job_spools_ = spools_->pending_count();
+  job_commits_ = 0;
+  job();
+  const TimeMs taken_ms = busy_ms();
+  job_spools_.reset();
+  if (taken_ms == 0) return next(lane);
+  process_.in(taken_ms, [this, &lane] { next(lane); });
+}
+
+void VirtualWork::charge_for_spools(const SpoolTable& spools, const TimeMs& step_ms) {
+  spools_ = &spools;
+  spool_step_ms_ = &step_ms;
+}
+
+TimeMs VirtualWork::busy_ms() const {
+  if (!job_spools_ || job_commits_ == 0 || spools_->pending_count() >= *job_spools_) return 0;
+  return (job_commits_ - 1) * *spool_step_ms_;
+}
+
+void VirtualWork::set_hang(DiskHang hang) {
+  hang_ = hang;
+  for (auto& job : std::exchange(hung_, {})) process_.in(0, std::move(job));
 }
 
 void VirtualWork::when_durable(std::function<void(const Status&)> done) {
@@ -42,6 +67,9 @@ void VirtualWork::when_durable(std::function<void(const Status&)> done) {
 }
 
 void VirtualWork::when_synced(std::function<void(const Status&)> done) {
+  if (const TimeMs taken_ms = busy_ms(); taken_ms != 0) {
+    return process_.in(taken_ms, [this, done = std::move(done)] { when_synced(done); });
+  }
   waiting_.push_back(std::move(done));
   if (!std::exchange(syncing_, true)) {
     sync_began_ = process_.network().now();
@@ -56,7 +84,8 @@ DiskActivity VirtualWork::disk_activity() const {
 }
 
 void VirtualWork::sync() {
-  ended_ = {.syncs = ended_.syncs + 1, .last_sync_ms = disk_activity().waiting_ms};
+  if (hang_ != DiskHang::kNone) return hung_.push_back([this] { sync(); });
+  ended_ = {.syncs = ended_.syncs + 1, .last_sync_ms = process_.network().now() - sync_began_};
   syncing_ = false;
   const Status synced = lie_ ? Status() : engine_.sync();
   for (const auto& done : std::exchange(waiting_, {})) done(synced);
@@ -64,12 +93,12 @@ void VirtualWork::sync() {
 
 void VirtualWork::sync_every_second() {
   process_.in(kEverySecondMs, [this] { sync_every_second(); });
-  if (!lie_) (void)engine_.sync();
+  if (!lie_ && hang_ == DiskHang::kNone) (void)engine_.sync();
 }
 
 void VirtualWork::recover_every_second() {
   process_.in(kEverySecondMs, [this] { recover_every_second(); });
-  (void)engine_.recover();
+  if (hang_ == DiskHang::kNone) (void)engine_.recover();
 }
 
 }  // namespace syntropy::testing

@@ -7,15 +7,23 @@
 #include <array>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <vector>
 
 #include "server/cluster/replication/store_work.h"
 #include "storage/base/random.h"
 #include "storage/engine/durability.h"
 #include "storage/engine/engine.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "tests/simulation/process.h"
 
 namespace syntropy::testing {
+
+enum class DiskHang : uint8_t {
+  kNone,
+  kSyncs,   // no sync ends
+  kWrites,  // the volume is frozen: no write ends either
+};
 
 class VirtualWork final : public StoreWork {
  public:
@@ -29,6 +37,17 @@ class VirtualWork final : public StoreWork {
   DiskActivity disk_activity() const override;
   /// Each sync that begins from now on takes so much longer.
   void set_sync_delay(TimeMs delay) { sync_delay_ = delay; }
+  /// What has waited goes on with kNone.
+  void set_hang(DiskHang hang);
+
+  /// From now on a job that ends a pending spool takes `step_ms` for each commit but its first. Both
+  /// outlive this.
+  void charge_for_spools(const SpoolTable& spools, const TimeMs& step_ms);
+  /// The store has made a commit.
+  void note_commit() { job_commits_ += job_spools_.has_value(); }
+  /// How long the job that runs now has taken so far. 0 outside of a job.
+  TimeMs busy_ms() const;
+
   /// What a tick waits for, as Durability::end_tick() says it. 0: no sync.
   Durability::Point sync_point() const { return policy_ == SyncPolicy::kAlways ? 1 : 0; }
 
@@ -40,6 +59,7 @@ class VirtualWork final : public StoreWork {
 
   void add(Lane& lane, std::function<void()> job);
   void next(Lane& lane);
+  void run_first(Lane& lane);
   void sync();
   void sync_every_second();
   void recover_every_second();
@@ -55,6 +75,13 @@ class VirtualWork final : public StoreWork {
   TimeMs sync_began_ = 0;
   DiskActivity ended_;  // of the syncs so far
   TimeMs sync_delay_ = 0;
+  DiskHang hang_ = DiskHang::kNone;
+  std::vector<std::function<void()>> hung_;  // what goes on when the disk does
+
+  const SpoolTable* spools_ = nullptr;  // null: no job takes long
+  const TimeMs* spool_step_ms_ = nullptr;
+  std::optional<size_t> job_spools_;  // pending when the running job began; unset: none runs
+  uint64_t job_commits_ = 0;
 };
 
 }  // namespace syntropy::testing

@@ -17,45 +17,43 @@ namespace {
 
 constexpr TimeMs kStartMs = 10'000;
 
-}  // namespace
-
-SimulationOptions as_replica_set(SimulationOptions options) {
-  SeededRandom random(options.seed << 1);
-  options.set = true;
-  options.strict = !random.one_in(4);
-  options.witness = random.one_in(2);
-  return options;
+SimSettings settings_for(const Mix& mix, WorldFault fault) {
+  SimSettings settings;
+  settings.node_timeout = mix.node_timeout_ms;
+  settings.replication_timeout_ms = mix.replication_timeout_ms;
+  settings.sync = mix.sync;
+  settings.strict = mix.strict;
+  settings.backlog_bytes = mix.backlog_bytes;
+  if (mix.row_elements) settings.part_limits.elements = *mix.row_elements;
+  if (mix.long_rows)
+    settings.row_cache_bytes = size_t{16} << 20;  // only a cached row changes in place
+  if (mix.patches) settings.min_patch_saving = 1;
+  if (mix.has_long_writes()) {
+    settings.part_limits.tick_changes = settings.part_limits.chunk_changes = 2;
+    settings.spool_step_ms = mix.spool_step_ms;
+    settings.jobs_take_spool_steps = true;
+  }
+  if (mix.is_set()) settings.declare({"set", 1, static_cast<uint32_t>(mix.nodes - 1)}, mix.nodes);
+  if (mix.witness) settings.places[2].is_witness = true;
+  settings.syncs_lie = fault == WorldFault::kSyncsLie;
+  settings.purge = fault == WorldFault::kPurge;
+  settings.no_linger = fault == WorldFault::kNoLinger;
+  return settings;
 }
+
+}  // namespace
 
 World::World(const SimulationOptions& options)
     : options_(options),
+      mix_(draw_mix(options.seed, options.narrowing)),
       random_(options.seed),
       deletions_random_(~options.seed),
       network_(random_.next()),
+      settings_(settings_for(mix_, options.world_fault)),
       observer_([this](std::string what) { fail(std::move(what)); },
                 [this](uint16_t slot) { return claimed_out_of_reach(slot); }) {
   network_.run_until(kStartMs);
   network_.set_latency_ms(1);
-  settings_.node_timeout = 500 + 250 * random_.below(5);
-  settings_.sync = random_.one_in(2) ? SyncPolicy::kAlways : SyncPolicy::kEverySecond;
-  settings_.backlog_bytes = random_.one_in(2) ? 32 * 1024 : 4 * 1024;
-  // In two runs of three, collections are spread: at once, or when they have some elements.
-  if (options.seed % 3 != 0) settings_.part_limits.elements = options.seed / 3 % 7;
-  if (options.long_rows) {
-    settings_.part_limits = {};
-    if (options.seed % 3 == 0) settings_.part_limits.elements = 4;
-    settings_.backlog_bytes *= 8;
-    settings_.row_cache_bytes = size_t{16} << 20;  // only a cached row changes in place
-  }
-  if (options.was_standalone) settings_.part_limits.elements = 8;
-  if (options.patches) settings_.min_patch_saving = 1;
-  if (options.long_writes) {
-    settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
-    settings_.spool_step_ms = 20 + 40 * (options.seed % 4);
-  }
-  settings_.syncs_lie = options.world_fault == WorldFault::kSyncsLie;
-  settings_.purge = options.world_fault == WorldFault::kPurge;
-  settings_.no_linger = options.world_fault == WorldFault::kNoLinger;
   watch_.violation = [this](std::string what) { fail(std::move(what)); };
   watch_.sent = [this](SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
     const uint64_t state[] = {figures_.trace_hash, network_.now(), from.index(), type};
@@ -63,27 +61,11 @@ World::World(const SimulationOptions& options)
         XXH3_64bits_withSeed(payload.data(), payload.size(), XXH3_64bits(state, sizeof(state)));
     observer_.sent(from, to, type, payload);
   };
-  if (random_.one_in(4)) primaries_ = 4;
-  size_t count = primaries_ * (random_.one_in(3) ? 3 : 2);
-  if (options.few_primaries) {
-    primaries_ = 1 + random_.below(2);
-    count = primaries_ == 2 ? 6 : 3 + random_.below(3);
-  }
-  if (options.strict) {
-    primaries_ = 1 + random_.below(3);
-    count = primaries_ == 1 ? 3 + random_.below(3) : 3 * primaries_;
-  }
-  if (options.set) {
-    primaries_ = 1;
-    count = options.witness ? 3 : 3 + random_.below(3);
-    settings_.declare({"set", 1, static_cast<uint32_t>(count - 1)}, count);
-    if (options.witness) settings_.places[2].is_witness = true;
-  }
-  settings_.strict = options.strict;
-  for (size_t i = 0; i < count; ++i) {
+  for (size_t i = 0; i < mix_.nodes; ++i) {
     nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, random_.next(), watch_));
+    nodes_.back()->install(mix_.formats[i]);
   }
-  past_.lost_at.resize(count);
+  past_.lost_at.resize(mix_.nodes);
 }
 
 World::~World() {
@@ -119,7 +101,10 @@ std::string World::describe(SimNode& node, bool all) {
     constexpr const char* kMarks[] = {"+", "?", "-"};
     text += kMarks[static_cast<size_t>(membership.liveness(other->id()))];
   }
-  if (options_.strict) {
+  if (node.process().is_blocked()) text += ", blocked";
+  if (const size_t spools = node.keyspace().spools().pending_count(); spools != 0)
+    text += ", " + std::to_string(spools) + " spools";
+  if (mix_.strict) {
     const ShardGroup& group = membership.group();
     text += ", " + std::string(consistency_name(group.state().config.mode)) + " in term " +
             std::to_string(round_of(group.state().promised)) +
@@ -190,6 +175,22 @@ bool World::run_until(const std::function<bool()>& done, TimeMs most) {
   return !over() && done();
 }
 
+void World::begin_spell() { spell_end_ = now() + 6 * mix_.node_timeout_ms; }
+
+TimeMs World::downtime_ms(TimeMs max_ms) {
+  if (now() < spell_end_ && random_.one_in(2)) return spell_end_ - now();
+  return 50 + random_.below(max_ms);
+}
+
+std::vector<SimNode*> World::peers_of(SimNode& node) {
+  std::vector<SimNode*> peers;
+  for (auto& other : nodes_) {
+    if (other.get() == &node || !other->up()) continue;
+    if (other->membership().shard() == node.membership().shard()) peers.push_back(other.get());
+  }
+  return peers;
+}
+
 // Of members: what only others have is given up.
 std::vector<Engine*> World::other_stores(const SimNode& but) {
   std::vector<Engine*> stores;
@@ -245,6 +246,37 @@ void World::note_purges(SimNode& node) {
 std::vector<Ledger::Number> World::held_by(SimNode& node) {
   note_purges(node);  // what it has purged since the last look it will have no more
   return ledger_.held(node.engine());
+}
+
+Write World::write_at(SimNode& node, const std::string& key) {
+  Write write;
+  write.key = key;
+  write.node = node.index();
+  write.began = node.began();
+  write.clock_set = node.clock().set_at();
+  write.slow = past_.slow.count(node.index()) != 0;
+  const bool is_replaced = std::ranges::any_of(nodes_, [&](const auto& other) {
+    return other.get() != &node && other->up() &&
+           other->membership().epochs().slots.contains(slot_of(key)) &&
+           other->membership().epochs().config_epoch >= node.membership().epochs().config_epoch;
+  });
+  write.replaced = observer_.may_be_split() && is_replaced;
+  write.history = node.log().position().history;
+  if (const auto at = past_.skewed_at.find(node.log().position().lineage());
+      at != past_.skewed_at.end())
+    write.skewed_at = at->second;
+  write.at = now();
+  write.as_outsider =
+      past_.took_over && past_.forgotten.contains(node.index()) &&
+      std::ranges::any_of(nodes_, [&](const auto& other) {
+        return other->up() && other->membership().members().find(node.id()) == nullptr;
+      });
+  if (past_.lost_at[node.index()] == 0 || network_.is_whole()) return write;
+  for (const auto& other : nodes_) {
+    if (other->up() && other->membership().shard() == node.membership().shard())
+      write.lost_watermark = std::max(write.lost_watermark, other->keyspace().purged_up_to());
+  }
+  return write;
 }
 
 }  // namespace syntropy::testing

@@ -1,5 +1,5 @@
 // World: what the clients, the troubles and the checks of one simulation (simulation.h) share: the
-// nodes, their network, the random numbers, the ledger, the observer, and what has happened so far.
+// mix, the nodes, their network, the random numbers, the ledger, the observer, and what has happened so far.
 //
 // The order of the random draws decides what a seed does.
 //
@@ -16,8 +16,11 @@
 #include <vector>
 
 #include "storage/base/random.h"
+#include "tests/simulation/impairments.h"
 #include "tests/simulation/ledger.h"
+#include "tests/simulation/mix.h"
 #include "tests/simulation/observer.h"
+#include "tests/simulation/rare_states.h"
 #include "tests/simulation/sim_node.h"
 #include "tests/support/memory_network.h"
 
@@ -35,26 +38,14 @@ enum class WorldFault : uint8_t {
 
 struct SimulationOptions {
   uint64_t seed = 1;
+  Narrowing narrowing = {};
   TimeMs trouble_ms = 15'000;
   bool trace = false;           // prints what happens
   std::string trace_key = {};   // and what the nodes have of this key
-  bool moves = false;           // slots move all the time; else in every fifth run
-  bool disks = false;           // writes and syncs fail; else in every fifth run
-  bool long_writes = false;     // some clients write through spools
-  bool long_rows = false;       // the rows of hashes are long enough to change in place
-  bool patches = false;         // the log has patches of short rows too, and keys change shape
-  bool few_primaries = false;   // one or two, whose shards elect by themselves
-  bool strict = false;          // every shard has three nodes or more, and is strict
-  bool set = false;             // a replica set that forms by its seeds
-  bool witness = false;         // the last of its three members is one
-  bool was_standalone = false;  // its first member has values from before the set
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
   WorldFault world_fault = WorldFault::kNone;
 };
-
-/// `options` for a replica set. The seed decides whether it is strict, and has a witness.
-SimulationOptions as_replica_set(SimulationOptions options);
 
 struct SimulationFigures {
   uint64_t writes = 0;
@@ -68,17 +59,17 @@ struct SimulationFigures {
   uint64_t purged = 0;  // deletions of which nothing is left
   uint64_t absent = 0;  // deletions of keys that weren't there
   uint64_t flushes = 0;
-  uint64_t compared = 0;  // looks at a replica that had just been found equal to its primary
-  uint64_t chained = 0;   // runs in which a node had patch chains; only with long rows
-  uint64_t promotions = 0;
+  uint64_t compared = 0;    // looks at a replica that had just been found equal to its primary
   uint64_t moves = 0;       // of slots, that were begun
   uint64_t moved = 0;       // and came to their end
   uint64_t events = 0;      // of trouble
   TimeMs rest_ms = 0;       // from the end of trouble until the cluster was one
   uint64_t trace_hash = 0;  // of everything sent
+  RareStates reached;
 };
 
-/// What has happened in a run that the checks must allow for. Nodes are named by their index.
+/// What has happened in a run that the checks of merge mode must allow for. Impairments has what those of
+/// strict mode do. Nodes are named by their index.
 struct Past {
   bool may_have_lost = false;   // acknowledged writes: with a disk, the power or a member
   bool forced = false;          // a failover without the primary's consent was asked for
@@ -91,13 +82,6 @@ struct Past {
   bool lost_unnoticed = false;              // a node may lack acknowledged writes, and not know it
   bool left_strict = false;                 // the nodes were told to merge for a while
 
-  /// Whether a strict shard may have elected a node that lacks a committed write. The others then
-  /// discard that write.
-  bool breaks_elections() const {
-    return took_over || forgotten.size() + changed_disks > 1 || lost_unnoticed;
-  }
-  /// Whether a strict shard may have shown a history that isn't linearizable.
-  bool breaks_strictness() const { return breaks_elections() || left_strict; }
   /// Whether a write that a majority has acknowledged may be missing at a later primary.
   bool breaks_majority() const {
     return took_over || !forgotten.empty() || changed_disks > 1 || lost_unnoticed;
@@ -106,11 +90,12 @@ struct Past {
 
 class World {
  public:
-  /// Draws the settings and the number of nodes. The nodes are not started.
+  /// Draws the mix. The nodes are not started.
   explicit World(const SimulationOptions& options);
   ~World();
 
   const SimulationOptions& options() const { return options_; }
+  const Mix& mix() const { return mix_; }
   SimSettings& settings() { return settings_; }
   SeededRandom& random() { return random_; }
   /// Apart from random(), so that the rest of a run doesn't depend on the deletions.
@@ -121,6 +106,20 @@ class World {
   Past& past() { return past_; }
   SimulationFigures& figures() { return figures_; }
   const SimulationFigures& figures() const { return figures_; }
+  Impairments& impairments() { return impairments_; }
+  void reach(RareState state) { figures_.reached.set(static_cast<size_t>(state)); }
+  bool has_reached(RareState state) const { return figures_.reached[static_cast<size_t>(state)]; }
+
+  // --- what the checks allow for -----------------------------------------------------------------
+
+  /// kNone if the shards were never strict.
+  Excuse excuse() const { return mix_.strict ? impairments_.excuse() : Excuse::kNone; }
+  bool is_always_strict() const { return mix_.strict && !past_.left_strict; }
+  bool is_linearizable() const { return is_always_strict() && excuse() == Excuse::kNone; }
+  /// Whether an acknowledged write may be missing in the end.
+  bool may_have_lost() const {
+    return excuse() != Excuse::kNone || (!is_always_strict() && past_.may_have_lost);
+  }
 
   // --- time --------------------------------------------------------------------------------------
 
@@ -133,6 +132,15 @@ class World {
   /// True during the part of the run in which clients write and things go wrong.
   bool troubled() const { return troubled_; }
   void set_troubled(bool troubled) { troubled_ = troubled; }
+  /// Mix::spell_percent. No trouble strikes before spell_end().
+  void begin_spell();
+  TimeMs spell_end() const { return spell_end_; }
+  /// The last step of a trouble has come: if there is a spell, it begins anew.
+  void renew_spell() {
+    if (now() < spell_end_) begin_spell();
+  }
+  /// Draws how long a process stays away: up to about `max_ms`, or to the end of a spell.
+  TimeMs downtime_ms(TimeMs max_ms);
 
   // --- nodes -------------------------------------------------------------------------------------
 
@@ -141,8 +149,8 @@ class World {
   SimNode& any_node() { return *nodes_[random_.below(nodes_.size())]; }
   /// Null if no node has this id.
   SimNode* find(const NodeId& id);
-  /// The first so many nodes begin as primaries.
-  size_t primaries() const { return primaries_; }
+  /// The others that are up and in the same shard as this one, which is up.
+  std::vector<SimNode*> peers_of(SimNode& node);
   /// SimNode::Watch::goes_on.
   void on_resume(std::function<void(SimNode&)> resumed) { watch_.goes_on = std::move(resumed); }
   bool is_forgotten(const SimNode& node) const;
@@ -150,6 +158,8 @@ class World {
   /// Tells the ledger of deletions that the node has purged.
   void note_purges(SimNode& node);
   std::vector<Ledger::Number> held_by(SimNode& node);
+  /// For the ledger: a write of that key, executed by that node now.
+  Write write_at(SimNode& node, const std::string& key);
 
   // --- violations and the trace ------------------------------------------------------------------
 
@@ -168,6 +178,7 @@ class World {
   bool claimed_out_of_reach(uint16_t slot) const;
 
   const SimulationOptions options_;
+  const Mix mix_;
   SeededRandom random_;
   SeededRandom deletions_random_;
   MemoryNetwork network_;
@@ -175,10 +186,11 @@ class World {
   SimNode::Watch watch_;
   Observer observer_;
   std::vector<std::unique_ptr<SimNode>> nodes_;
-  size_t primaries_ = 3;
+  Impairments impairments_{nodes_};
   Ledger ledger_;
   Past past_;
   bool troubled_ = false;
+  TimeMs spell_end_ = 0;
   std::map<size_t, std::string> traced_;  // by node
   std::string violation_;
   SimulationFigures figures_;

@@ -2,8 +2,10 @@
 
 #include <xxhash.h>
 
+#include <algorithm>
 #include <cassert>
 #include <utility>
+#include <vector>
 
 #include "storage/engine/logged/patch_chain.h"
 
@@ -64,6 +66,29 @@ void MemoryDisk::lose_power() {
   engine_.reset();
   log_->lose_unsynced(random_);
   open_read_only();
+}
+
+bool MemoryDisk::damage_log(LogDamage damage) {
+  constexpr size_t kLastBytes = 150;  // about one commit
+  assert(!is_running_);
+  std::vector<uint64_t> segments = *log_->list();
+  std::erase_if(segments, [this](uint64_t segment) { return log_->bytes(segment).empty(); });
+  if (segments.empty()) return false;
+  const bool is_anywhere = damage == LogDamage::kFlippedBit;
+  const uint64_t segment = is_anywhere ? segments[random_.below(segments.size())] : segments.back();
+  std::string& bytes = log_->bytes(segment);
+  const bool is_far = is_anywhere || (damage == LogDamage::kCut && random_.one_in(2));
+  const size_t at =
+      bytes.size() - 1 - random_.below(is_far ? bytes.size() : std::min(bytes.size(), kLastBytes));
+  engine_.reset();
+  if (damage == LogDamage::kCut) {
+    log_->cut(segment, at);
+  } else {
+    bytes[at] = static_cast<char>(bytes[at] ^ 1 << random_.below(8));
+  }
+  durable_.reset();
+  open_read_only();
+  return true;
 }
 
 void MemoryDisk::mend() {

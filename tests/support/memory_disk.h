@@ -16,6 +16,12 @@
 
 namespace syntropy::testing {
 
+enum class LogDamage : uint8_t {
+  kFlippedBit,      // anywhere
+  kFlippedLastBit,  // among the last bytes
+  kCut,             // the last segment loses its end
+};
+
 class MemoryDisk {
  public:
   /// An empty disk, which is open. `purge` may be null; it must outlive the disk.
@@ -41,6 +47,8 @@ class MemoryDisk {
   /// The end of the process: the log stays, and the tables may lose what they had in memory.
   void kill();
   void lose_power();
+  /// While it is not running. False: the log is empty, and nothing has happened.
+  bool damage_log(LogDamage damage);
 
   /// No fault is pending any more, and a running engine has recovered.
   void mend();

@@ -108,6 +108,10 @@ class MemoryNetwork {
   void heal(const std::string& from, const std::string& to);
   /// Whether nothing is cut.
   bool is_whole() const { return cuts_.empty(); }
+  /// Whether that way is neither cut nor slowed by set_link().
+  bool is_quick(const std::string& from, const std::string& to) const {
+    return (cuts_.empty() || !is_cut(from, to)) && (links_.empty() || !links_.contains({from, to}));
+  }
   /// After so long in a cut, a connection with bytes under way is lost to their sender.
   void set_unacknowledged_ms(uint64_t ms) { unacknowledged_ms_ = ms; }
 

@@ -10,6 +10,8 @@ class MemorySegments::File final : public SegmentFile {
   File(MemorySegments& disk, uint64_t segment) : disk_(disk), segment_(segment) {}
 
   Status append(std::string_view bytes) override {
+    if (disk_.watcher_) disk_.watcher_(Call::kAppend);
+    if (disk_.is_full_) return Status::no_space("the disk is full");
     const std::lock_guard lock(disk_.mutex_);
     const Status status = std::exchange(disk_.next_append_, {});
     if (!status.ok()) bytes = bytes.substr(0, bytes.size() / 2);
@@ -19,6 +21,7 @@ class MemorySegments::File final : public SegmentFile {
   }
 
   Status sync() override {
+    if (disk_.watcher_) disk_.watcher_(Call::kSync);
     const std::lock_guard lock(disk_.mutex_);
     const Status status = std::exchange(disk_.next_sync_, {});
     has_failed_ = has_failed_ || !status.ok();
@@ -57,6 +60,7 @@ Result<std::string> MemorySegments::read_part(uint64_t segment, uint64_t offset,
 }
 
 Result<std::unique_ptr<SegmentFile>> MemorySegments::create(uint64_t segment) {
+  if (is_full_) return Status::no_space("the disk is full");
   const std::lock_guard lock(mutex_);
   if (const Status status = std::exchange(next_create_, {}); !status.ok()) return status;
   segments_[segment] = {};
@@ -127,6 +131,14 @@ void MemorySegments::lose_unsynced(Random& random) {
   }
   if (random.one_in(2)) mark_ = durable_mark_;
   durable_mark_ = mark_;
+  ++syncs_;
+}
+
+void MemorySegments::cut(uint64_t segment, size_t size) {
+  const std::lock_guard lock(mutex_);
+  Segment& cut = segments_.at(segment);
+  cut.bytes.resize(size);
+  cut.synced = std::min(cut.synced, size);
   ++syncs_;
 }
 

@@ -5,7 +5,9 @@
 // Thread safety: any thread. It must outlive the files that it has made.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -37,6 +39,13 @@ class MemorySegments final : public SegmentFiles {
   void fail_reads_from(uint64_t offset);
   /// None of them fails any more.
   void mend();
+  /// While true, every append and create() fails with kNoSpace, also after mend().
+  void set_full(bool is_full) { is_full_ = is_full; }
+  bool is_full() const { return is_full_; }
+
+  enum class Call : uint8_t { kAppend, kSync };
+  /// Called before each such call of a file, by its thread. To be set while no other thread uses this.
+  void watch(std::function<void(Call)> watcher) { watcher_ = std::move(watcher); }
 
   /// The loss of power. Of the unsynced bytes of each segment a random part stays, which may have a
   /// hole of zeros. The synced mark may go back. No file may be open.
@@ -46,6 +55,8 @@ class MemorySegments final : public SegmentFiles {
 
   /// The bytes of a segment, to be damaged.
   std::string& bytes(uint64_t segment) { return segments_.at(segment).bytes; }
+  /// Drops the segment's bytes from `size` on, synced or not.
+  void cut(uint64_t segment, size_t size);
   /// All that was ever appended.
   uint64_t appended_bytes() const { return appended_bytes_; }
   /// Grows whenever synced_copy() changes.
@@ -58,6 +69,8 @@ class MemorySegments final : public SegmentFiles {
     size_t synced = 0;
   };
 
+  std::function<void(Call)> watcher_;
+  std::atomic<bool> is_full_{false};
   mutable std::mutex mutex_;  // guards all below
   std::map<uint64_t, Segment> segments_;
   std::string mark_;

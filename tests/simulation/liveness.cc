@@ -1,0 +1,169 @@
+#include "tests/simulation/liveness.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "storage/base/slot.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr TimeMs kFaultLookMs = 10;  // no fault is shorter
+constexpr TimeMs kProbeMs = 100;
+// One in each quarter of the slots.
+constexpr const char* kProbeTags[] = {"{b}", "{c}", "{d}", "{a}"};
+
+bool has_node(uint32_t nodes, size_t index) { return (nodes >> index & 1) != 0; }
+
+}  // namespace
+
+void LivenessCheck::add_slots(std::set<uint16_t>* slots) {
+  for (const char* const tag : kProbeTags) slots->insert(slot_of(tag));
+}
+
+void LivenessCheck::begin() {
+  for (const char* const tag : kProbeTags) {
+    probes_.push_back({tag, world_.now()});
+    if (world_.mix().primaries == 1 || world_.mix().quiet_shards) break;
+  }
+  const size_t count = world_.nodes().size();
+  faulty_at_.assign(count, std::vector<TimeMs>(count, world_.now()));
+  look();
+  write_all();
+}
+
+void LivenessCheck::look() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(kFaultLookMs, [this] { look(); });
+  note_faults();
+  for (const Probe& probe : probes_) {
+    if (world_.now() <= probe.committed_at + limit_ms()) continue;
+    const NodeBits majority = sound_majority_since(world_.now() - limit_ms());
+    if (majority == 0) return;
+    std::string names;
+    for (size_t i = 0; i < world_.nodes().size(); ++i) {
+      if (has_node(majority, i)) names += " " + std::to_string(i);
+    }
+    return world_.fail("no write of slot " + std::to_string(slot_of(probe.tag)) +
+                       " has committed for five node timeouts, though these nodes were sound and "
+                       "connected:" +
+                       names);
+  }
+}
+
+// --- who is sound --------------------------------------------------------------------------------
+
+void LivenessCheck::note_faults() {
+  bool is_faultless = true;
+  for (const auto& from : world_.nodes()) {
+    for (const auto& to : world_.nodes()) {
+      if (from == to ? is_sound(*from) : is_connected(*from, *to)) continue;
+      faulty_at_[from->index()][to->index()] = world_.now();
+      is_faultless = false;
+    }
+  }
+  if (is_faultless) faultless_at_ = world_.now();
+}
+
+bool LivenessCheck::is_sound(SimNode& node) {
+  return node.up() && !node.process().is_halted() && node.disk_hang() == DiskHang::kNone &&
+         node.sync_delay_ms() <= kQuickSyncMs && !node.disk().log().is_full() &&
+         node.engine().health().ok() && !world_.impairments().is_impaired(node) &&
+         node.formats() >= FormatLevel::kTerms;
+}
+
+bool LivenessCheck::is_connected(const SimNode& from, const SimNode& to) {
+  return world_.settings().messages.lost_per_mille == 0 &&
+         world_.network().is_quick(from.host(), to.host());
+}
+
+bool LivenessCheck::has_majorities(NodeBits nodes) {
+  std::map<NodeId, int> margins;  // by shard: how many more members are among `nodes` than not
+  for (const auto& node : world_.nodes()) {
+    // Without terms, a shard can't elect by itself.
+    if (node->formats() < FormatLevel::kTerms && !has_node(nodes, node->index())) return false;
+    margins[world_.impairments().shard_of(*node)] += has_node(nodes, node->index()) ? 1 : -1;
+  }
+  return std::ranges::all_of(margins, [](const auto& shard) { return shard.second > 0; });
+}
+
+bool LivenessCheck::suffices_beside_witness(NodeBits nodes) {
+  constexpr NodeBits kDataNodes = 0b011;
+  if ((nodes & kDataNodes) == kDataNodes) return true;
+  SimNode& data_node = world_.node(has_node(nodes, 0) ? 0 : 1);
+  if (!world_.settings().strict || !data_node.membership().group().is_strict()) return false;
+  // Writes that were committed without this node have their only copy on the other one.
+  const LogPosition mark = world_.nodes().back()->log().position();
+  const LogPosition position = data_node.log().position();
+  return !position.owed &&
+         (mark.history.empty() || position.contains({mark.history.back().id, mark.offset}));
+}
+
+LivenessCheck::NodeBits LivenessCheck::sound_majority_since(TimeMs since) {
+  const size_t count = world_.nodes().size();
+  std::vector<NodeBits> cliques = {0};  // each is sound and connected
+  for (size_t added = 0; added < count; ++added) {
+    if (faulty_at_[added][added] >= since) continue;
+    NodeBits apart = 0;
+    for (size_t other = 0; other < added; ++other) {
+      if (std::max(faulty_at_[added][other], faulty_at_[other][added]) >= since)
+        apart |= NodeBits{1} << other;
+    }
+    for (size_t i = 0, before = cliques.size(); i < before; ++i) {
+      if ((cliques[i] & apart) == 0) cliques.push_back(cliques[i] | NodeBits{1} << added);
+    }
+  }
+  const auto found = std::find_if(cliques.rbegin(), cliques.rend(), [this](NodeBits nodes) {
+    return has_majorities(nodes) && (!world_.mix().witness || suffices_beside_witness(nodes));
+  });
+  return found == cliques.rend() ? 0 : *found;
+}
+
+// --- writes --------------------------------------------------------------------------------------
+
+void LivenessCheck::write_all() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(kProbeMs, [this] { write_all(); });
+  for (Probe& probe : probes_) {
+    for (const auto& node : world_.nodes()) {
+      const std::optional<Admitted> request = admit_at(*node, probe.tag, {WriteAcks::kMajority});
+      if (request) write(probe, *request);
+    }
+  }
+}
+
+void LivenessCheck::write(Probe& probe, const Admitted& request) {
+  SimNode& node = *request.node;
+  // The ledger learns of a flush only for the keys of Clients.
+  const bool is_recorded = !world_.mix().flushes;
+  const std::string key = probe.tag + (is_recorded ? std::to_string(++writes_) : "");
+  const Status done =
+      execute_admitted(request, [&](Tick& tick) { tick.put(0, key, RowKind::kString, "v", 0); });
+  if (!done.ok()) return;
+  std::optional<Ledger::Number> number;
+  if (is_recorded) {
+    std::string wrong = world_.ledger().add(world_.write_at(node, key), node.writer(),
+                                            node.engine(), &number.emplace());
+    if (!wrong.empty()) return world_.fail(std::move(wrong));
+  }
+  const auto reply = [this, &probe, &node, number, sent_at = world_.now()] {
+    if (number) world_.ledger().acknowledge(*number, world_.now());
+    note_commit(probe, node, sent_at);
+  };
+  when_released(node, /*wrote=*/true, request.guarantee, reply, limit_ms());
+}
+
+void LivenessCheck::note_commit(Probe& probe, SimNode& node, TimeMs sent_at) {
+  const TimeMs now = world_.now();
+  if (node.sync_delay_ms() >= kSlowSyncMs && node.syncs_writes()) return;
+  probe.committed_at = now;
+  if (sent_at > faultless_at_ + limit_ms() && faultless_at_ != 0)
+    world_.reach(RareState::kCommitWithStandingFault);
+  if (world_.mix().witness && node.membership().group().is_strict() &&
+      !world_.node(1 - node.index()).up())
+    world_.reach(RareState::kCommitWithoutReplica);
+}
+
+}  // namespace syntropy::testing

@@ -1,0 +1,72 @@
+// LivenessCheck: while a majority of a shard's members is sound and connected, a write commits within five
+// node timeouts, whatever else is in progress.
+//
+//   sound       the process runs, its disk works and is quick, and it has caught up after a loss
+//               (impairments.h)
+//   connected   each two of them reach each other both ways, quickly and without lost messages
+//
+// The same members must be so for the whole time. In a cluster, that is asked of all shards together,
+// because a node refuses requests while any slot has no owner. Beside a witness, the majority needs the
+// data nodes that docs/replica-set.md names.
+//
+// The check sends its own writes, which ask for a majority. A commit that needs a sync of a slow disk
+// doesn't count: a primary with such a disk must hand over. Each write has a key of its own, so no later
+// write hides its loss from the ledger.
+//
+// Thread safety: none.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/simulation/request_path.h"
+#include "tests/simulation/world.h"
+
+namespace syntropy::testing {
+
+class LivenessCheck {
+ public:
+  static constexpr TimeMs kNodeTimeouts = 5;
+  /// A disk is sound up to the first delay of its syncs. From the second on, its primary hands over.
+  static constexpr TimeMs kQuickSyncMs = 50;
+  static constexpr TimeMs kSlowSyncMs = 1500;
+
+  explicit LivenessCheck(World& world) : world_(world) {}
+
+  static void add_slots(std::set<uint16_t>* slots);
+  /// Writes and checks from now on, as long as the world is troubled.
+  void begin();
+
+ private:
+  using NodeBits = uint32_t;  // bit i: node i
+
+  struct Probe {
+    std::string tag;  // of its keys
+    TimeMs committed_at = 0;
+  };
+
+  void look();
+  void note_faults();
+  bool is_sound(SimNode& node);
+  bool is_connected(const SimNode& from, const SimNode& to);
+  bool has_majorities(NodeBits nodes);
+  bool suffices_beside_witness(NodeBits nodes);
+  /// 0: there is none.
+  NodeBits sound_majority_since(TimeMs since);
+  void write_all();
+  void write(Probe& probe, const Admitted& request);
+  void note_commit(Probe& probe, SimNode& node, TimeMs sent_at);
+  TimeMs limit_ms() const { return kNodeTimeouts * world_.mix().node_timeout_ms; }
+
+  World& world_;
+  std::vector<Probe> probes_;
+  uint64_t writes_ = 0;
+  /// By two nodes: when they were last seen apart. By a node and itself: when it was not sound.
+  std::vector<std::vector<TimeMs>> faulty_at_;
+  TimeMs faultless_at_ = 0;  // when all nodes were last sound and connected
+};
+
+}  // namespace syntropy::testing

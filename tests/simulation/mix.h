@@ -1,0 +1,126 @@
+// Mix: what one seed of the simulation is made of. Each seed draws its own (swarm testing: Groce et al.,
+// ISSTA 2012), so features and faults meet alone as well as together.
+//
+// No feature needs a flag. A Narrowing only fixes a part of what would be drawn.
+//
+// Thread safety: values and pure functions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "membership/base/entry.h"
+#include "storage/base/format_level.h"
+#include "storage/engine/durability.h"
+
+namespace syntropy::testing {
+
+enum class Layout : uint8_t {
+  kSet,           // a replica set that forms by its seeds
+  kCluster,       // shards whose primaries elect
+  kFewPrimaries,  // one or two shards, which elect by themselves
+};
+
+/// A kind of fault, or of an operator's act. Troubles::cause() says what each does.
+enum class Trouble : uint8_t {
+  kKill,
+  kLosePower,
+  kLoseAllPower,
+  kStopProcess,
+  kDieUnheard,
+  kUpgrade,
+  kFailDisk,
+  kFillDisk,
+  kSlowDisk,
+  kHangDisk,
+  kFreezeDisk,
+  kOldDisk,
+  kEmptyDisk,
+  kLostFile,
+  kFlipBit,
+  kCutLog,
+  kPartition,
+  kIsolate,
+  kOneWay,
+  kBridge,
+  kCutLink,
+  kSlowLinks,
+  kMessageTrouble,
+  kSetClocks,
+  kGlitchClock,
+  kFailOver,
+  kFailOverAfterLongWrite,
+  kFailOverToFilled,
+  kForgetAndMeet,
+  kMoveSlots,
+  kSetSlot,
+  kSwitchMode,
+  kRepair,
+};
+
+/// Such as "hang-disk".
+std::string_view trouble_name(Trouble trouble);
+/// Unset: no trouble has that name.
+std::optional<Trouble> parse_trouble(std::string_view name);
+/// All names, with commas.
+std::string trouble_names();
+
+/// Each field that is unset, false or empty is left to the seed.
+struct Narrowing {
+  std::optional<Layout> layout = {};
+  std::optional<bool> strict = {};
+  bool witness = false;         // implies a set
+  bool was_standalone = false;  // implies a set
+  bool long_writes = false;
+  bool long_rows = false;
+  bool patches = false;
+  bool moves = false;                  // slots move all the time; implies a cluster
+  bool disks = false;                  // writes and syncs fail often
+  std::vector<Trouble> troubles = {};  // only these kinds, as far as the layout has them
+
+  bool operator==(const Narrowing&) const = default;
+};
+
+struct Mix {
+  Layout layout = Layout::kSet;
+  bool strict = false;
+  bool witness = false;         // the last of a set's three members is one
+  bool was_standalone = false;  // a set's first member has values from before
+  size_t primaries = 1;         // the first so many nodes begin as primaries
+  size_t nodes = 3;
+  std::vector<FormatLevel> formats;  // by node: what its first version reads
+
+  TimeMs node_timeout_ms = 0;
+  TimeMs replication_timeout_ms = 0;
+  SyncPolicy sync = SyncPolicy::kAlways;
+  uint64_t backlog_bytes = 0;
+  std::optional<size_t>
+      row_elements;  // a collection with more is spread; unset: the server's limit
+
+  size_t max_value_bytes = 0;
+  size_t long_write_elements = 0;  // 0: no client writes through spools
+  TimeMs spool_step_ms = 0;        // to apply one chunk of a spool, which has two elements
+  bool long_rows = false;          // the rows of hashes are long enough to change in place
+  bool patches = false;            // the log has patches of short rows too, and keys change shape
+  bool flushes = false;
+  bool quiet_shards = false;  // most shards have few writes
+
+  std::vector<Trouble> troubles;  // a kind that is listed twice strikes twice as often
+  /// So many strikes of 100 begin a *spell*: their fault stands, and no other comes, for longer than a
+  /// shard may be without a commit (liveness.h).
+  uint64_t spell_percent = 0;
+
+  bool is_set() const { return layout == Layout::kSet; }
+  bool has_long_writes() const { return long_write_elements != 0; }
+  /// Whether all nodes read that level from the start.
+  bool reads(FormatLevel level) const;
+  /// One line.
+  std::string text() const;
+};
+
+Mix draw_mix(uint64_t seed, const Narrowing& narrowing);
+
+}  // namespace syntropy::testing
