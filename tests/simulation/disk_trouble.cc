@@ -65,24 +65,32 @@ void DiskTrouble::fail_disk() {
   node.disk().maybe_fail_tables(error);
 }
 
-// Equal volumes fill together.
+std::vector<SimNode*> DiskTrouble::one_or_all(uint64_t all_one_in) {
+  if (!world_.random().one_in(all_one_in)) return {&world_.any_node()};
+  std::vector<SimNode*> all;
+  for (const auto& node : world_.nodes()) all.push_back(node.get());
+  return all;
+}
+
 void DiskTrouble::fill_disk() {
-  SimNode& chosen = world_.any_node();
-  const bool fills_all = world_.random().one_in(4);
-  for (const auto& node : world_.nodes()) {
-    if (!fills_all && node.get() != &chosen) continue;
+  for (SimNode* const node : one_or_all(4)) {
     world_.trace("the disk of " + node->name() + " is full");
     node->disk().log().set_full(true);
   }
 }
 
+// Equal volumes fill together.
+void DiskTrouble::reach_reserve() {
+  for (SimNode* const node : one_or_all(2)) {
+    world_.trace("the disk of " + node->name() + " is down to its reserve");
+    node->set_at_reserve(true);
+  }
+}
+
 void DiskTrouble::slow_disk() {
   constexpr TimeMs kSlowMs = LivenessCheck::kSlowSyncMs;
-  SimNode& chosen = world_.any_node();
-  const bool slows_all = world_.random().one_in(6);
   const TimeMs delay_ms = world_.random().one_in(2) ? kSlowMs : world_.random().below(kSlowMs);
-  for (const auto& node : world_.nodes()) {
-    if (!slows_all && node.get() != &chosen) continue;
+  for (SimNode* const node : one_or_all(6)) {
     world_.trace("a sync of " + node->name() + " takes " + std::to_string(delay_ms) + " ms more");
     node->set_sync_delay(delay_ms);
   }
@@ -97,9 +105,10 @@ void DiskTrouble::hang_disk(DiskHang hang) {
 
 void DiskTrouble::repair() {
   for (const auto& node : world_.nodes()) {
-    if (node->can_start() && node->sync_delay_ms() == 0) continue;
+    if (node->can_start() && node->sync_delay_ms() == 0 && !node->is_at_reserve()) continue;
     world_.trace("the disk of " + node->name() + " works again");
     node->disk().log().set_full(false);
+    node->set_at_reserve(false);
     node->set_sync_delay(0);
     node->hang_disk(DiskHang::kNone);
   }
@@ -112,7 +121,7 @@ bool DiskTrouble::is_known(const SimNode& node) const {
   return std::ranges::any_of(world_.nodes(), [&node](const auto& other) {
     if (other.get() == &node || !other->running()) return false;
     const std::optional<MemberView> seen = other->membership().member(node.id());
-    return seen && seen->address.host == node.host();
+    return seen && seen->address.host == node.announced_host();
   });
 }
 
@@ -183,7 +192,10 @@ bool DiskTrouble::lose_writes_of(SimNode& node, Loss loss) {
   // Nobody can tell what the copy lacks of the log of the shard that the node went to since.
   const bool is_of_other_shard =
       copy.disk != nullptr && !node.log().position().common_offset(copy.position);
-  node.kill();
+  const bool is_damage = loss == Loss::kFlippedBit || loss == Loss::kCutLog;
+  const bool loses_power = is_damage && world_.is_always_strict() && world_.random().one_in(4);
+  if (loses_power) world_.trace("power cut of " + node.name());
+  loses_power ? node.lose_power() : node.kill();
   world_.past().lost_at[node.index()] = world_.now();
   world_.past().may_have_lost = true;
   const bool brings_rows_back = change_disk(node, loss) && is_of_other_shard;
@@ -191,7 +203,8 @@ bool DiskTrouble::lose_writes_of(SimNode& node, Loss loss) {
       world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));
   world_.ledger().disk_changed(node.index(), node.engine());
   if (brings_rows_back) world_.ledger().brought_back(node.engine());
-  if (loss == Loss::kOldCopy) {
+  // After a power cut, a log that is cut short can look like one that was never synced.
+  if (loss == Loss::kOldCopy || (loss == Loss::kCutLog && loses_power)) {
     world_.past().lost_unnoticed = true;
     world_.impairments().lose_writes_unnoticed(node);
   } else {
@@ -210,8 +223,7 @@ bool DiskTrouble::change_disk(SimNode& node, Loss loss) {
       node.replace_disk(std::exchange(copy, {}).disk);
       return true;
     case Loss::kEmptied:
-      world_.trace(node.name() + " comes back with an empty disk");
-      node.empty_disk();
+      empty_disk(node);
       copy = {};
       return false;
     case Loss::kLostFile:
@@ -225,6 +237,21 @@ bool DiskTrouble::change_disk(SimNode& node, Loss loss) {
       return false;
   }
   return false;
+}
+
+// Only a set takes in a new node by itself, and only while it has its majority.
+void DiskTrouble::empty_disk(SimNode& node) {
+  const bool is_any_impaired = std::ranges::any_of(
+      world_.nodes(), [this](const auto& any) { return world_.impairments().is_impaired(*any); });
+  if (!world_.mix().is_set() || is_any_impaired || world_.random().one_in(2)) {
+    world_.trace(node.name() + " comes back with an empty disk");
+    return node.empty_disk();
+  }
+  world_.trace(node.name() + " comes back with an empty folder, as a new node");
+  world_.reach(RareState::kMemberReplaced);
+  world_.past().former_ids.push_back(node.id());
+  node.new_disk();
+  node.disk().kill();
 }
 
 bool DiskTrouble::lose_file(SimNode& node) {

@@ -23,7 +23,10 @@ class DiskTrouble {
 
   // Kinds of trouble. Each draws the node that it hits.
   void fail_disk();
+  /// No byte is left.
   void fill_disk();
+  /// Only writes that add data are refused.
+  void reach_reserve();
   void slow_disk();
   void hang_disk(DiskHang hang);
   /// In half of the cases, the writes are some that only a bare majority has.
@@ -44,6 +47,8 @@ class DiskTrouble {
   };
 
   void lose_writes_of_bare_majority(SimNode& node, Loss loss);
+  std::vector<SimNode*> one_or_all(uint64_t all_one_in);
+  void empty_disk(SimNode& node);
   bool may_lose(SimNode& node, Loss loss);
   bool change_disk(SimNode& node, Loss loss);
   bool lose_file(SimNode& node);

@@ -46,6 +46,9 @@ class FaultyTransport final : public Transport, private TransportHandler {
   /// Whether the caller runs on the transport's loop.
   bool is_on_loop() const { return is_on_loop_; }
 
+  /// Before start(). `dns` outlives this.
+  void use_dns(MemoryDns& dns) { inner_->use_dns(dns); }
+
   Status listen(const PeerAddress& address) override { return inner_->listen(address); }
   uint16_t port() const override { return inner_->port(); }
   Status start(TransportHandler& handler) override;
@@ -65,6 +68,7 @@ class FaultyTransport final : public Transport, private TransportHandler {
   }
   void set_reading(StreamId stream, bool reading) override { inner_->set_reading(stream, reading); }
   void close_stream(StreamId stream) override;
+  HostCache* host_cache() override { return inner_->host_cache(); }
   std::vector<LinkInfo> links() const override { return inner_->links(); }
   TransportStats stats() const override { return inner_->stats(); }
 

@@ -366,7 +366,13 @@ std::string Ledger::check(const std::function<Engine*(const std::string&)>& stor
 
 std::string Ledger::find_destroyed(const std::function<Engine*(const std::string&)>& store_of,
                                    const std::set<std::string>& set_aside) const {
+  constexpr TimeMs kKnownAfterMs = 200;
+  std::map<LineageId, TimeMs> last_at;  // when its last acknowledged write was executed
   for (const Write& write : writes_) {
+    if (write.acknowledged && !write.rowless) last_at[write.history.back().id] = write.at;
+  }
+  for (const Write& write : writes_) {
+    if (write.acknowledged_at + kKnownAfterMs > last_at[write.history.back().id]) continue;
     if (!required(write) || set_aside.contains(std::string(whole_key(write)))) continue;
     Engine& engine = *store_of(write.key);
     if (has_write(engine, write) || superseded(write, engine)) continue;

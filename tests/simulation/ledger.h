@@ -99,7 +99,8 @@ class Ledger {
   std::string check(const std::function<Engine*(const std::string& key)>& store_of,
                     const std::set<std::string>& set_aside) const;
   /// Instead of check(), where a strict shard may lack committed writes: the first required write that
-  /// neither its owner has, nor is set aside, in words.
+  /// neither its owner has, nor is set aside, in words. A node stores its commit point behind its replies
+  /// (known_commit.h). So this passes over the writes that a primary has acknowledged last.
   std::string find_destroyed(const std::function<Engine*(const std::string& key)>& store_of,
                              const std::set<std::string>& set_aside) const;
   /// After check(): an acknowledged increment that an older write has erased, and whose key is not among

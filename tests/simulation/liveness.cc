@@ -58,6 +58,7 @@ void LivenessCheck::look() {
 void LivenessCheck::note_faults() {
   bool is_faultless = true;
   for (const auto& from : world_.nodes()) {
+    if (from->is_at_reserve()) at_reserve_at_ = world_.now();
     for (const auto& to : world_.nodes()) {
       if (from == to ? is_sound(*from) : is_connected(*from, *to)) continue;
       faulty_at_[from->index()][to->index()] = world_.now();
@@ -75,6 +76,9 @@ bool LivenessCheck::is_sound(SimNode& node) {
 }
 
 bool LivenessCheck::is_connected(const SimNode& from, const SimNode& to) {
+  const Past& past = world_.past();
+  const bool needs_resolver = to.has_moved() || past.lost_at[from.index()] != 0;
+  if (needs_resolver && world_.now() < past.resolver_fails_until) return false;
   return world_.settings().messages.lost_per_mille == 0 &&
          world_.network().is_quick(from.host(), to.host());
 }
@@ -129,30 +133,47 @@ void LivenessCheck::write_all() {
   for (Probe& probe : probes_) {
     for (const auto& node : world_.nodes()) {
       const std::optional<Admitted> request = admit_at(*node, probe.tag, {WriteAcks::kMajority});
-      if (request) write(probe, *request);
+      if (request) {
+        write(probe, *request, /*deletes=*/false);
+      } else if (world_.now() < at_reserve_at_ + limit_ms()) {
+        const auto deletion =
+            admit_at(*node, probe.tag, {.acks = WriteAcks::kMajority, .only_deletes = true});
+        if (deletion) write(probe, *deletion, /*deletes=*/true);
+      }
     }
   }
 }
 
-void LivenessCheck::write(Probe& probe, const Admitted& request) {
+void LivenessCheck::write(Probe& probe, const Admitted& request, bool deletes) {
   SimNode& node = *request.node;
-  // The ledger learns of a flush only for the keys of Clients.
-  const bool is_recorded = !world_.mix().flushes;
-  const std::string key = probe.tag + (is_recorded ? std::to_string(++writes_) : "");
-  const Status done =
-      execute_admitted(request, [&](Tick& tick) { tick.put(0, key, RowKind::kString, "v", 0); });
+  std::string key = probe.tag;
+  if (!deletes) {
+    key = probe.keys.emplace_back(probe.tag + std::to_string(++writes_));
+  } else if (!probe.keys.empty()) {
+    key = std::move(probe.keys.back());
+    probe.keys.pop_back();
+  }
+  Write write = world_.write_at(node, key);
+  if (deletes) write.kind = Write::Kind::kErase;
+  bool wrote = false;
+  const Status done = execute_admitted(request, [&](Tick& tick) {
+    deletes ? (void)tick.erase(0, key) : tick.put(0, key, RowKind::kString, "v", 0);
+    wrote = tick.pending_bytes() != 0;
+  });
   if (!done.ok()) return;
   std::optional<Ledger::Number> number;
-  if (is_recorded) {
-    std::string wrong = world_.ledger().add(world_.write_at(node, key), node.writer(),
-                                            node.engine(), &number.emplace());
+  // The ledger learns of a flush only for the keys of Clients.
+  if (wrote && !world_.mix().flushes) {
+    std::string wrong =
+        world_.ledger().add(std::move(write), node.writer(), node.engine(), &number.emplace());
     if (!wrong.empty()) return world_.fail(std::move(wrong));
   }
-  const auto reply = [this, &probe, &node, number, sent_at = world_.now()] {
+  const auto reply = [this, &probe, &node, number, deletes, sent_at = world_.now()] {
     if (number) world_.ledger().acknowledge(*number, world_.now());
+    if (deletes) world_.reach(RareState::kDeletionAtReserve);
     note_commit(probe, node, sent_at);
   };
-  when_released(node, /*wrote=*/true, request.guarantee, reply, limit_ms());
+  when_released(node, wrote, request.guarantee, reply, limit_ms());
 }
 
 void LivenessCheck::note_commit(Probe& probe, SimNode& node, TimeMs sent_at) {

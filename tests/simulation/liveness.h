@@ -3,7 +3,8 @@
 //
 //   sound       the process runs, its disk works and is quick, and it has caught up after a loss
 //               (impairments.h)
-//   connected   each two of them reach each other both ways, quickly and without lost messages
+//   connected   each two of them reach each other both ways, quickly and without lost messages; while DNS
+//               is down, only nodes that have kept their addresses and their disks do
 //
 // The same members must be so for the whole time. In a cluster, that is asked of all shards together,
 // because a node refuses requests while any slot has no owner. Beside a witness, the majority needs the
@@ -11,7 +12,7 @@
 //
 // The check sends its own writes, which ask for a majority. A commit that needs a sync of a slow disk
 // doesn't count: a primary with such a disk must hand over. Each write has a key of its own, so no later
-// write hides its loss from the ledger.
+// write hides its loss from the ledger. While disks are down to their reserve, deletions must commit.
 //
 // Thread safety: none.
 #pragma once
@@ -46,6 +47,7 @@ class LivenessCheck {
   struct Probe {
     std::string tag;  // of its keys
     TimeMs committed_at = 0;
+    std::vector<std::string> keys = {};  // that it has written, and not deleted
   };
 
   void look();
@@ -57,7 +59,7 @@ class LivenessCheck {
   /// 0: there is none.
   NodeBits sound_majority_since(TimeMs since);
   void write_all();
-  void write(Probe& probe, const Admitted& request);
+  void write(Probe& probe, const Admitted& request, bool deletes);
   void note_commit(Probe& probe, SimNode& node, TimeMs sent_at);
   TimeMs limit_ms() const { return kNodeTimeouts * world_.mix().node_timeout_ms; }
 
@@ -66,6 +68,7 @@ class LivenessCheck {
   uint64_t writes_ = 0;
   /// By two nodes: when they were last seen apart. By a node and itself: when it was not sound.
   std::vector<std::vector<TimeMs>> faulty_at_;
+  TimeMs at_reserve_at_ = 0;  // when a disk was last down to its reserve
   TimeMs faultless_at_ = 0;  // when all nodes were last sound and connected
 };
 

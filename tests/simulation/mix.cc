@@ -19,6 +19,7 @@ constexpr std::string_view kTroubleNames[] = {
     "upgrade",
     "fail-disk",
     "fill-disk",
+    "reach-reserve",
     "slow-disk",
     "hang-disk",
     "freeze-disk",
@@ -34,6 +35,7 @@ constexpr std::string_view kTroubleNames[] = {
     "cut-link",
     "slow-links",
     "bad-messages",
+    "fail-resolver",
     "set-clocks",
     "glitch-clock",
     "fail-over",
@@ -186,6 +188,7 @@ std::string Mix::text() const {
     if (has) text += ", " + what;
   };
   add(witness, "witness");
+  add(names, "names");
   add(was_standalone, "was standalone");
   add(!reads(kNewestFormatLevel),
       "format level " + std::to_string(static_cast<uint32_t>(std::ranges::min(formats))));
@@ -213,6 +216,7 @@ Mix draw_mix(uint64_t seed, const Narrowing& narrowing) {
   draw_settings(SeededRandom(seeds.next()), &mix);
   draw_workloads(SeededRandom(seeds.next()), narrowing, &mix);
   draw_troubles(SeededRandom(seeds.next()), narrowing, &mix);
+  mix.names = seeds.one_in(8) || std::ranges::count(mix.troubles, Trouble::kFailResolver) != 0;
   return mix;
 }
 

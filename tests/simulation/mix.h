@@ -34,6 +34,7 @@ enum class Trouble : uint8_t {
   kUpgrade,
   kFailDisk,
   kFillDisk,
+  kReachReserve,
   kSlowDisk,
   kHangDisk,
   kFreezeDisk,
@@ -49,6 +50,7 @@ enum class Trouble : uint8_t {
   kCutLink,
   kSlowLinks,
   kMessageTrouble,
+  kFailResolver,
   kSetClocks,
   kGlitchClock,
   kFailOver,
@@ -89,6 +91,7 @@ struct Mix {
   bool strict = false;
   bool witness = false;         // the last of a set's three members is one
   bool was_standalone = false;  // a set's first member has values from before
+  bool names = false;           // the nodes announce host names
   size_t primaries = 1;         // the first so many nodes begin as primaries
   size_t nodes = 3;
   std::vector<FormatLevel> formats;  // by node: what its first version reads

@@ -115,6 +115,24 @@ void NetworkTrouble::slow_links() {
   }
 }
 
+void NetworkTrouble::fail_resolver() {
+  const bool hangs = world_.random().one_in(2);
+  const MemoryDns::State state = hangs ? MemoryDns::State::kHangs : MemoryDns::State::kFails;
+  const SimNode* const only = world_.random().one_in(4) ? &world_.any_node() : nullptr;
+  world_.trace((hangs ? "DNS hangs" : "DNS fails") +
+               (only != nullptr ? " for " + only->name() : ""));
+  only != nullptr ? world_.dns().set_state(only->host(), state) : world_.dns().set_state(state);
+  world_.past().resolver_fails_until = UINT64_MAX;
+  has_hung_lookups_ = has_hung_lookups_ || hangs;
+}
+
+void NetworkTrouble::repair_resolver() {
+  if (world_.past().resolver_fails_until != UINT64_MAX) return;
+  world_.trace("DNS works");
+  world_.dns().set_state(MemoryDns::State::kUp);
+  world_.past().resolver_fails_until = world_.now() + (has_hung_lookups_ ? MemoryDns::kHangMs : 0);
+}
+
 void NetworkTrouble::message_trouble() {
   MessageTrouble& messages = world_.settings().messages;
   messages = {};

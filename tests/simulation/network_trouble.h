@@ -22,6 +22,9 @@ class NetworkTrouble {
   void heal_network();
   void slow_links();
   void message_trouble();
+  /// For all nodes, or for one.
+  void fail_resolver();
+  void repair_resolver();
 
   /// In one direction.
   void cut(const SimNode& from, const SimNode& to);
@@ -37,6 +40,7 @@ class NetworkTrouble {
 
   World& world_;
   std::set<size_t> dark_;
+  bool has_hung_lookups_ = false;
 };
 
 }  // namespace syntropy::testing

@@ -1,8 +1,10 @@
 #include "tests/simulation/operator.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
+#include "server/cluster/replication/term_lineage.h"
 #include "storage/base/slot.h"
 #include "tests/simulation/clients.h"
 
@@ -13,6 +15,31 @@ void Operator::clean_up() {
   for (TimeMs ms = 5000; ms < 15'000; ms += 1000) world_.in(ms, [this] { employ_forgotten(); });
   world_.in(5000, [this] { assign_unowned(); });
   if (world_.mix().witness) world_.in(10'000, [this] { give_up_lost_writes(); });
+  if (!world_.past().former_ids.empty()) world_.in(12'000, [this] { recover_set(); });
+}
+
+// `syntropy cluster recover`: a member is gone for good, and too many of the others can't vote without it.
+void Operator::recover_set() {
+  size_t impaired = 0;
+  SimNode* best = nullptr;
+  const auto rank = [](SimNode& node) {
+    const LogPosition position = node.log().position();
+    return std::tuple(!position.owed, term_of(position), position.offset);
+  };
+  for (const auto& node : world_.nodes()) {
+    if (!node->running() || node->membership().group().leadership().has_majority) return;
+    impaired += world_.impairments().is_impaired(*node);
+    if (!node->is_witness() && (best == nullptr || rank(*node) > rank(*best))) best = node.get();
+  }
+  std::vector<NodeId> lost = world_.past().former_ids;
+  std::erase_if(lost, [best](const NodeId& id) { return !best->membership().member(id); });
+  if (2 * impaired < world_.nodes().size() || lost.empty()) return;
+  world_.trace(best->name() + " recovers the set");
+  world_.past().forced = world_.past().took_over = true;
+  const Status begun = best->membership().recover(lost, best->now());
+  if (!begun.ok())
+    return world_.fail("the set can't be recovered: " + std::string(begun.message()));
+  best->cluster().obey_membership();
 }
 
 // A disk with the only copy of committed writes is gone, so the witness lets no node be elected.

@@ -47,6 +47,7 @@ class Operator {
   void tell_owner(uint16_t slot, SimNode& owner, std::vector<SimNode*> to);
   void assign_unowned();
   void give_up_lost_writes();
+  void recover_set();
 
   World& world_;
   ProcessTrouble& processes_;

@@ -43,6 +43,23 @@ void ProcessTrouble::kill_for(SimNode& node, TimeMs max_ms) {
   start_in(world_.downtime_ms(max_ms), node);
 }
 
+void ProcessTrouble::restart_replica_and_kill_primary() {
+  SimNode& node = world_.any_node();
+  if (!node.up() || !node.membership().primary()) return;
+  SimNode* const primary = world_.find(node.membership().primary());
+  if (world_.random().one_in(2)) {
+    world_.trace("kill " + node.name());
+    node.kill();
+    start_in(1 + world_.random().below(100), node);
+  }
+  if (primary == nullptr || world_.random().one_in(2)) return;
+  world_.in(world_.random().below(2000), [this, primary] {
+    if (!world_.troubled() || world_.over() || !primary->up()) return;
+    world_.renew_spell();
+    kill_for(*primary, 4 * world_.settings().node_timeout);
+  });
+}
+
 void ProcessTrouble::upgrade() {
   SimNode& node = world_.any_node();
   if (!node.up() || node.formats() == kNewestFormatLevel) return;

@@ -21,6 +21,8 @@ class ProcessTrouble {
   void stop_process();
   void die_unheard();
   void upgrade();
+  /// Each in half of the cases. The others then have to dial nodes to which they had no connection.
+  void restart_replica_and_kill_primary();
 
   void lose_power_of_shard(SimNode& primary);
   /// Kills the node, which is up, and starts it again after World::downtime_ms().

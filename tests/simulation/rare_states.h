@@ -17,6 +17,7 @@ enum class RareState : uint8_t {
   kPromotionBesideOldVersion,
   kPromotionOverHungDisk,
   kPromotionOverSlowDisk,
+  kPromotionWithoutResolver,
   kCopyDuringLongWrite,
   kLoopBlockedByDisk,
   kStartWithTornTail,
@@ -25,6 +26,8 @@ enum class RareState : uint8_t {
   kDamageBesideLaggingMember,
   kCommitWithoutReplica,
   kCommitWithStandingFault,
+  kDeletionAtReserve,
+  kMemberReplaced,
   kCommittedWriteSetAside,
   kTransactionSetAside,
   kMostDisksLost,
@@ -59,6 +62,8 @@ constexpr std::string_view describe(RareState state) {
       return "a promotion while the old primary's disk hangs";
     case RareState::kPromotionOverSlowDisk:
       return "a promotion while the old primary's disk is slow";
+    case RareState::kPromotionWithoutResolver:
+      return "a promotion while DNS is down";
     case RareState::kCopyDuringLongWrite:
       return "a replica copies rows while its primary has a pending spool";
     case RareState::kLoopBlockedByDisk:
@@ -75,6 +80,10 @@ constexpr std::string_view describe(RareState state) {
       return "primary and witness commit without the replica";
     case RareState::kCommitWithStandingFault:
       return "a commit while a fault has stood for five node timeouts";
+    case RareState::kDeletionAtReserve:
+      return "a deletion commits while full disks refuse other writes";
+    case RareState::kMemberReplaced:
+      return "a member comes back with an empty folder, as a new node";
     case RareState::kCommittedWriteSetAside:
       return "a strict shard has set a committed write aside";
     case RareState::kTransactionSetAside:

@@ -18,10 +18,14 @@ std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish
       .has_lease = node.has_lease(),
       .write_acks = wish.acks,
       .disk = node.engine().health(),
+      .is_disk_full = node.is_at_reserve(),
       .pause = node.clients_wait() ? NodeState::Pause::kWrites : NodeState::Pause::kNone};
   const uint32_t flags = wish.writes ? kWrite : kReadOnly;
-  Request request{
-      .flags = flags, .all_flags = flags, .writes = wish.writes, .may_write = wish.writes};
+  Request request{.flags = flags,
+                  .all_flags = flags,
+                  .writes = wish.writes,
+                  .may_write = wish.writes,
+                  .needs_room = wish.writes && !wish.only_deletes};
   request.keys.add(key);
   Admission admission = admit(request, own_client(), state);
   if (admission.action == Admission::Action::kLookUp) {

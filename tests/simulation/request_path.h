@@ -32,6 +32,7 @@ struct Admitted {
 struct Wish {
   WriteAcks acks = WriteAcks::kOne;
   bool writes = true;
+  bool only_deletes = false;
 };
 
 /// Nullopt if the node would not execute the request for the key now.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/cluster/announce_disk.h"
+#include "server/cluster/open_store.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/upkeep/active_expiry.h"
@@ -15,6 +17,7 @@ constexpr TimeMs kExpireMs = 100;  // hz 10
 constexpr uint64_t kExpireStep = 20;
 
 std::string first_host(size_t index) { return "10.0.0." + std::to_string(index + 1); }
+std::string host_name(size_t index) { return "node" + std::to_string(index) + ".example"; }
 
 }  // namespace
 
@@ -22,7 +25,8 @@ void SimSettings::declare(const DeclaredShape& shape, size_t seeds) {
   formation.shape = shape;
   formation.seeds.clear();
   for (size_t i = 0; i < seeds; ++i) {
-    formation.seeds.push_back({first_host(i), SimNode::kPort, SimNode::kBusPort});
+    formation.seeds.push_back(
+        {dns != nullptr ? host_name(i) : first_host(i), SimNode::kPort, SimNode::kBusPort});
   }
 }
 
@@ -40,6 +44,10 @@ SimNode::SimNode(size_t index, MemoryNetwork& network, const SimSettings& settin
       disk_(std::make_unique<MemoryDisk>(disk_random_.next(), &purge_)) {}
 
 SimNode::~SimNode() { end(); }
+
+std::string SimNode::announced_host() const {
+  return settings_.dns != nullptr ? host_name(index_) : host_;
+}
 
 PlaceFact SimNode::place() const {
   return settings_.places.contains(index_) ? settings_.places.at(index_) : PlaceFact();
@@ -68,6 +76,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   const Purger::Options purger{settings_.node_timeout, 100, 10};
   options.replication = {session, session, purger, is_witness()};
   options.write_acks_timeout_ms = kWriteAcksTimeoutMs;
+  if (settings_.dns != nullptr) options.address.host = announced_host();
   options.address.port = kPort;
   options.address.bus_port = kBusPort;
   options.pause_clients = [this](TimeMs span) { clients_wait_until_ = network_.now() + span; };
@@ -98,32 +107,51 @@ void SimNode::change_address() {
   host_ = "10.0." + std::to_string(addresses_++) + "." + std::to_string(index_ + 1);
 }
 
-void SimNode::start() {
-  process_ = std::make_unique<Process>(network_);
-  began_ = network_.now();
-  if (const Status opened = disk_->open(); !opened.ok()) {
-    return watch_.violation(name() + " can't open its disk: " + std::string(opened.message()));
-  }
+Status SimNode::open_keyspace() {
   KeyspaceOptions options;
   options.databases = 1;
   options.row_cache_bytes = settings_.row_cache_bytes;
   options.new_writer_id = random_.next() | 1;
-  options.replicated = true;
+  options.replicated = !settings_.is_standalone;
   options.part_limits = settings_.part_limits;
   options.log.backlog_bytes = settings_.backlog_bytes;
   options.log.min_patch_saving = settings_.min_patch_saving;
   options.log.reader_bytes = 4 * settings_.backlog_bytes;
-  Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine(), clock_, purge_, options);
-  Result<StateStore::Stored> identity = ClusterNode::identity(engine(), random_);
-  if (!keyspace.ok() || !identity.ok()) return watch_.violation(name() + " can't read its disk");
+  const auto open_engine = [this]() -> Result<Engine*> {
+    if (Status opened = disk_->open(); !opened.ok()) return opened;
+    if (settings_.is_standalone) (void)engine().compact({}, {});  // as RocksDB may at a start
+    return &engine();
+  };
+  Result<std::unique_ptr<Keyspace>> keyspace =
+      open_store(open_engine, clock_, purge_, options, random_);
+  if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
+  if (settings_.purge) purge_.set_mode(PurgePolicy::Mode::kImmediate);
+  if (keyspace_->replication_log() != nullptr) return {};
+  // As SITE CREATE does.
+  purge_.set_mode(PurgePolicy::Mode::kNever);
+  Status begun = keyspace_->start_replication(options.log, LineageId::random(random_));
+  (void)keyspace_->all_heard(UINT64_MAX);
+  return begun;
+}
+
+void SimNode::start() {
+  process_ = std::make_unique<Process>(network_);
+  began_ = network_.now();
+  if (const Status opened = open_keyspace(); !opened.ok()) {
+    return watch_.violation(name() + " can't open its disk: " + std::string(opened.message()));
+  }
+  Result<StateStore::Stored> identity = ClusterNode::identity(engine(), random_);
+  if (!identity.ok()) return watch_.violation(name() + " can't read its disk");
   RowTreesOptions trees;
   trees.background = false;
   Result<std::unique_ptr<RowTrees>> opened = RowTrees::open(*keyspace_, trees);
   if (!opened.ok()) return watch_.violation(name() + " can't open its trees");
   trees_ = std::move(*opened);
   id_ = identity->membership.id;
-  const Status started = settings_.is_standalone ? start_alone() : start_cluster(*identity);
+  work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,
+                                        random_);
+  const Status started = settings_.is_standalone ? Status() : start_cluster(*identity);
   if (!started.ok()) watch_.violation(name() + " can't start: " + std::string(started.message()));
   process_->in(random_.below(kExpireMs), [this] { expire(); });
   if (settings_.spool_step_ms != 0) apply_spools();
@@ -173,15 +201,6 @@ void SimNode::live_standalone(const std::function<void(Tick&)>& write) {
   kill();
 }
 
-// As the server does with a replicated store outside of a cluster.
-Status SimNode::start_alone() {
-  work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,
-                                        random_);
-  Status begun = LogApplier(*keyspace_).begin_lineage(LineageId::random(random_));
-  (void)keyspace_->all_heard(UINT64_MAX);
-  return begun;
-}
-
 Status SimNode::start_cluster(const StateStore::Stored& identity) {
   BusOptions bus;
   bus.self = id_;
@@ -198,8 +217,10 @@ Status SimNode::start_cluster(const StateStore::Stored& identity) {
       [this] { return work_ ? work_->busy_ms() : 0; }};
   transport_ = std::make_unique<FaultyTransport>(
       *process_, host_, bus, [this] { return now(); }, settings_.messages, random_, watch);
-  work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,
-                                        random_);
+  if (settings_.dns != nullptr) {
+    settings_.dns->set(announced_host(), host_);
+    transport_->use_dns(*settings_.dns);
+  }
   work_->set_sync_delay(sync_delay_ms_);
   if (settings_.jobs_take_spool_steps)
     work_->charge_for_spools(keyspace_->spools(), settings_.spool_step_ms);
@@ -222,6 +243,7 @@ void SimNode::apply_spools() {
 // As the server's timer does, whatever the node's role.
 void SimNode::expire() {
   process_->in(kExpireMs, [this] { expire(); });
+  if (cluster_) announce_disk(*cluster_, is_at_reserve_);
   work_->change([this] {
     const Result<uint64_t> drained = expire_due(*keyspace_, clock_.wall_ms(), kExpireStep);
     if (!drained.ok() && engine().health().ok()) watch_.violation(name() + " can't expire keys");

@@ -21,6 +21,7 @@
 #include "tests/simulation/process.h"
 #include "tests/simulation/virtual_work.h"
 #include "tests/support/memory_disk.h"
+#include "tests/support/memory_dns.h"
 
 namespace syntropy::testing {
 
@@ -40,11 +41,12 @@ struct SimSettings {
   bool no_linger = false;      // slots that were given up have no owner at once
   bool strict = false;         // cluster-consistency
   bool is_standalone = false;  // there is no cluster, so no function that needs one may be called
+  MemoryDns* dns = nullptr;    // the nodes announce names; null: addresses. It outlives them
   MessageTrouble messages;
   FormationOptions formation;
   std::map<size_t, PlaceFact> places;  // by node; the others have the defaults
 
-  /// The first addresses of the first `seeds` nodes become the seeds.
+  /// The names, or else the first addresses, of the first `seeds` nodes become the seeds.
   void declare(const DeclaredShape& shape, size_t seeds);
 };
 
@@ -95,6 +97,8 @@ class SimNode {
 
   size_t index() const { return index_; }
   const std::string& host() const { return host_; }
+  /// What the other nodes are told: its host name if there is DNS, or else host().
+  std::string announced_host() const;
   std::string name() const { return "node " + std::to_string(index_); }
 
   PlaceFact place() const;
@@ -113,6 +117,7 @@ class SimNode {
   FormatLevel formats() const { return formats_; }
   /// While down: comes back with another address.
   void change_address();
+  bool has_moved() const { return addresses_ > 1; }
   void swap_address(SimNode& other) { host_.swap(other.host_); }
   /// The end of the process: what was written stays.
   void kill();
@@ -131,6 +136,9 @@ class SimNode {
   DiskHang disk_hang() const { return disk_hang_; }
   /// A thread that writes would not come back, so no write may begin.
   bool is_frozen() const { return disk_hang_ == DiskHang::kWrites; }
+  /// Whether the volume is down to its reserve, as DiskReserve::is_full() would say.
+  void set_at_reserve(bool is_at_reserve) { is_at_reserve_ = is_at_reserve; }
+  bool is_at_reserve() const { return is_at_reserve_; }
   /// False: a start would hang or fail.
   bool can_start() { return disk_hang_ == DiskHang::kNone && !disk_->log().is_full(); }
   /// Whether a commit waits for a sync.
@@ -187,7 +195,7 @@ class SimNode {
  private:
   ClusterNodeOptions cluster_options();
   Status start_cluster(const StateStore::Stored& identity);
-  Status start_alone();
+  Status open_keyspace();
   void on_disk_call(MemorySegments::Call call);
   void finish_salvage(Status done);
   void expire();
@@ -210,6 +218,7 @@ class SimNode {
   std::unique_ptr<MemoryDisk> disk_;
   TimeMs sync_delay_ms_ = 0;
   DiskHang disk_hang_ = DiskHang::kNone;
+  bool is_at_reserve_ = false;
   NodeId id_;
   TimeMs began_ = 0;
   TimeMs clients_wait_until_ = 0;

@@ -157,6 +157,7 @@ void Simulation::note_promotion(SimNode& node, const Role& before) {
   reach_if(node.keyspace().spools().pending_count() != 0, RareState::kPromotionWithPendingSpool);
   reach_if(before.copied_at != 0 && world_.now() < before.copied_at + world_.mix().node_timeout_ms,
            RareState::kPromotionOfFilledMember);
+  reach_if(world_.now() < world_.past().resolver_fails_until, RareState::kPromotionWithoutResolver);
   for (const SimNode* const peer : world_.peers_of(node)) {
     reach_if(peer->formats() != node.formats(), RareState::kPromotionBesideOldVersion);
     if (peer->id() != before.primary) continue;

@@ -30,6 +30,7 @@ void Troubles::strike() {
 void Troubles::repair(bool is_complete) {
   links_.heal_network();
   if (is_complete || world_.random().one_in(2)) disks_.repair();
+  if (is_complete || world_.random().one_in(2)) links_.repair_resolver();
   if (!is_complete) return;
   world_.settings().messages = {};
   world_.network().clear_links();
@@ -77,6 +78,8 @@ void Troubles::cause(Trouble trouble) {
       return disks_.slow_disk();
     case Trouble::kFillDisk:
       return disks_.fill_disk();
+    case Trouble::kReachReserve:
+      return disks_.reach_reserve();
     case Trouble::kHangDisk:
       return disks_.hang_disk(DiskHang::kSyncs);
     case Trouble::kFreezeDisk:
@@ -105,6 +108,9 @@ void Troubles::cause(Trouble trouble) {
       return links_.slow_links();
     case Trouble::kMessageTrouble:
       return links_.message_trouble();
+    case Trouble::kFailResolver:
+      links_.fail_resolver();
+      return processes_.restart_replica_and_kill_primary();
     case Trouble::kSetClocks:
       return clocks_.set_clocks();
     case Trouble::kGlitchClock:

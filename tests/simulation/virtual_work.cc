@@ -1,5 +1,6 @@
 #include "tests/simulation/virtual_work.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace syntropy::testing {
@@ -33,6 +34,7 @@ void VirtualWork::next(Lane& lane) {
 
 void VirtualWork::run_first(Lane& lane) {
   if (hang_ == DiskHang::kWrites && &lane == &lanes_[0]) {
+    if (!write_began_) write_began_ = process_.network().now();
     return hung_.push_back([this, &lane] { run_first(lane); });
   }
   const std::function<void()> job = std::move(lane.jobs.front());
@@ -58,6 +60,7 @@ TimeMs VirtualWork::busy_ms() const {
 
 void VirtualWork::set_hang(DiskHang hang) {
   hang_ = hang;
+  if (hang != DiskHang::kWrites) write_began_.reset();
   for (auto& job : std::exchange(hung_, {})) process_.in(0, std::move(job));
 }
 
@@ -80,6 +83,8 @@ void VirtualWork::when_synced(std::function<void(const Status&)> done) {
 DiskActivity VirtualWork::disk_activity() const {
   DiskActivity activity = ended_;
   if (syncing_) activity.waiting_ms = process_.network().now() - sync_began_;
+  if (write_began_)
+    activity.waiting_ms = std::max(activity.waiting_ms, process_.network().now() - *write_began_);
   return activity;
 }
 
@@ -93,7 +98,8 @@ void VirtualWork::sync() {
 
 void VirtualWork::sync_every_second() {
   process_.in(kEverySecondMs, [this] { sync_every_second(); });
-  if (!lie_ && hang_ == DiskHang::kNone) (void)engine_.sync();
+  if (hang_ != DiskHang::kNone || sync_delay_ != 0) return when_synced([](const Status&) {});
+  if (!lie_) (void)engine_.sync();
 }
 
 void VirtualWork::recover_every_second() {

@@ -73,6 +73,7 @@ class VirtualWork final : public StoreWork {
   std::vector<std::function<void(const Status&)>> waiting_;
   bool syncing_ = false;
   TimeMs sync_began_ = 0;
+  std::optional<TimeMs> write_began_;  // on a frozen volume
   DiskActivity ended_;  // of the syncs so far
   TimeMs sync_delay_ = 0;
   DiskHang hang_ = DiskHang::kNone;

@@ -17,8 +17,9 @@ namespace {
 
 constexpr TimeMs kStartMs = 10'000;
 
-SimSettings settings_for(const Mix& mix, WorldFault fault) {
+SimSettings settings_for(const Mix& mix, WorldFault fault, MemoryDns& dns) {
   SimSettings settings;
+  if (mix.names) settings.dns = &dns;
   settings.node_timeout = mix.node_timeout_ms;
   settings.replication_timeout_ms = mix.replication_timeout_ms;
   settings.sync = mix.sync;
@@ -49,7 +50,7 @@ World::World(const SimulationOptions& options)
       random_(options.seed),
       deletions_random_(~options.seed),
       network_(random_.next()),
-      settings_(settings_for(mix_, options.world_fault)),
+      settings_(settings_for(mix_, options.world_fault, dns_)),
       observer_([this](std::string what) { fail(std::move(what)); },
                 [this](uint16_t slot) { return claimed_out_of_reach(slot); }) {
   network_.run_until(kStartMs);

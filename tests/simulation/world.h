@@ -78,6 +78,8 @@ struct Past {
   std::set<size_t> slow;        // nodes whose links are, or were, slow
   std::vector<TimeMs> lost_at;  // by node: when its disk last lost something; 0: never
   std::map<LineageId, uint64_t> skewed_at;  // Write::skewed_at
+  TimeMs resolver_fails_until = 0;          // lookups may fail until then; UINT64_MAX: DNS is down
+  std::vector<NodeId> former_ids;           // of members that have come back as new nodes
   size_t changed_disks = 0;                 // empty, salvaged or older ones
   bool lost_unnoticed = false;              // a node may lack acknowledged writes, and not know it
   bool left_strict = false;                 // the nodes were told to merge for a while
@@ -101,6 +103,7 @@ class World {
   /// Apart from random(), so that the rest of a run doesn't depend on the deletions.
   SeededRandom& deletions_random() { return deletions_random_; }
   MemoryNetwork& network() { return network_; }
+  MemoryDns& dns() { return dns_; }
   Ledger& ledger() { return ledger_; }
   Observer& observer() { return observer_; }
   Past& past() { return past_; }
@@ -182,6 +185,7 @@ class World {
   SeededRandom random_;
   SeededRandom deletions_random_;
   MemoryNetwork network_;
+  MemoryDns dns_{network_};
   SimSettings settings_;
   SimNode::Watch watch_;
   Observer observer_;
