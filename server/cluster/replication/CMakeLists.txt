@@ -2,15 +2,15 @@
 syntropy_library(
   syntropy_replication
   SOURCES ack_tracker.cc
-          bundle_exchange.cc
           commit_point.cc
           comparison.cc
           copy/spool_copy.cc
           copy/unit_copy.cc
-          known_commit.cc
+          hand_over/bundle_exchange.cc
+          hand_over/known_commit.cc
+          hand_over/rollback_exchange.cc
           primary_session.cc
           replica_session.cc
-          rollback_exchange.cc
           stream.cc
           tree_sessions.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees)

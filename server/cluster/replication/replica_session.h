@@ -8,7 +8,7 @@
 // anew after a back-off, from wherever the store stands.
 //
 // In a strict shard it hands nothing over: it discards the rows that differ, and copies them anew. If
-// they were committed, it first has them set aside (rollback_exchange.h).
+// they were committed, it first has them set aside (hand_over/rollback_exchange.h).
 //
 // The node must have stopped to write when the session starts.
 //

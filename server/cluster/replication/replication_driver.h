@@ -35,7 +35,7 @@
 #include "membership/election/election_view.h"
 #include "rpc/transport.h"
 #include "server/cluster/replication/ack_tracker.h"
-#include "server/cluster/replication/known_commit.h"
+#include "server/cluster/replication/hand_over/known_commit.h"
 #include "server/cluster/replication/primary_session.h"
 #include "server/cluster/replication/purger.h"
 #include "server/cluster/replication/replica_session.h"

@@ -123,7 +123,7 @@ class RowSessions {
   virtual std::shared_ptr<RowQuestions> bundle_questions(uint64_t /*offset*/, const SlotRanges&) {
     return nullptr;
   }
-  /// The questions of RowFlow::kDiscard, which first set committed writes aside (rollback_exchange.h).
+  /// The questions of RowFlow::kDiscard, which first set committed writes aside (hand_over/rollback_exchange.h).
   /// The other side has this log up to `common`.
   virtual std::shared_ptr<RowQuestions> discard_questions(uint64_t /*common*/,
                                                           const SlotRanges& slots) {

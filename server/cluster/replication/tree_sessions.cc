@@ -7,10 +7,10 @@
 
 #include "merkle/reconciler.h"
 #include "merkle/responder.h"
-#include "server/cluster/replication/bundle_exchange.h"
+#include "server/cluster/replication/hand_over/bundle_exchange.h"
 #include "server/cluster/replication/copy/spool_copy.h"
 #include "server/cluster/replication/copy/unit_copy.h"
-#include "server/cluster/replication/rollback_exchange.h"
+#include "server/cluster/replication/hand_over/rollback_exchange.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/log_record.h"

@@ -1,5 +1,5 @@
 // A strict set whose disks lose synced writes, hang, or are slow.
-#include "server/cluster/replication/known_commit.h"
+#include "server/cluster/replication/hand_over/known_commit.h"
 #include "tests/server/cluster/quorum_scene.h"
 
 namespace syntropy::testing {

@@ -1,4 +1,4 @@
-#include "server/cluster/replication/bundle_exchange.h"
+#include "server/cluster/replication/hand_over/bundle_exchange.h"
 
 #include <algorithm>
 #include <map>

@@ -25,7 +25,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/cluster/replication/row_listing.h"
+#include "server/cluster/replication/hand_over/row_listing.h"
 #include "server/cluster/replication/row_sessions.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/merge/bundle.h"

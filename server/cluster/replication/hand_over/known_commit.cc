@@ -1,4 +1,4 @@
-#include "server/cluster/replication/known_commit.h"
+#include "server/cluster/replication/hand_over/known_commit.h"
 
 #include <algorithm>
 #include <memory>

@@ -24,7 +24,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/cluster/replication/row_listing.h"
+#include "server/cluster/replication/hand_over/row_listing.h"
 #include "server/cluster/replication/row_sessions.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/merge/log_applier.h"

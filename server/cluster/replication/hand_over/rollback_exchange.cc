@@ -1,11 +1,11 @@
-#include "server/cluster/replication/rollback_exchange.h"
+#include "server/cluster/replication/hand_over/rollback_exchange.h"
 
 #include <algorithm>
 #include <cassert>
 #include <span>
 #include <utility>
 
-#include "server/cluster/replication/known_commit.h"
+#include "server/cluster/replication/hand_over/known_commit.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/set_aside.h"
 #include "storage/row/row.h"
