@@ -12,6 +12,10 @@ constexpr TimeMs kDiskLookMs = 50;
 // The engine tries to recover once a second. Replicas whose disks fail too drop out in this time.
 constexpr TimeMs kFailingDiskWaitMs = 3000;
 
+bool is_slow(const DiskActivity& disk) {
+  return std::max(disk.waiting_ms, disk.last_sync_ms) >= DiskWatch::kSlowMs;
+}
+
 // The primaries of three or more shards elect a successor in a shard that merges.
 bool needs_own_majority(const Membership& membership) {
   return membership.group().is_strict() || membership.slots().owner_count() <= 2;
@@ -62,7 +66,9 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
     probe_.reset();
     if (behind_ms_ >= node_timeout_ms) return true;
   }
-  if (probe_ || disk.waiting_ms < kSlowMs || !can_be_replaced(membership)) return false;
+  // A probe that came late in a sync would time only the rest of the replicas' syncs.
+  const bool is_due = is_slow(disk) && disk.waiting_ms != 0;
+  if (probe_ || !is_due || !can_be_replaced(membership)) return false;
   probe_ = Probe{now};
   replication_.wait_for_syncs(replication_.progress().offset, replicas_to_probe(membership),
                               now + node_timeout_ms,
@@ -76,7 +82,7 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
   failing_since_ = health.ok() ? std::nullopt : std::optional(failing_since_.value_or(now));
   const bool is_hung = disk.waiting_ms >= node_timeout_ms;
   const bool is_slower = is_outpaced(membership, disk, node_timeout_ms, now);
-  const bool is_watching = probe_ || (disk.waiting_ms >= kSlowMs && !membership.primary());
+  const bool is_watching = probe_ || (is_slow(disk) && !membership.primary());
   look_at_ = is_watching ? now + kDiskLookMs : UINT64_MAX;
 
   if (membership.is_unfit()) {

@@ -9,7 +9,7 @@
 //   has not answered one call for two node timeouts            it may be the reason why no replica follows
 //   has been failing for three seconds                         the engine's own recovery has had its time
 //
-// To compare, the primary asks its replicas for a sync whenever a call of its own is slow.
+// To compare, the primary asks its replicas for a sync again and again, while it waits for a slow disk.
 //
 // Invariants
 //   1. A primary becomes unfit only while the other nodes could replace it without its vote.

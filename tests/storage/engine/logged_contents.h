@@ -18,11 +18,15 @@ inline constexpr char kPage[] = {kPartPagePrefix, '\0'};
 
 inline std::string repeats(size_t bytes) { return std::string(bytes, 'r'); }
 
+inline bool is_engines_own(std::string_view key) {
+  return key == checkpoint_record_key() || key == damaged_logs_record_key();
+}
+
 inline Contents contents_of(Engine& engine, const EngineSnapshot* snapshot = nullptr) {
   Contents contents;
   for (auto& [key, value] : scan(engine, {}, {}, snapshot)) {
     EXPECT_TRUE(contents.empty() || contents.rbegin()->first < key);
-    if (key != checkpoint_record_key() && key != damaged_logs_record_key()) contents[key] = value;
+    if (!is_engines_own(key)) contents[key] = value;
   }
   return contents;
 }

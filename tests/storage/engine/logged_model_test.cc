@@ -183,7 +183,7 @@ class LoggedModel {
     EXPECT_EQ(testing::get(engine(), from),
               found == now.end() ? std::nullopt : std::optional(found->second));
     testing::Pairs scanned = testing::scan(engine(), from, to);
-    std::erase_if(scanned, [](const auto& pair) { return pair.first == checkpoint_record_key(); });
+    std::erase_if(scanned, [](const auto& pair) { return testing::is_engines_own(pair.first); });
     EXPECT_EQ(scanned, testing::Pairs(now.lower_bound(from), now.lower_bound(to)));
     seek_around(now);
   }
