@@ -1,0 +1,71 @@
+// RelayClients: applications that connect to any member of a simulated replica set, and speak the Redis
+// protocol with it (sim_server.h). They send single requests, pipelines, transactions and blocking pops.
+//
+// relay_history.h says what is checked at the end. All the time, this is checked too:
+//   1. Each reply fits its command, and no error reveals that the member isn't the primary.
+//   2. While its member runs, a client that waits gets a reply or loses its connection in bounded time.
+//   3. While a majority is sound and connected (liveness.h), one of its members that isn't the primary
+//      passes on a write that is acknowledged, within five node timeouts.
+//
+// A trace with the key "relay" shows each command and each reply. Outside of a replica set, nothing happens.
+//
+// Thread safety: none.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "storage/base/random.h"
+#include "tests/simulation/liveness.h"
+#include "tests/simulation/relay/relay_history.h"
+#include "tests/simulation/world.h"
+
+namespace syntropy::testing {
+
+class SimConnection;
+class SimServer;
+
+class RelayClients {
+ public:
+  /// Before any node starts. The references outlive this.
+  RelayClients(World& world, LivenessCheck& liveness);
+  /// Kills the members.
+  ~RelayClients();
+
+  /// After LivenessCheck::begin(). The clients send requests while the world is troubled.
+  void begin();
+  /// Why the clients aren't at rest. Empty: no request is open.
+  std::string unrest() const;
+  /// When the set is at rest.
+  void check();
+
+ private:
+  using ConnectionPtr = std::shared_ptr<SimConnection>;
+
+  ConnectionPtr connect(SimServer& server);
+  void act(ConnectionPtr connection, TimeMs max_pause_ms);
+  void send_requests(SimConnection& connection);
+  uint64_t next_round();
+  void receive(const SimServer& server);
+  void check_waits();
+  void probe_members();
+  void check_liveness();
+
+  World& world_;
+  LivenessCheck& liveness_;
+  SeededRandom random_;                              // so that the clients move no other draw
+  std::vector<std::unique_ptr<SimServer>> servers_;  // by node
+  RelayHistory history_;
+  std::vector<ConnectionPtr> connections_;  // all that are open, and some that have just closed
+  uint64_t next_connection_ = 1;
+  uint64_t requests_ = 0;
+  std::vector<uint64_t>
+      flushes_before_;  // by round: the flushes of the run before its first request
+  std::vector<TimeMs>
+      relayed_at_;            // by node: when a probe that it has passed on was last acknowledged
+  TimeMs at_reserve_at_ = 0;  // when a disk was last down to its reserve
+};
+
+}  // namespace syntropy::testing
