@@ -21,7 +21,6 @@ syntropy_library(
           request_path.cc
           reshaping_clients.cc
           sim_node.cc
-          simulation.cc
           stream_clients.cc
           troubles.cc
           virtual_work.cc
@@ -29,10 +28,14 @@ syntropy_library(
   LINK syntropy_admission memory_engine memory_network syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
 syntropy_lump(simulation 14)
 
-syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation syntropy::jemalloc)
+# A whole run links the server's commands, which the other users of `simulation` don't need.
+add_subdirectory(relay)
+syntropy_library(cluster_simulation SOURCES simulation.cc LINK simulation_relay)
+
+syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK cluster_simulation syntropy::jemalloc)
 
 syntropy_test(simulation_tests SOURCES simulation_test.cc
-    ledger_test.cc LINK simulation syntropy::jemalloc TIMEOUT 600)
+    ledger_test.cc LINK cluster_simulation syntropy::jemalloc TIMEOUT 600)
 
 # Nothing is wrong but the links.
 syntropy_test(upkeep_tests SOURCES upkeep_test.cc LINK simulation)

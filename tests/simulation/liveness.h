@@ -41,9 +41,11 @@ class LivenessCheck {
   /// Writes and checks from now on, as long as the world is troubled.
   void begin();
 
- private:
   using NodeBits = uint32_t;  // bit i: node i
+  /// After begin(), while the world is troubled. 0: there is none.
+  NodeBits sound_majority_since(TimeMs since);
 
+ private:
   struct Probe {
     std::string tag;  // of its keys
     TimeMs committed_at = 0;
@@ -56,8 +58,6 @@ class LivenessCheck {
   bool is_connected(const SimNode& from, const SimNode& to);
   bool has_majorities(NodeBits nodes);
   bool suffices_beside_witness(NodeBits nodes);
-  /// 0: there is none.
-  NodeBits sound_majority_since(TimeMs since);
   void write_all();
   void write(Probe& probe, const Admitted& request, bool deletes);
   void note_commit(Probe& probe, SimNode& node, TimeMs sent_at);

@@ -223,6 +223,7 @@ void Simulation::begin_trouble() {
   world_.set_troubled(true);
   clients_.begin();
   liveness_.begin();
+  relay_.begin();
   troubles_.begin();
 }
 
@@ -309,7 +310,7 @@ std::string Simulation::unrest() {
   for (auto& node : world_.nodes()) {
     if (node->membership().hash() != hash) return node->name() + " has another view";
   }
-  return {};
+  return relay_.unrest();
 }
 
 // --- check ---------------------------------------------------------------------------------------
@@ -345,6 +346,7 @@ std::string Simulation::compare_trees(SimNode& node, SimNode& primary) {
 }
 
 void Simulation::check() {
+  relay_.check();
   for (auto& node : world_.nodes()) {
     world_.observer().look(*node, world_.past().took_over);
     if (node->membership().primary()) check_replica(*node);

@@ -19,6 +19,7 @@
 
 #include "tests/simulation/clients.h"
 #include "tests/simulation/liveness.h"
+#include "tests/simulation/relay/relay_clients.h"
 #include "tests/simulation/troubles.h"
 #include "tests/simulation/world.h"
 
@@ -63,6 +64,7 @@ class Simulation {
   Clients clients_{world_};
   Troubles troubles_{world_};
   LivenessCheck liveness_{world_};
+  RelayClients relay_{world_, liveness_};
   std::vector<Role> roles_{world_.nodes().size()};  // by node
   std::set<std::string> moved_;  // moves that came to their end
 };
