@@ -103,9 +103,16 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
   if (!position.ok()) return position.status();
   const Result<bool> logged = ReplicationLog::exists(engine_);
   if (!logged.ok()) return logged.status();
+  // The rows that are left may be the only copy of committed writes. The node's position in the log tells
+  // whether its next primary has those (replication/hand_over/rollback_exchange.h).
+  const bool keeps_position = *stored && (*stored)->joining == Keep::kLog &&
+                              (*stored)->membership.shard.config.mode == Consistency::kStrict &&
+                              !position->history.empty();
   if (*logged || *stored) {
     LogPosition lost;
-    if (position->history.empty() && position->owed) {
+    if (keeps_position) {
+      lost = {position->history, position->offset, LogPoint{position->lineage(), kAnyRow}};
+    } else if (position->history.empty() && position->owed) {
       // It had yet to hand over rows, or to get all: of which shard they are, the lineage tells.
       lost.owed =
           LogPoint{position->owed->lineage, std::max(position->owed->offset, kAnyForeignRow)};
@@ -113,7 +120,7 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
       lost.owed =
           LogPoint{lineage_of(*position, *stored ? &(*stored)->membership : nullptr), kAnyRow};
     }
-    if (lost.owed->lineage) lost.history.push_back({lost.owed->lineage, 0});
+    if (!keeps_position && lost.owed->lineage) lost.history.push_back({lost.owed->lineage, 0});
     std::string history;
     encode_history(lost.history, &history);
     const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
@@ -131,9 +138,8 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
   } while (membership.store == 0 || membership.store == former);
   // Rows that were to go before it follows are still nobody's, and another shard's still that one's.
   const Keep joining = (*stored)->joining;
-  const Keep keep =
-      joining == Keep::kNothing || joining == Keep::kForeignRows ? joining : Keep::kRows;
-  const Status saved = save(membership, keep);
+  const bool stays = keeps_position || joining == Keep::kNothing || joining == Keep::kForeignRows;
+  const Status saved = save(membership, stays ? joining : Keep::kRows);
   if (!saved.ok()) return saved;
   return std::optional<NodeId>(membership.id);
 }

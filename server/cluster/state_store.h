@@ -39,8 +39,8 @@ class StateStore {
   Result<std::optional<Stored>> load() const;
   /// Some of the store's rows were lost, or have become older than they were. From here on it is
   /// another store, which nobody takes for complete: a primary is replaced by one of its replicas;
-  /// a replica hands over what only it has, and is made equal with its primary. Nothing of its log
-  /// counts any more. Nullopt: it isn't, or no longer says that it is, a node of a cluster. The
+  /// a replica hands over what only it has, and is made equal with its primary. Its log counts in
+  /// no election any more. Nullopt: it isn't, or no longer says that it is, a node of a cluster. The
   /// caller makes it durable.
   Result<std::optional<NodeId>> lose_rows(Random& random);
   /// Ok: it is durable.
