@@ -31,6 +31,9 @@ bool awaits_strict(const MembershipOptions& options, const MembershipState& stat
 ElectionOptions election_options(const MembershipOptions& options) {
   ElectionOptions election = options.election;
   election.node_timeout_ms = static_cast<uint32_t>(options.detector.node_timeout);
+  // No write commits during a manual failover. So one that fails costs little more than a failure does.
+  election.manual_timeout_ms = static_cast<uint32_t>(
+      std::min<TimeMs>(election.manual_timeout_ms, 3 * options.detector.node_timeout));
   return election;
 }
 

@@ -7,8 +7,6 @@ namespace {
 
 class FaultyDisk : public QuorumScene {
  protected:
-  static constexpr TimeMs kForGood = 1'000'000;
-
   // Node 0 becomes the primary, and node 1 is its first choice.
   void form_set() {
     settings_.strict = true;
@@ -148,6 +146,21 @@ TEST_F(FaultyDisk, AReplicaSetsAsideWhatAnOldCopyHasRolledBack) {
   expect_keys_set_aside();
 }
 
+TEST_F(FaultyDisk, ASalvagedMemberSetsAsideTheLastCopyOfAWrite) {
+  form_set();
+  node(2).kill();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  run(4 * KnownCommit::kStoreIntervalMs);
+  node(0).kill();
+  node(1).kill();
+  node(0).empty_disk();
+  node(1).lose_rows(1001, 2000, nullptr, /*own_too=*/false);
+  for (const auto& one : nodes_) one->start();
+  expect_keys(0);
+  ASSERT_EQ(primary()->set_aside().size(), 1U);
+  EXPECT_EQ(primary()->set_aside().front().rows.at(0).first, row_key_of(key_));
+}
+
 TEST_F(FaultyDisk, AWriteThatWasNeverCommittedIsNotSetAside) {
   form_set();
   acknowledge_keys();
@@ -163,15 +176,24 @@ TEST_F(FaultyDisk, AWriteThatWasNeverCommittedIsNotSetAside) {
 
 TEST_F(FaultyDisk, APrimaryWhoseSyncHangsIsReplaced) {
   form_set();
-  node(0).work().set_sync_delay(kForGood);
+  node(0).hang_disk(DiskHang::kSyncs);
   write_for(2 * settings_.node_timeout);
   EXPECT_GT(write_for(100), 0U);
   EXPECT_NE(primary(), &node(0));
 }
 
+TEST_F(FaultyDisk, AFailoverToAReplicaWhoseSyncHangsEndsInTime) {
+  form_set();
+  node(1).hang_disk(DiskHang::kSyncs);
+  ASSERT_TRUE(node(1).membership().fail_over(FailoverMode::kDefault, node(1).now()).ok());
+  node(1).cluster().obey_membership();
+  write_for(7 * settings_.node_timeout / 2);
+  EXPECT_GT(write_for(100), 0U);
+}
+
 TEST_F(FaultyDisk, ASlowPrimaryHandsOverToQuickReplicas) {
   form_set();
-  node(0).work().set_sync_delay(settings_.node_timeout / 2);
+  node(0).set_sync_delay(settings_.node_timeout / 2);
   write_for(3 * settings_.node_timeout);
   EXPECT_GT(write_for(1000), 10U);
   EXPECT_NE(primary(), &node(0));
@@ -180,7 +202,7 @@ TEST_F(FaultyDisk, ASlowPrimaryHandsOverToQuickReplicas) {
 TEST_F(FaultyDisk, ThePrimaryStaysIfAllDisksAreSlow) {
   form_set();
   const Term term = node(0).membership().group().state().promised;
-  for (const auto& one : nodes_) one->work().set_sync_delay(300);
+  for (const auto& one : nodes_) one->set_sync_delay(300);
   EXPECT_GT(write_for(kFailoverMs), 10U);
   EXPECT_EQ(node(0).membership().group().state().promised, term);
 }
@@ -188,10 +210,10 @@ TEST_F(FaultyDisk, ThePrimaryStaysIfAllDisksAreSlow) {
 TEST_F(FaultyDisk, PrimaryAndWitnessGoOnWithoutAReplicaWhoseSyncHangs) {
   settings_.places[2].is_witness = true;
   form_set();
-  node(1).work().set_sync_delay(kForGood);
+  node(1).hang_disk(DiskHang::kSyncs);
   write_for(settings_.node_timeout);
   EXPECT_GT(write_for(1000), 10U);
-  EXPECT_EQ(node(0).cluster().good_replicas(kForGood), 0U) << "min-replicas-to-write";
+  EXPECT_EQ(node(0).cluster().good_replicas(kFailoverMs), 0U) << "min-replicas-to-write";
 }
 
 TEST_F(FaultyDisk, PrimaryAndWitnessGoOnWhileOnlyTheLinkToTheReplicaIsCut) {
