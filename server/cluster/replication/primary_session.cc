@@ -254,13 +254,17 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   ack_.log_received = std::max(ack_.log_received, message.log_received);
   ack_.synced = std::max(ack_.synced, message.synced);
   if (ack_.synced < sync_to_ && ack_.promise.term == 0) sync_due_ = 0;
+  const bool has_applied_more = message.applied > ack_.applied || !ack_.following;
   ack_.following = message.following;
   ack_.applied = std::max(ack_.applied, message.applied);
   ack_.acknowledged = std::max(ack_.acknowledged, message.acknowledged);
   // A replica begins to recover within a session if another node had forgotten it.
   if (message.promise.term >= ack_.promise.term) ack_.promise = message.promise;
   if (!ack_.following) return;
-  reader_->note_applied(ack_.applied);
+  if (has_applied_more) {
+    reader_->note_applied(ack_.applied);
+    unapplied_since_.reset();
+  }
   state_ = State::kStreaming;
   if (options_.check_interval_ms == 0) return whole_rows_.reset();
   if (check_at_ == UINT64_MAX && check_ended_) check_at_ = now;
@@ -285,8 +289,18 @@ TimeMs PrimarySession::progress_until() const {
   return std::min(progress_until_, last_heard_ + options_.heartbeat_ms);
 }
 
+// The steps of a spool wait for the slowest replica, and their key is locked meanwhile. A replica that
+// stands still would gain nothing from that, so it counts as having applied all.
+void PrimarySession::stop_pacing_if_stalled(TimeMs now) {
+  constexpr TimeMs kMaxStallMs = 1000;
+  if (!reader_ || !ack_.following || ack_.applied >= log_.offset()) return;
+  if (!unapplied_since_) unapplied_since_ = now;
+  if (now >= *unapplied_since_ + kMaxStallMs) reader_->note_applied(UINT64_MAX);
+}
+
 PrimarySession::Ready PrimarySession::take_ready(TimeMs now, uint64_t log_end) {
   Ready ready;
+  stop_pacing_if_stalled(now);
   if (state_ != State::kClosed && now >= last_heard_ + options_.timeout_ms) {
     close("the replica timed out");
   }

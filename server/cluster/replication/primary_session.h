@@ -127,6 +127,7 @@ class PrimarySession {
   void on(const Ask& message, TimeMs now);
   void on(const ReplyAck& message, TimeMs now);
   void note_progress(const ReplicaAck& message, TimeMs now);
+  void stop_pacing_if_stalled(TimeMs now);
   Status check_mode(const Follow& message) const;
   void begin();
   bool can_read_backlog() const;
@@ -175,6 +176,7 @@ class PrimarySession {
   bool copied_ = false;
   ReplicaAck ack_;  // the greatest of each offset so far
   TimeMs progress_until_ = 0;
+  std::optional<TimeMs> unapplied_since_;  // the replica has been behind, and has applied nothing
   uint64_t sync_to_ = 0;
   TimeMs sync_due_ = UINT64_MAX;  // when the replica is asked for it (again)
 

@@ -236,7 +236,7 @@ TEST_F(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) 
   expect_members(0, kMembers);
 }
 
-TEST_F(StrictLongWrite, StepsWaitForTheSlowestReplica) {
+TEST_F(StrictLongWrite, StepsWaitForTheSlowestReplicaUntilItStalls) {
   spool();
   await_sync(2);
   run(100);
@@ -244,7 +244,9 @@ TEST_F(StrictLongWrite, StepsWaitForTheSlowestReplica) {
   finish(0);
   run(500);
   ASSERT_TRUE(is_in_sync(1, 0));
-  EXPECT_TRUE(SpoolApplier(node(0).keyspace()).is_ahead_of_replicas());
+  const SpoolApplier applier(node(0).keyspace());
+  EXPECT_TRUE(applier.is_ahead_of_replicas());
+  EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 1000));
 }
 
 TEST_F(StrictLongWrite, ReplicaThatHasMissedAPatchIsNotElected) {
