@@ -21,12 +21,11 @@ class StrictLongWrite : public QuorumScene {
   static constexpr size_t kMembers = 40;
   static constexpr size_t kLongRecordBytes = size_t{1} << 20;
 
-  // Node 0 is the primary, and node 1 its first successor.
+  // Node 0 becomes the primary.
   void SetUp() override {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
     settings_.strict = true;
     settings_.places[0].priority = 1;
-    settings_.places[1].priority = 2;
     settings_.declare({"shop", 1, 2}, 3);
     for (size_t i = 0; i < 3; ++i) {
       nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, i + 1, watch_));
@@ -138,9 +137,11 @@ TEST_F(StrictLongWrite, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
   outrun_backlog();
   node(1).start();
   await_sync(1);
-  run(3 * settings_.node_timeout);  // until node 2 knows that node 1 is back
+  node(2).kill();
+  ASSERT_TRUE(put(node(0), other_key_).ok());  // so only node 1 can be elected
+  await_sync(1);
   node(0).kill();
-  ASSERT_EQ(await_heir(1, 2), &node(1));
+  node(2).start();
   ASSERT_TRUE(run_until([&] { return admits(node(1)); }, kFailoverMs));
   expect_members(1, 1);
 }
@@ -229,10 +230,11 @@ TEST_F(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) 
   await_sync(2);
   cut_off(0);
   finish(0);
-  ASSERT_EQ(await_heir(1, 2), &node(1));
+  const SimNode* const heir = await_heir(1, 2);
+  ASSERT_NE(heir, nullptr);
   heal(0);
-  await_sync(0, 1);
-  hand_over(1, 0);
+  await_sync(0, heir->index());
+  hand_over(heir->index(), 0);
   expect_members(0, kMembers);
 }
 
