@@ -27,7 +27,7 @@ NO_ANSWER = (OSError, ConnectionClosed, http.client.HTTPException, ServerFailure
 AS_A_SET = ("--cluster-consistency", "strict", "--cluster-node-timeout", NODE_TIMEOUT_MS,
             "--cluster-write-acks-timeout", 10000)
 
-Problem = collections.namedtuple("Problem", "level kind node text")
+Problem = collections.namedtuple("Problem", "level kind")
 
 
 def connect(node, timeout_s):
@@ -35,21 +35,17 @@ def connect(node, timeout_s):
         return Connection(node.port, timeout_s, node.server.host)
 
 
-def ask(node, *command, timeout_s=COMMAND_TIMEOUT_S):
-    """The plain reply. An error reply is a ServerFailure."""
+def ask(node, *command, timeout_s=COMMAND_TIMEOUT_S, after=()):
+    """The plain reply. An error reply is a ServerFailure. `after`: commands that are sent first."""
     with connect(node, timeout_s) as connection:
-        reply = connection.call(*command)
+        reply = connection.pipeline([*after, command])[-1]
     if is_error(reply):
         raise ServerFailure(f"{node.server.name}: {command[0]} answered {reply[1].decode()}")
     return plain(reply)
 
 
 def read_own_copy(node, *command):
-    with connect(node, COMMAND_TIMEOUT_S) as connection:
-        reply = connection.pipeline([("READONLY",), command])[-1]
-    if is_error(reply):
-        raise ServerFailure(f"{node.server.name}: {command[0]} answered {reply[1].decode()}")
-    return plain(reply)
+    return ask(node, *command, after=[("READONLY",)])
 
 
 def info(node, section):
@@ -59,8 +55,7 @@ def info(node, section):
 
 def problems(node):
     fields = info(node, "problems")
-    return [Problem(*re.match("level=(.*?),kind=(.*?),node=(.*?),", fields[name]).groups(),
-                    f"{fields[name + '_title']} {fields[name + '_advice']}")
+    return [Problem(*re.match("level=(.*?),kind=(.*?),", fields[name]).groups())
             for name in fields if re.fullmatch(r"problem\d+", name)]
 
 

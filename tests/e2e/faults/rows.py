@@ -10,7 +10,7 @@ import signal
 import time
 
 from faults import disks
-from faults.groups import ask, connect, info, probe, problems, read_own_copy, run_tool
+from faults.groups import ask, connect, info, probe, read_own_copy, run_tool
 from faults.scene import eventually
 from faults.writers import PREFIX, TAG, keys_of
 from harness.cluster import NODE_TIMEOUT_MS
@@ -202,7 +202,7 @@ def old_copy_of_a_disk(scene):
     primary = scene.find_primary()
     lost = scene.writers.lost(scene.group.stored(primary))
     if lost:
-        scene.expect_problem(primary, "critical")
+        scene.expect_problem(primary, "critical", "writes-rolled-back")
         scene.expect_status(primary, 1)
     entries = scene.group.set_aside()
     scene.excused = {name for name in lost if all(key.encode() in entries for key in keys_of(name))}
@@ -226,8 +226,7 @@ def disk_hangs(scene, hang, role):
     with scene.timed():
         scene.mends.callback(hang(scene, victim))
     scene.expect_not_ready(victim)
-    scene.expect(lambda: any(problem.level == "critical" and "disk" in problem.kind
-                             for problem in problems(victim)), "the member names its disk")
+    scene.expect_problem(victim, "critical", "disk-hung")
     successor = scene.find_primary(scene.others(victim))
     scene.expect_ready(successor)
     scene.expect_status(successor, 1, "disk")
@@ -297,10 +296,6 @@ def empty_each_disk_in_turn(scene):
     _check_sizes_at_rest(scene, {SOURCE: 20_000})
 
 
-def _has_warning_of_margin(member):
-    return any(problem.kind == "no-margin" for problem in problems(member))
-
-
 def five_to_three_without_remove(scene):
     added = [scene.group.add_node() for _ in range(2)]
     for node in added:
@@ -309,11 +304,11 @@ def five_to_three_without_remove(scene):
             eventually(lambda n=node: ask(n, "CLUSTER", "REPLICATE", scene.primary.id()),
                        "the node joins the shard")
     eventually(lambda: info(scene.primary, "replication")["shard_members"] == "5", "five count")
-    scene.check(not _has_warning_of_margin(scene.primary), "five members have no margin")
+    scene.expect_status(scene.primary, 0)
     with scene.timed():
         for node in added:
             node.server.stop()
-    scene.expect(lambda: _has_warning_of_margin(scene.primary), "the primary warns of no margin")
+    scene.expect_problem(scene.primary, "warning", "no-margin")
     scene.expect_status(scene.primary, 1, "remove")
 
 
@@ -334,7 +329,7 @@ def _write_until_refused(scene):
 def full_disks(scene):
     """Reads, a restart and an election go on. The pause is from the deletion that makes room."""
     keys = _write_until_refused(scene)
-    scene.expect_problem(scene.primary, "critical")
+    scene.expect_problem(scene.primary, "critical", "disk-full")
     scene.expect_status(scene.primary, 1, "disk")
     scene.primary.kill()
     scene.find_primary()
