@@ -42,6 +42,14 @@ class Volume:
         if self.keeper.stdout.readline() != "mounted\n":
             raise ServerFailure(f"no volume can be mounted: {self.keeper.communicate()[1].strip()}")
 
+    def leave_room(self, room_bytes):
+        """Takes all other free space with a file, and returns that file's path."""
+        filler = os.path.join(self.path, "filler")
+        with open(filler, "wb") as file:
+            self._check_own(file.fileno())
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(self.path).free - room_bytes)
+        return filler
+
     def freeze(self):
         """Every write waits. Returns the function that thaws the volume."""
         self._control(FIFREEZE)
@@ -50,12 +58,15 @@ class Volume:
     def _control(self, request):
         descriptor = os.open(self.path, os.O_RDONLY)
         try:
-            # On a plain folder, the request would go to the machine's own file system.
-            if os.fstat(descriptor).st_dev == os.stat(os.path.dirname(self.path)).st_dev:
-                raise ServerFailure(f"{self.path} is not mounted")
+            self._check_own(descriptor)
             fcntl.ioctl(descriptor, request, 0)
         finally:
             os.close(descriptor)
+
+    def _check_own(self, descriptor):
+        """In a plain folder, a fault would hit the machine's own file system."""
+        if os.fstat(descriptor).st_dev == os.stat(os.path.dirname(self.path)).st_dev:
+            raise ServerFailure(f"{self.path} is not mounted")
 
     def __enter__(self):
         return self

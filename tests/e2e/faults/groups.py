@@ -59,15 +59,20 @@ def problems(node):
             for name in fields if re.fullmatch(r"problem\d+", name)]
 
 
-def probe(node, path):
-    """The status of /livez or /readyz."""
+def get(node, path):
+    """The status and the text of /livez or /readyz."""
     link = http.client.HTTPConnection(node.server.host, PROBE_PORT, timeout=ANSWER_TIMEOUT_S)
     try:
         with node.place.inside():
             link.request("GET", path)
-        return link.getresponse().status
+        response = link.getresponse()
+        return response.status, response.read().decode()
     finally:
         link.close()
+
+
+def probe(node, path):
+    return get(node, path)[0]
 
 
 def run_tool(node, *words):

@@ -10,7 +10,7 @@ import signal
 import time
 
 from faults import disks
-from faults.groups import ask, connect, info, probe, read_own_copy, run_tool
+from faults.groups import ask, connect, get, info, probe, read_own_copy, run_tool
 from faults.scene import eventually
 from faults.writers import PREFIX, TAG, keys_of
 from harness.cluster import NODE_TIMEOUT_MS
@@ -29,8 +29,8 @@ ELEMENTS_A_REQUEST = 2000
 KEPT_ELEMENTS = 1000  # by a long removal
 SCRIPT_ELEMENTS = 1_000_000
 ADD_ELEMENTS = "for i = 1, ARGV[1] do redis.call('SADD', KEYS[1], i) end"
-SMALL_VOLUME_BYTES = 256 * MIB
-BALLAST_BYTES = 256 * 1024  # of one value
+ROOM_BYTES = 200 * MIB  # of a volume that clients are to fill
+VALUE_BYTES = 256 * 1024
 
 
 @contextlib.contextmanager
@@ -183,6 +183,10 @@ def damaged_log(scene, damage):
         scene.expect_problem(scene.replica, "critical")
     with scene.timed():
         scene.primary.server.launch()
+    if scene.is_syntropy:
+        scene.expect_problem(scene.replica, "warning", "log-damaged")
+        scene.heal()
+        scene.replica.server.stop()  # the warning lasts until the next start
 
 
 def old_copy_of_a_disk(scene):
@@ -226,7 +230,8 @@ def disk_hangs(scene, hang, role):
     with scene.timed():
         scene.mends.callback(hang(scene, victim))
     scene.expect_not_ready(victim)
-    scene.expect_problem(victim, "critical", "disk-hung")
+    # On a frozen volume INFO waits behind a write, so the probe must name the problem.
+    scene.expect(lambda: "disk-hung" in get(victim, "/readyz")[1], "/readyz says disk-hung")
     successor = scene.find_primary(scene.others(victim))
     scene.expect_ready(successor)
     scene.expect_status(successor, 1, "disk")
@@ -316,9 +321,9 @@ def _write_until_refused(scene):
     """The keys that were written."""
     keys = []
     with connect(scene.primary, 60) as connection:
-        while len(keys) < 2 * SMALL_VOLUME_BYTES // BALLAST_BYTES:
-            key = f"{TAG}ballast:{len(keys)}"
-            reply = connection.call("SET", key, os.urandom(BALLAST_BYTES))
+        while len(keys) < 2 * ROOM_BYTES // VALUE_BYTES:
+            key = f"{TAG}value:{len(keys)}"
+            reply = connection.call("SET", key, os.urandom(VALUE_BYTES))
             if is_error(reply):
                 break
             keys.append(key)
@@ -328,6 +333,7 @@ def _write_until_refused(scene):
 
 def full_disks(scene):
     """Reads, a restart and an election go on. The pause is from the deletion that makes room."""
+    fillers = [scene.volumes[member].leave_room(ROOM_BYTES) for member in scene.group.members]
     keys = _write_until_refused(scene)
     scene.expect_problem(scene.primary, "critical", "disk-full")
     scene.expect_status(scene.primary, 1, "disk")
@@ -336,11 +342,13 @@ def full_disks(scene):
     scene.primary.start()
     scene.heal()
     successor = scene.find_primary()
-    scene.expect(lambda: all(ask(successor, "STRLEN", key) == BALLAST_BYTES for key in keys),
+    scene.expect(lambda: all(ask(successor, "STRLEN", key) == VALUE_BYTES for key in keys),
                  "all values are read")
     with scene.timed():
         scene.check(ask(successor, "DEL", *keys) == len(keys), "DEL misses keys")
-    eventually(lambda: ask(successor, "SET", LATER, "x" * BALLAST_BYTES), "there is room")
+    eventually(lambda: ask(successor, "SET", LATER, "x" * VALUE_BYTES), "there is room")
+    for filler in fillers:
+        os.remove(filler)  # so that no disk is low at the end
 
 
 def lost_majority(scene):
@@ -365,12 +373,13 @@ def lost_majority(scene):
 SYNTROPY = ("set", "witness", "strict")
 MODES = (*SYNTROPY, "etcd")
 
-# `modes`: where it applies. `volume_bytes`: each node gets a volume of that size, unless it is 0.
-Row = collections.namedtuple("Row", "name play modes volume_bytes has_names has_power_switch")
+# `modes`: where it applies. The rest says what each node is started with.
+Row = collections.namedtuple("Row", "name play modes has_volumes has_names has_power_switch")
 
 
-def _row(name, play, modes=MODES, volume_bytes=0, has_names=False, has_power_switch=False, **how):
-    return Row(name, functools.partial(play, **how), modes, volume_bytes, has_names,
+def _row(name, play, modes=MODES, has_volumes=False, has_names=False, has_power_switch=False,
+         **how):
+    return Row(name, functools.partial(play, **how), modes, has_volumes, has_names,
                has_power_switch)
 
 
@@ -391,7 +400,7 @@ ROWS = [
     _row("an old copy of a disk", old_copy_of_a_disk, SYNTROPY),
     _row("power cut of all three", power_cut_of_all, SYNTROPY, has_power_switch=True),
     _row("the primary's fsync hangs", disk_hangs, hang=hang_syncs, role="primary"),
-    _row("the primary's volume is frozen", disk_hangs, volume_bytes=4096 * MIB, hang=freeze_volume,
+    _row("the primary's volume is frozen", disk_hangs, has_volumes=True, hang=freeze_volume,
          role="primary"),
     _row("a replica's fsync hangs", disk_hangs, hang=hang_syncs, role="replica"),
     _row("the primary's fsync takes 1.5 s", slow_primary),
@@ -403,6 +412,6 @@ ROWS = [
     _row("each disk is emptied in turn, by /readyz", empty_each_disk_in_turn, SYNTROPY),
     _row("from five members to three without remove", five_to_three_without_remove,
          ("set", "strict")),
-    _row("full disks, then DEL", full_disks, SYNTROPY, volume_bytes=SMALL_VOLUME_BYTES),
+    _row("full disks, then DEL", full_disks, SYNTROPY, has_volumes=True),
     _row("two disks are lost, then cluster recover", lost_majority, SYNTROPY),
 ]

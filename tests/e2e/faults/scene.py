@@ -14,6 +14,7 @@ from harness.server import ServerFailure, power_can_fail, wait_until
 TIMEOUT_S = 60  # for what must happen at all; no check asks how soon
 POLL_PAUSE_S = 0.02
 STEADY_WRITES = 50
+VOLUME_BYTES = 1 << 30
 
 # `pause_s`: the longest time without a write, or None. `failures`: texts; empty if all holds.
 Outcome = collections.namedtuple("Outcome", "pause_s notes failures")
@@ -162,8 +163,8 @@ class Scene:
 
 def _equip(scene, row, cleanup):
     for node in scene.group.nodes:
-        if row.volume_bytes:
-            scene.volumes[node] = cleanup.enter_context(Volume(row.volume_bytes))
+        if row.has_volumes:
+            scene.volumes[node] = cleanup.enter_context(Volume(VOLUME_BYTES))
             node.server.directory = os.path.join(scene.volumes[node].path, "data")
             os.mkdir(node.server.directory)
         if row.has_power_switch:
