@@ -38,6 +38,7 @@ void LivenessCheck::look() {
   if (!world_.troubled() || world_.over()) return;
   world_.in(kFaultLookMs, [this] { look(); });
   note_faults();
+  note_roles();
   for (const Probe& probe : probes_) {
     if (world_.now() <= probe.committed_at + limit_ms()) continue;
     const NodeBits majority = sound_majority_since(world_.now() - limit_ms());
@@ -61,11 +62,31 @@ void LivenessCheck::note_faults() {
     if (from->is_at_reserve()) at_reserve_at_ = world_.now();
     for (const auto& to : world_.nodes()) {
       if (from == to ? is_sound(*from) : is_connected(*from, *to)) continue;
-      faulty_at_[from->index()][to->index()] = world_.now();
+      const bool is_new = std::exchange(faulty_at_[from->index()][to->index()], world_.now()) < looked_at_;
+      if (is_new && (has_node(primaries_, from->index()) || has_node(primaries_, to->index())))
+        primary_hit_at_ = world_.now();
       is_faultless = false;
     }
   }
   if (is_faultless) faultless_at_ = world_.now();
+  looked_at_ = world_.now();
+}
+
+void LivenessCheck::note_roles() {
+  primaries_ = 0;
+  for (size_t i = 0; i < lacking_at_.size() && world_.mix().witness; ++i) {
+    if (!can_commit_with_witness(world_.node(i))) lacking_at_[i] = world_.now();
+  }
+  for (const auto& node : world_.nodes()) {
+    if (!node->up() || node->membership().primary()) continue;
+    primaries_ |= NodeBits{1} << node->index();
+    if (node->membership().group().leadership().mode == Consistency::kSwitching)
+      switching_at_ = world_.now();
+    const ShardConfig& config = node->membership().group().state().config;
+    for (const NodeId& id : world_.past().former_ids) {
+      if (std::ranges::binary_search(config.members, id)) former_id_at_ = world_.now();
+    }
+  }
 }
 
 bool LivenessCheck::is_sound(SimNode& node) {
@@ -90,13 +111,13 @@ bool LivenessCheck::has_majorities(NodeBits nodes) {
     if (node->formats() < FormatLevel::kTerms && !has_node(nodes, node->index())) return false;
     margins[world_.impairments().shard_of(*node)] += has_node(nodes, node->index()) ? 1 : -1;
   }
+  // A member that has come back as a new node counts twice, until the set has forgotten its former id.
+  if (former_id_at_ >= world_.now() - limit_ms()) --margins.begin()->second;
   return std::ranges::all_of(margins, [](const auto& shard) { return shard.second > 0; });
 }
 
-bool LivenessCheck::suffices_beside_witness(NodeBits nodes) {
-  constexpr NodeBits kDataNodes = 0b011;
-  if ((nodes & kDataNodes) == kDataNodes) return true;
-  SimNode& data_node = world_.node(has_node(nodes, 0) ? 0 : 1);
+bool LivenessCheck::can_commit_with_witness(SimNode& data_node) {
+  if (!data_node.up() || !world_.nodes().back()->up()) return false;
   if (!world_.settings().strict || !data_node.membership().group().is_strict()) return false;
   // Writes that were committed without this node have their only copy on the other one.
   const LogPosition mark = world_.nodes().back()->log().position();
@@ -106,6 +127,7 @@ bool LivenessCheck::suffices_beside_witness(NodeBits nodes) {
 }
 
 LivenessCheck::NodeBits LivenessCheck::sound_majority_since(TimeMs since) {
+  if (primary_hit_at_ >= since) return 0;
   const size_t count = world_.nodes().size();
   std::vector<NodeBits> cliques = {0};  // each is sound and connected
   for (size_t added = 0; added < count; ++added) {
@@ -119,8 +141,11 @@ LivenessCheck::NodeBits LivenessCheck::sound_majority_since(TimeMs since) {
       if ((cliques[i] & apart) == 0) cliques.push_back(cliques[i] | NodeBits{1} << added);
     }
   }
-  const auto found = std::find_if(cliques.rbegin(), cliques.rend(), [this](NodeBits nodes) {
-    return has_majorities(nodes) && (!world_.mix().witness || suffices_beside_witness(nodes));
+  const auto found = std::find_if(cliques.rbegin(), cliques.rend(), [&](NodeBits nodes) {
+    constexpr NodeBits kDataNodes = 0b011;
+    if (switching_at_ >= since) return nodes == (NodeBits{1} << count) - 1;
+    const bool needs_witness = world_.mix().witness && (nodes & kDataNodes) != kDataNodes;
+    return has_majorities(nodes) && (!needs_witness || lacking_at_[has_node(nodes, 0) ? 0 : 1] < since);
   });
   return found == cliques.rend() ? 0 : *found;
 }

@@ -8,7 +8,9 @@
 //
 // The same members must be so for the whole time. In a cluster, that is asked of all shards together,
 // because a node refuses requests while any slot has no owner. Beside a witness, the majority needs the
-// data nodes that docs/replica-set.md names.
+// data nodes that docs/replica-set.md names. A shard that becomes strict needs all its members.
+//
+// No protocol is live if each new primary fails at once. So the time begins anew when a fault hits a primary.
 //
 // The check sends its own writes, which ask for a majority. A commit that needs a sync of a slow disk
 // doesn't count: a primary with such a disk must hand over. Each write has a key of its own, so no later
@@ -17,6 +19,7 @@
 // Thread safety: none.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <set>
@@ -54,10 +57,11 @@ class LivenessCheck {
 
   void look();
   void note_faults();
+  void note_roles();
   bool is_sound(SimNode& node);
   bool is_connected(const SimNode& from, const SimNode& to);
   bool has_majorities(NodeBits nodes);
-  bool suffices_beside_witness(NodeBits nodes);
+  bool can_commit_with_witness(SimNode& data_node);
   void write_all();
   void write(Probe& probe, const Admitted& request, bool deletes);
   void note_commit(Probe& probe, SimNode& node, TimeMs sent_at);
@@ -68,6 +72,12 @@ class LivenessCheck {
   uint64_t writes_ = 0;
   /// By two nodes: when they were last seen apart. By a node and itself: when it was not sound.
   std::vector<std::vector<TimeMs>> faulty_at_;
+  TimeMs looked_at_ = 0;
+  NodeBits primaries_ = 0;  // at the last look
+  TimeMs primary_hit_at_ = 0;  // when a fault has begun at a primary
+  TimeMs switching_at_ = 0;  // when a shard was last seen on its way to strict mode
+  TimeMs former_id_at_ = 0;  // when a primary last counted one of Past::former_ids
+  std::array<TimeMs, 2> lacking_at_{};  // by data node: when it could not go on with only the witness
   TimeMs at_reserve_at_ = 0;  // when a disk was last down to its reserve
   TimeMs faultless_at_ = 0;  // when all nodes were last sound and connected
 };

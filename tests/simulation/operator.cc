@@ -33,7 +33,7 @@ void Operator::recover_set() {
   }
   std::vector<NodeId> lost = world_.past().former_ids;
   std::erase_if(lost, [best](const NodeId& id) { return !best->membership().member(id); });
-  if (2 * impaired < world_.nodes().size() || lost.empty()) return;
+  if (lost.empty() || 2 * (impaired + lost.size()) < world_.nodes().size()) return;
   world_.trace(best->name() + " recovers the set");
   world_.past().forced = world_.past().took_over = true;
   const Status begun = best->membership().recover(lost, best->now());

@@ -233,11 +233,13 @@ void Simulation::rest() {
   troubles_.end();
   const TimeMs began = world_.now();
   world_.run_for(kNoticeMs);
+  // A job that applies the spools of all three keys may have just begun.
+  const TimeMs job_ms = 3 * world_.mix().long_write_elements / 2 * world_.mix().spool_step_ms;
   // The timer's job may wait behind others, and the node would seem to have no early expiries.
   for (auto& node : world_.nodes()) {
     if (node->running()) (void)expire_due(node->keyspace(), node->clock().wall_ms(), 1);
   }
-  if (!world_.run_until([this] { return unrest().empty(); }, kRestMs)) {
+  if (!world_.run_until([this] { return unrest().empty(); }, kRestMs + job_ms)) {
     return world_.fail("the cluster doesn't come to rest: " + unrest());
   }
   world_.figures().rest_ms = world_.now() - began;

@@ -6,6 +6,7 @@ namespace syntropy {
 namespace {
 
 constexpr size_t kWindowBytes = 64 * 1024;  // sent and not read, in one direction
+constexpr TimeMs kKnockAgainMs = 1000;  // TCP sends a lost SYN again
 
 }  // namespace
 
@@ -142,12 +143,19 @@ MemorySocketPtr MemoryNetwork::dial(const std::string& host, const PeerAddress& 
   const MemorySocketPtr socket(new MemorySocket(*this, local, address));
   std::erase_if(sockets_, [](const auto& weak) { return weak.expired(); });
   sockets_.push_back(socket);
-  const uint64_t there_ms = latency(host, address.host);
+  knock(socket);
+  return socket;
+}
+
+void MemoryNetwork::knock(const MemorySocketPtr& socket) {
+  const uint64_t there_ms = latency(socket->local_.host, socket->remote_.host);
   at(now_ + there_ms, [this, socket] {
     if (socket->closed_) return;
     const std::string& here = socket->local_.host;
     const std::string& there = socket->remote_.host;
-    if (is_cut(here, there) || is_cut(there, here)) return;  // and nothing else will ever happen
+    if (is_cut(here, there) || is_cut(there, here)) {
+      return at(now_ + kKnockAgainMs, [this, socket] { knock(socket); });
+    }
     const auto listener = listeners_.find(socket->remote_);
     if (listener == listeners_.end()) {
       return at(now_ + latency(there, here), [socket] {
@@ -168,7 +176,6 @@ MemorySocketPtr MemoryNetwork::dial(const std::string& host, const PeerAddress& 
     const auto on_accept = listener->second;
     on_accept(accepted);
   });
-  return socket;
 }
 
 uint64_t MemoryNetwork::latency(const std::string& from, const std::string& to) {

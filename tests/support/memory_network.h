@@ -92,7 +92,7 @@ class MemoryNetwork {
   /// kAlreadyExists: somebody listens there. Port 0 in `address` becomes a free one.
   Status listen(PeerAddress* address, std::function<void(MemorySocketPtr)> on_accept);
   void unlisten(const PeerAddress& address) { listeners_.erase(address); }
-  /// Connects from `host`. on_connected or on_dial_failed follows, or nothing if the way is cut.
+  /// Connects from `host`. on_connected or on_dial_failed follows, or nothing while the way is cut.
   MemorySocketPtr dial(const std::string& host, const PeerAddress& address);
 
   /// One way, from the next arrival on; 1 to begin with.
@@ -126,6 +126,8 @@ class MemoryNetwork {
 
   // Runs `job` when something from `sender` arrives at its other side.
   void carry(const MemorySocketPtr& sender, std::function<void()> job);
+  // Sends the SYN of a dial.
+  void knock(const MemorySocketPtr& socket);
   uint64_t latency(const std::string& from, const std::string& to);
   bool is_cut(const std::string& from, const std::string& to) const {
     return cuts_.contains({from, to});
