@@ -22,6 +22,9 @@ bool Candidate::eligible() const {
   if (options_.replica_no_failover || !own.complete || !view_.may_be_confirmed()) return false;
   // The members compare logs, so the age of the copy doesn't matter.
   if (options_.replica_validity_factor == 0 || view_.shard_confirms()) return true;
+  // Most members are in reach, and the best of them stands first. They may all have restarted, or never
+  // have heard from this primary, so that no age is known.
+  if (view_.shard_elects()) return true;
   const uint64_t timeout = options_.node_timeout_ms;
   // The node timeout passes before anybody knows that the primary failed: it doesn't count.
   const uint64_t age = own.data_age_ms > timeout ? own.data_age_ms - timeout : own.data_age_ms;

@@ -37,6 +37,16 @@ TEST_F(MajorityTest, LastSurvivorServesButAcknowledgesNoMajority) {
   EXPECT_EQ(set_nx(node(3), key_), Reply::kPresent);
 }
 
+TEST_F(MajorityTest, MembersElectAfterARestartThoughTheyHaveNotHeardFromTheirPrimary) {
+  form(1, 3);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  for (const auto& one : nodes_) one->kill();
+  node(1).start();
+  node(2).start();
+  ASSERT_TRUE(run_until([&] { return admits(node(1)) || admits(node(2)); }, kFailoverMs));
+  EXPECT_EQ(set_nx(admits(node(1)) ? node(1) : node(2), key_), Reply::kPresent);
+}
+
 TEST_F(MajorityTest, LockIsNotGivenAgainByAReplicaThatLacksIt) {
   form(3, 7);
   cut(0, 6);
