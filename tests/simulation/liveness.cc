@@ -62,7 +62,8 @@ void LivenessCheck::note_faults() {
     if (from->is_at_reserve()) at_reserve_at_ = world_.now();
     for (const auto& to : world_.nodes()) {
       if (from == to ? is_sound(*from) : is_connected(*from, *to)) continue;
-      const bool is_new = std::exchange(faulty_at_[from->index()][to->index()], world_.now()) < looked_at_;
+      const bool is_new =
+          std::exchange(faulty_at_[from->index()][to->index()], world_.now()) < looked_at_;
       if (is_new && (has_node(primaries_, from->index()) || has_node(primaries_, to->index())))
         primary_hit_at_ = world_.now();
       is_faultless = false;
@@ -145,7 +146,8 @@ LivenessCheck::NodeBits LivenessCheck::sound_majority_since(TimeMs since) {
     constexpr NodeBits kDataNodes = 0b011;
     if (switching_at_ >= since) return nodes == (NodeBits{1} << count) - 1;
     const bool needs_witness = world_.mix().witness && (nodes & kDataNodes) != kDataNodes;
-    return has_majorities(nodes) && (!needs_witness || lacking_at_[has_node(nodes, 0) ? 0 : 1] < since);
+    return has_majorities(nodes) &&
+           (!needs_witness || lacking_at_[has_node(nodes, 0) ? 0 : 1] < since);
   });
   return found == cliques.rend() ? 0 : *found;
 }

@@ -93,8 +93,10 @@ void draw_formats(SeededRandom random, Mix* mix) {
   if (oldest == newest || !random.one_in(5)) return;
   // The last release is the version that most often runs beside this one.
   const uint64_t old = random.one_in(2) ? newest - 1 : oldest + random.below(newest - oldest);
+  // A simulated node goes without terms only beside another such node (SimNode::install()).
+  const bool are_all_old = old < static_cast<uint64_t>(FormatLevel::kTerms);
   for (FormatLevel& level : mix->formats) {
-    if (!random.one_in(3)) level = static_cast<FormatLevel>(old);
+    if (are_all_old || !random.one_in(3)) level = static_cast<FormatLevel>(old);
   }
 }
 

@@ -112,7 +112,8 @@ class SimNode {
   void live_standalone(const std::function<void(Tick&)>& write);
   /// Takes up changed settings, as after CONFIG SET.
   void configure();
-  /// While down: comes back as a version that announces this level.
+  /// While down: comes back as a version that announces this level. It runs the present code all the same,
+  /// and asks for terms unless another node of its shard is too old for them.
   void install(FormatLevel formats) { formats_ = formats; }
   FormatLevel formats() const { return formats_; }
   /// While down: comes back with another address.

@@ -51,6 +51,10 @@ void Troubles::end() {
     }
     if (node->up()) node->resume();
     node->disk().mend();
+    if (node->formats() < FormatLevel::kTerms) {
+      node->kill();
+      node->install(kNewestFormatLevel);
+    }
     processes_.start_again(*node);
   }
   repair(/*is_complete=*/true);

@@ -6,7 +6,7 @@ namespace syntropy {
 namespace {
 
 constexpr size_t kWindowBytes = 64 * 1024;  // sent and not read, in one direction
-constexpr TimeMs kKnockAgainMs = 1000;  // TCP sends a lost SYN again
+constexpr TimeMs kKnockAgainMs = 1000;      // TCP sends a lost SYN again
 
 }  // namespace
 
