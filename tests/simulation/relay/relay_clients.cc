@@ -16,11 +16,15 @@ constexpr uint64_t kRequestsPerRound = 40;
 constexpr size_t kMaxOpenCommands = 12;
 constexpr TimeMs kWaitCheckMs = 100;
 
+// A set's default is five node timeouts. The short one ends before most elections do.
+TimeMs draw_timeout_ms(const SimSettings& settings, Random& random) {
+  return random.one_in(3) ? SimNode::kWriteAcksTimeoutMs : 5 * settings.node_timeout;
+}
+
 // The longest way of a request: its member gives up a silent link, which takes four node timeouts. The
-// request waits for the next primary, for a quorum there, for a job, and for the copies.
-TimeMs max_wait_ms(const SimSettings& settings) {
-  return 5 * settings.node_timeout + 4 * SimNode::kWriteAcksTimeoutMs +
-         2 * SimConnection::kMaxBlockMs;
+// request waits for the next primary's mark, for that primary to serve, for a job, and for the copies.
+TimeMs max_wait_ms(const SimSettings& settings, TimeMs timeout_ms) {
+  return 5 * settings.node_timeout + 3 * timeout_ms + 2 * SimConnection::kMaxBlockMs;
 }
 
 RareState rare_state_of(RelayOutcome outcome) {
@@ -56,14 +60,17 @@ std::vector<uint64_t> read_numbers(SimNode& node, const std::string& key) {
 }  // namespace
 
 RelayClients::RelayClients(World& world, LivenessCheck& liveness)
-    : world_(world), liveness_(liveness), random_(SeededRandom(world.options().seed).next()) {
+    : world_(world),
+      liveness_(liveness),
+      random_(SeededRandom(world.options().seed).next()),
+      timeout_ms_(draw_timeout_ms(world.settings(), random_)) {
   if (!world_.mix().is_set()) return;
   for (const auto& node : world_.nodes()) {
     SimServer::Events events{
         .served = [this, index = node->index()] { receive(*servers_[index]); },
         .decided = [this](RelayOutcome outcome) { world_.reach(rare_state_of(outcome)); }};
-    servers_.push_back(
-        std::make_unique<SimServer>(*node, world_.settings(), random_.next(), std::move(events)));
+    servers_.push_back(std::make_unique<SimServer>(*node, world_.settings(), timeout_ms_,
+                                                   random_.next(), std::move(events)));
   }
 }
 
@@ -77,6 +84,7 @@ void RelayClients::begin() {
   constexpr auto kMaxPausesMs = std::to_array<TimeMs>({20, 60, 200});
   for (uint64_t left = 2 + random_.below(3); left != 0; --left)
     act(nullptr, kMaxPausesMs[random_.below(kMaxPausesMs.size())]);
+  deliberate(nullptr, 0);
   check_waits();
   relayed_at_.assign(servers_.size(), world_.now());
   probe_members();
@@ -104,6 +112,24 @@ void RelayClients::act(ConnectionPtr connection, TimeMs max_pause_ms) {
     }
   }
   world_.in(1 + random_.below(max_pause_ms), [=, this] { act(connection, max_pause_ms); });
+}
+
+// An application that takes long between WATCH and MULTI, so that a failover finds it idle. `connection`
+// has watched the journal of `round`.
+void RelayClients::deliberate(ConnectionPtr connection, uint64_t round) {
+  if (!world_.troubled()) return;
+  if (connection != nullptr && connection->is_writable()) {
+    connection->add(RelayRequest::Kind::kTransaction, round, random_);
+    connection->finish();
+  }
+  connection = connect(*servers_[random_.below(servers_.size())]);
+  round = next_round();
+  if (connection != nullptr) {
+    connection->watch(round);
+    connection->flush();
+  }
+  world_.in(1 + random_.below(3 * world_.settings().node_timeout),
+            [=, this] { deliberate(connection, round); });
 }
 
 void RelayClients::send_requests(SimConnection& connection) {
@@ -140,7 +166,9 @@ void RelayClients::check_waits() {
     const SimNode& member = connection->server().node();
     if (!member.running() || member.is_frozen()) connection->excuse_wait();
     const TimeMs waited_ms = world_.now() - connection->progress_at();
-    if (connection->open_commands() == 0 || waited_ms <= max_wait_ms(world_.settings())) continue;
+    if (connection->open_commands() == 0 ||
+        waited_ms <= max_wait_ms(world_.settings(), timeout_ms_))
+      continue;
     world_.fail("a client of " + member.name() + " has had no reply for " +
                 std::to_string(waited_ms) + " ms");
   }
@@ -157,9 +185,9 @@ void RelayClients::probe_members() {
     if (!member.running() || !member.membership().primary()) continue;
     const ConnectionPtr connection = connect(*server);
     if (connection == nullptr) continue;
-    connection->on_answer([this, index = member.index()] { relayed_at_[index] = world_.now(); });
+    connection->use_once([this, index = member.index()] { relayed_at_[index] = world_.now(); });
     connection->add(RelayRequest::Kind::kAppend, next_round(), random_);
-    connection->finish();
+    connection->flush();
   }
   check_liveness();
 }

@@ -2,7 +2,8 @@
 // protocol with it (sim_server.h). They send single requests, pipelines, transactions and blocking pops.
 //
 // relay_history.h says what is checked at the end. All the time, this is checked too:
-//   1. Each reply fits its command, and no error reveals that the member isn't the primary.
+//   1. Each reply fits its command, and no error reveals that the member isn't the primary. A transaction
+//      runs only if the key that it has watched is unchanged.
 //   2. While its member runs, a client that waits gets a reply or loses its connection in bounded time.
 //   3. While a majority is sound and connected (liveness.h), one of its members that isn't the primary
 //      passes on a write that is acknowledged, within five node timeouts.
@@ -46,6 +47,7 @@ class RelayClients {
 
   ConnectionPtr connect(SimServer& server);
   void act(ConnectionPtr connection, TimeMs max_pause_ms);
+  void deliberate(ConnectionPtr connection, uint64_t round);
   void send_requests(SimConnection& connection);
   uint64_t next_round();
   void receive(const SimServer& server);
@@ -56,6 +58,7 @@ class RelayClients {
   World& world_;
   LivenessCheck& liveness_;
   SeededRandom random_;                              // so that the clients move no other draw
+  const TimeMs timeout_ms_;                          // cluster-write-acks-timeout of the members
   std::vector<std::unique_ptr<SimServer>> servers_;  // by node
   RelayHistory history_;
   std::vector<ConnectionPtr> connections_;  // all that are open, and some that have just closed

@@ -76,7 +76,9 @@ void SimConnection::add(RelayRequest::Kind kind, uint64_t round, Random& random)
 }
 
 void SimConnection::watch(uint64_t round) {
-  add_command({"WATCH", RelayRequest{.round = round}.journal_key()}, {Reply::kOk});
+  const RelayRequest read = history_.send(RelayRequest::Kind::kLength, round, id_);
+  add_command({"WATCH", read.journal_key()}, {Reply::kOk});
+  add_command({"LLEN", read.journal_key()}, {Reply::kWatchedLength, read.number});
 }
 
 void SimConnection::add_command(const RespCommand& command, Awaited awaited) {
@@ -146,6 +148,7 @@ void SimConnection::take(const RespReply& reply) {
   const bool watched_key_changed = awaited.reply == Reply::kExec && reply.is_nil();
   if (!result && !watched_key_changed && !(reply.is_error() && is_expected_error(reply)))
     return fail("doesn't fit its command");
+  check_watch(awaited.reply, result);
   if (awaited.request == 0) return;
   if (watched_key_changed || (reply.is_error() && says_nothing_was_executed(reply))) {
     history_.end(awaited.request, Outcome::kRefused);
@@ -153,6 +156,18 @@ void SimConnection::take(const RespReply& reply) {
     history_.end(awaited.request, Outcome::kAnswered, *result);
     if (answered_) answered_();
   }
+  if (answered_) close();
+}
+
+// In any mode, a watched key is lost with its primary.
+void SimConnection::check_watch(Reply expected, std::optional<uint64_t> result) {
+  const bool follows_ok = std::exchange(was_last_reply_ok_, expected == Reply::kOk && result);
+  if (expected == Reply::kWatchedLength && follows_ok) watched_length_ = result;
+  if (expected != Reply::kExec) return;
+  const std::optional<uint64_t> watched = std::exchange(watched_length_, std::nullopt);
+  if (!watched || !result || *result == *watched + 1) return;
+  world_.fail("a transaction through " + server_.node().name() +
+              " has run though its watched key had changed");
 }
 
 std::optional<uint64_t> SimConnection::result_of(Reply expected, const RespReply& reply) {
@@ -162,6 +177,7 @@ std::optional<uint64_t> SimConnection::result_of(Reply expected, const RespReply
       if (reply.is_text() && reply.text == (expected == Reply::kOk ? "OK" : "QUEUED")) return 0;
       break;
     case Reply::kLength:
+    case Reply::kWatchedLength:
       if (reply.is_integer()) return static_cast<uint64_t>(reply.integer);
       break;
     case Reply::kJob:

@@ -37,12 +37,14 @@ class SimConnection {
   /// The last time at which a reply came, the client began to wait, or excuse_wait() was called.
   TimeMs progress_at() const { return progress_at_; }
   void excuse_wait() { progress_at_ = world_.now(); }
-  /// Is called for each request that is answered. It may be called while the member dies.
-  void on_answer(std::function<void()> answered) { answered_ = std::move(answered); }
+  /// The connection closes at its first reply, and calls `answered` if that answers a request. The member
+  /// may be dying then.
+  void use_once(std::function<void()> answered) { answered_ = std::move(answered); }
 
   /// Adds a request to the pipeline. `random` chooses among its forms.
   void add(RelayRequest::Kind kind, uint64_t round, Random& random);
-  /// Adds a WATCH of the round's journal.
+  /// Adds a WATCH of the round's journal, and a read of its length. The next request must be a transaction
+  /// of that round, which may run only if the length is still the same.
   void watch(uint64_t round);
   /// Sends so many of the commands that were added, or all.
   void flush(size_t commands = SIZE_MAX);
@@ -54,7 +56,7 @@ class SimConnection {
 
  private:
   /// What a reply must be, unless it is an error.
-  enum class Reply : uint8_t { kOk, kQueued, kLength, kJob, kExec };
+  enum class Reply : uint8_t { kOk, kQueued, kLength, kWatchedLength, kJob, kExec };
   struct Awaited {
     Reply reply;
     uint64_t request = 0;  // that ends with this reply; 0: none does
@@ -62,6 +64,7 @@ class SimConnection {
 
   void add_command(const RespCommand& command, Awaited awaited);
   void take(const RespReply& reply);
+  void check_watch(Reply expected, std::optional<uint64_t> result);
   /// Nullopt if the reply, which is no error, can't be that of the command.
   static std::optional<uint64_t> result_of(Reply expected, const RespReply& reply);
   void trace(const std::string& what) const;
@@ -75,8 +78,10 @@ class SimConnection {
   std::deque<std::pair<std::string, Awaited>> unsent_;
   std::deque<Awaited> awaited_;
   ReplyReader reader_;
+  bool was_last_reply_ok_ = false;
+  std::optional<uint64_t> watched_length_;  // that was read under WATCH; until the reply to EXEC
   TimeMs progress_at_ = 0;
-  std::function<void()> answered_;
+  std::function<void()> answered_;  // empty: the connection stays after a reply
 };
 
 }  // namespace syntropy::testing

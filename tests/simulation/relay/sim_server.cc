@@ -29,10 +29,10 @@ constexpr TimeMs kThawCheckMs = 50;
 constexpr uint64_t kMaxIoThreads = 2;
 constexpr uint64_t kMaxFetchMs = 4;
 
-Config member_config() {
+Config member_config(TimeMs timeout_ms) {
   Config config;
   config.cluster.replica_set = "set";
-  config.cluster.write_acks_timeout_ms = SimNode::kWriteAcksTimeoutMs;
+  config.cluster.write_acks_timeout_ms = timeout_ms;
   return config;
 }
 
@@ -47,7 +47,7 @@ TimeMs scheduling_delay_ms(Random& random) {
 struct SimServer::Life {
   Life(SimServer& server, size_t threads)
       : node(server.node_),
-        config(member_config()),
+        config(member_config(server.timeout_ms_)),
         stats(threads + 1, command_count()),
         snapshots(node.engine(), node.clock(), {}),
         durability(node.engine(), node.clock(), server.settings_.sync, {},
@@ -103,8 +103,13 @@ struct SimServer::Life {
   uint64_t next_job = 0;
 };
 
-SimServer::SimServer(SimNode& node, const SimSettings& settings, uint64_t seed, Events events)
-    : node_(node), settings_(settings), random_(seed), events_(std::move(events)) {
+SimServer::SimServer(SimNode& node, const SimSettings& settings, TimeMs timeout_ms, uint64_t seed,
+                     Events events)
+    : node_(node),
+      settings_(settings),
+      timeout_ms_(timeout_ms),
+      random_(seed),
+      events_(std::move(events)) {
   assert(!node.up());
   node_.set_frontend(this);
 }
@@ -136,6 +141,11 @@ void SimServer::begin_life() {
         });
   }
   if (settings_.sync == SyncPolicy::kEverySecond) sync_every_second();
+}
+
+void SimServer::begin_stop() {
+  for (size_t thread = 0; listens() && thread < life_->pool.size(); ++thread)
+    life_->pool.thread(thread).begin_stop(std::chrono::steady_clock::time_point::max());
 }
 
 void SimServer::end_life() {

@@ -30,7 +30,9 @@ class SimServer final : public SimNode::Frontend {
   };
 
   /// Becomes the frontend of the node, which must be down now and when this ends.
-  SimServer(SimNode& node, const SimSettings& settings, uint64_t seed, Events events);
+  /// `timeout_ms` is its cluster-write-acks-timeout.
+  SimServer(SimNode& node, const SimSettings& settings, TimeMs timeout_ms, uint64_t seed,
+            Events events);
   ~SimServer() override;
 
   SimNode& node() { return node_; }
@@ -43,6 +45,7 @@ class SimServer final : public SimNode::Frontend {
 
   RelayLinks::Events relay_events() override;
   void begin_life() override;
+  void begin_stop();
   void end_life() override;
 
  private:
@@ -57,6 +60,7 @@ class SimServer final : public SimNode::Frontend {
 
   SimNode& node_;
   const SimSettings& settings_;
+  const TimeMs timeout_ms_;
   SeededRandom random_;
   const Events events_;
   std::unique_ptr<Life> life_;  // null while the node is down
