@@ -22,9 +22,11 @@ from faults.groups import SyntropyGroup
 from faults.scene import play
 from harness import netns
 from harness.case import main
+from harness.cli import CLI
 from harness.server import LOG_TAIL_BYTES, server_under_test
 
-WHY_NOT = netns.missing() or disks.why_syncs_cannot_be_delayed()
+WHY_NOT = (netns.missing() or disks.why_syncs_cannot_be_delayed()
+           or (not os.access(CLI, os.X_OK) and "no command line tool: set SYNTROPY_E2E_TOOLS"))
 ETCD = os.environ.get("SYNTROPY_E2E_ETCD")
 HEADINGS = {"set": "set", "witness": "set with a witness", "strict": "strict cluster",
             "etcd": "etcd"}
