@@ -22,6 +22,7 @@ syntropy_library(
           replication/replication_status.cc
           moves/slot_arrivals.cc
           moves/slot_mover.cc
+          standing.cc
           state_store.cc
           write_fence.cc
           broadcasts.cc

@@ -183,6 +183,7 @@ Status ClusterNode::take_message(const Remote& from, uint8_t type, std::string_v
   if (!message.ok()) return message.status();
   if (std::holds_alternative<Meet>(*message) && !seeding_.formation().may_meet(from.id)) return {};
   membership_->step(from.id, *message, from.address.host, now());
+  standing_.note_message(*membership_, from.id, *message, now());
   return Status();
 }
 
@@ -313,6 +314,10 @@ void ClusterNode::on_alarm(TimeMs now) {
   if (replication_.next_deadline() <= now) replication_.tick(now);
   if (mover_.next_deadline() <= now) mover_.tick(now);
   obey_membership();
+  if (!standing_.is_due(now)) return;
+  standing_.review(*membership_, replication_.own(now), replication_.status(now).primary,
+                   !options_.relay.received || relay_.upstream() != 0,
+                   options_.membership.detector.node_timeout, now);
 }
 
 void ClusterNode::rearm() {

@@ -50,6 +50,7 @@
 #include "server/cluster/sets/relay_links.h"
 #include "server/cluster/sets/seeding.h"
 #include "server/cluster/shard_peers.h"
+#include "server/cluster/standing.h"
 #include "server/cluster/state_store.h"
 #include "server/cluster/write_fence.h"
 #include "storage/base/clock.h"
@@ -131,6 +132,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
     hosts_.resolve(host, std::move(done));
     post([this] { rearm(); });
   }
+  std::shared_ptr<const ShardStanding> standing() const override { return standing_.standing(); }
   Status hand_over(const HandOverRequest& request) override {
     return succession_.begin(*membership_, replication_.progress(), request);
   }
@@ -203,6 +205,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   WriteFence fence_;
   QuorumWatch quorum_;
   ShardPeers peers_;
+  StandingWatch standing_;
   Seeding seeding_{transport_, keyspace_, random_};
   Succession succession_{transport_};
   DiskWatch disk_watch_{replication_};

@@ -12,11 +12,7 @@ namespace syntropy {
 HttpResponse readiness(const ServerContext& server) {
   if (server.is_draining) return {503, "stopping\n"};
   const HealthFacts facts = health_facts(server);
-  const bool has_quorum =
-      !facts.is_set || (facts.missing_quorum.empty() && facts.strict_obstacle.empty());
-  if (facts.serving() && has_quorum && !facts.copying && facts.disk_error.empty() &&
-      !facts.disk_hangs())
-    return {200, "ok\n"};
+  if (facts.ready()) return {200, "ok\n"};
   HttpResponse response{503, ""};
   for (const HealthProblem& problem : find_problems(facts)) {
     if (problem.level == Severity::kCritical) response.body += problem.kind + "\n";

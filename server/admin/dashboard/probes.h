@@ -1,7 +1,7 @@
 // Probes: /livez and /readyz on `probe-port`, in plain HTTP and without a login.
 //
 //   /livez    200 while the process answers, also while its shard is down or its store opens
-//   /readyz   200 if the node serves clients and has its copy; else 503, with the kinds of the problems
+//   /readyz   200 if HealthFacts::ready(); else 503, with the kinds of the problems
 //
 // Thread safety: any thread.
 #pragma once

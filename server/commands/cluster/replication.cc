@@ -8,6 +8,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
+#include "server/cluster/standing.h"
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/info.h"
@@ -426,6 +427,27 @@ constexpr CommandSpec kReplicationSpecs[] = {
      .tips = "request_policy:all_shards response_policy:agg_min"},
 };
 
+// What server/services/health/lost_majority.h reads.
+void info_standing(const ShardStanding& standing, InfoSection& out) {
+  const auto ids = [](const std::vector<NodeId>& nodes) {
+    std::string text;
+    for (const NodeId& node : nodes) text += (text.empty() ? "" : " ") + node.hex();
+    return text;
+  };
+  const ShardConfig& config = standing.config;
+  out.field("shard_id", standing.shard.hex());
+  out.field("shard_node_id", standing.self.hex());
+  out.field("shard_config_term", config.stamp.term);
+  out.field("shard_config_version", config.stamp.version);
+  out.field("shard_voters", ids(config.members));
+  if (config.is_joint()) out.field("shard_former_voters", ids(config.former));
+  out.flag("shard_recovering", standing.is_recovering);
+  if (!standing.log) return;
+  out.field("shard_log_term", standing.log->term);
+  out.field("shard_log_offset", standing.log->offset);
+  out.flag("shard_log_whole", standing.log->is_whole);
+}
+
 }  // namespace
 
 ReplicationStatus replication_status(const Call& call) {
@@ -467,6 +489,8 @@ void info_replication(const Call& call, InfoSection& out) {
     out.field("shard_members", status.members);
     out.field("shard_commit_offset", status.committed);
   }
+  if (const auto standing = call.server.cluster ? call.server.cluster->standing() : nullptr)
+    info_standing(*standing, out);
   const ReplicationLog* const log = call.server.keyspace.replication_log();
   const ReplicaFeed::View feed = feed_view(call);
   for (size_t i = 0; i < feed.failing.size(); ++i) {

@@ -6,6 +6,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
+#include "server/cluster/standing.h"
 #include "server/config/config_store.h"
 #include "server/services/clients/client.h"
 #include "server/services/follower.h"
@@ -90,8 +91,53 @@ void add_seed_facts(const ServerContext& server, const Routing& routing, HealthF
   for (const FormationProblem& problem : server.cluster->seed_problems()) {
     facts->of_seeds.push_back(seed_problem(problem, facts->has_place));
   }
-  // A member that has its link serves its clients.
-  if (routing.is_set && routing.primary) facts->cut_off = routing.relay_link == 0;
+  // A member that reaches its primary serves its clients.
+  if (routing.is_set && routing.primary) facts->cut_off = false;
+}
+
+std::string reason_not_to_count(ShardStanding::VoteState vote) {
+  switch (vote) {
+    case ShardStanding::VoteState::kRecovering:
+      return "may have lost writes, and has not caught up";
+    case ShardStanding::VoteState::kJoining:
+      return "is still joining its shard";
+    case ShardStanding::VoteState::kBehind:
+      return "has not caught up with its primary";
+    case ShardStanding::VoteState::kOldIdCounts:
+    case ShardStanding::VoteState::kCounts:
+      break;
+  }
+  return {};
+}
+
+void add_quorum_facts(const ServerContext& server, const Routing& routing,
+                      const ShardStanding& standing, HealthFacts* facts) {
+  const auto config = server.config.current();
+  const WriteAcks acks = routing.quorum.level_for(config->cluster.write_acks);
+  const Quorum::State state = routing.quorum.state_for(acks, /*writes=*/true);
+  const bool is_lacking = acks != WriteAcks::kOne && !standing.has_majority;
+  const bool refuses = routing.primary ? is_lacking
+                                       : state == Quorum::State::kMissing ||
+                                             (state == Quorum::State::kAwaited && is_lacking);
+  if (refuses) {
+    facts->missing_quorum = routing.primary ? standing.missing : routing.quorum.missing;
+    facts->strict_obstacle = routing.quorum.obstacle;
+    if (facts->missing_quorum.empty()) facts->missing_quorum = "members that have caught up";
+  }
+}
+
+// Where the members elect, a node that doesn't count leaves the others without a margin.
+void add_member_facts(const Routing& routing, const ShardStanding& standing,
+                      const std::string& primary, HealthFacts* facts) {
+  const bool is_strict = routing.quorum.mode != Consistency::kMerge;
+  if (!facts->has_place || (!routing.is_set && !is_strict)) return;
+  if (!standing.reaches_primary && routing.primary) facts->unreached_primary = primary;
+  // Of a primary, the quorum says it.
+  if (routing.primary) facts->uncounted = reason_not_to_count(standing.vote);
+  if (standing.vote == ShardStanding::VoteState::kOldIdCounts) facts->old_id = standing.old_id.hex();
+  const bool lacks_members = routing.quorum.is_strict() || !standing.missing.empty();
+  if (!routing.primary && !standing.has_margin && standing.has_majority && lacks_members)
+    facts->no_margin = {standing.config.members.size(), standing.missing};
 }
 
 void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
@@ -126,19 +172,18 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
     if (replica.equal_ms != UINT64_MAX)
       facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
   }
-  if (!routing.primary) {
-    add_set_aside_facts(server, facts);
-    const WriteAcks acks = server.config.current()->cluster.write_acks;
-    if (routing.quorum.state_for(acks, /*writes=*/true) == Quorum::State::kMissing) {
-      facts->missing_quorum = routing.quorum.missing;
-      facts->strict_obstacle = routing.quorum.obstacle;
-    }
-    return;
+  std::string primary = known_address(replication.primary);
+  if (primary.empty()) primary = routing.primary.hex();
+  if (const std::shared_ptr<const ShardStanding> standing = server.cluster->standing()) {
+    add_quorum_facts(server, routing, *standing, facts);
+    add_member_facts(routing, *standing, primary, facts);
+  } else if (routing.is_set) {
+    facts->cut_off = true;  // it is starting
   }
+  if (!routing.primary) return add_set_aside_facts(server, facts);
   facts->lacks_replicas = false;
   if (replication.primary.state == ReplicationStatus::Link::State::kConnected) return;
-  facts->lost_primary = known_address(replication.primary);
-  if (facts->lost_primary.empty()) facts->lost_primary = routing.primary.hex();
+  facts->lost_primary = primary;
   facts->primary_refusal = replication.primary.refusal;
   // A replica has no history until its first copy is complete, even if the copy has broken off.
   const ReplicationLog* const log = server.keyspace.replication_log();

@@ -51,6 +51,7 @@ class ProblemFinder {
   void add_by_kind(const std::vector<HealthProblem>& problems);
   void check_disk();
   void check_service();
+  void check_majority();
   void check_replication();
   void check_cluster();
   void check_access();
@@ -119,6 +120,9 @@ void ProblemFinder::check_service() {
   if (facts_.cut_off) {
     add_own(Severity::kCritical, "cut-off", "is cut off from the cluster and refuses clients",
             "Check the other nodes and the network. The node's log has the reason.");
+  } else if (!facts_.unreached_primary.empty()) {
+    add_own(Severity::kCritical, "cut-off", "can't reach its primary " + facts_.unreached_primary,
+            "Check that primary, and the network between the two nodes.");
   }
   if (facts_.loading) {
     add_own(Severity::kCritical, "loading", "refuses clients until it has copied its primary",
@@ -137,15 +141,7 @@ void ProblemFinder::check_service() {
             "refuses writes because it has too few replicas",
             "Start a replica or lower 'min-replicas-to-write'.");
   }
-  if (!facts_.strict_obstacle.empty()) {
-    add_own(Severity::kCritical, "not-strict",
-            "refuses requests because its shard can't become strict: " + facts_.strict_obstacle,
-            "Mend that, or set 'cluster-consistency' to merge.");
-  } else if (!facts_.missing_quorum.empty()) {
-    add_own(Severity::kCritical, "no-quorum",
-            "refuses writes because its shard's majority needs " + facts_.missing_quorum,
-            "Start the missing nodes. Remove those that are gone for good with CLUSTER FORGET.");
-  }
+  check_majority();
   if (facts_.max_clients != 0 && facts_.clients * 10 >= facts_.max_clients * 9) {
     const bool full = facts_.clients >= facts_.max_clients;
     add_own(full ? Severity::kCritical : Severity::kWarning,
@@ -158,6 +154,42 @@ void ProblemFinder::check_service() {
             fmt::format("has seen another node's clock {} ms ahead", facts_.refused_drift_ms),
             "Synchronize the clocks of the machines.");
   }
+}
+
+void ProblemFinder::check_majority() {
+  if (!facts_.strict_obstacle.empty()) {
+    add_own(Severity::kCritical, "not-strict",
+            "refuses requests because its shard can't become strict: " + facts_.strict_obstacle,
+            "Mend that. A strict shard needs three nodes of a current version, and no open slot.");
+  } else if (!facts_.missing_quorum.empty()) {
+    add_own(Severity::kCritical, "no-quorum",
+            "refuses writes because its shard's majority needs " + facts_.missing_quorum,
+            "Start the missing nodes. If the disks of half of the members or more are lost for "
+            "good, run 'syntropy cluster recover'.");
+  }
+  if (!facts_.old_id.empty()) {
+    add(Severity::kCritical, "not-counted", facts_.address,
+        fmt::format("{} has a new id, and its old id {} still counts in the majority",
+                    facts_.address, facts_.old_id),
+        fmt::format("Stop no other member yet. With seeds, the old id is forgotten when all members "
+                    "are up and have their copies. Otherwise run 'syntropy cluster remove {}'.",
+                    facts_.old_id));
+  } else if (!facts_.uncounted.empty() && !facts_.copying && facts_.unreached_primary.empty()) {
+    add_own(Severity::kCritical, "not-counted",
+            "doesn't count in the majority yet, because it " + facts_.uncounted,
+            "Stop no other member until it does. If that takes long, read its log.");
+  }
+  if (!facts_.no_margin || !facts_.missing_quorum.empty()) return;
+  const auto& [members, missing] = *facts_.no_margin;
+  add(Severity::kWarning, "no-margin", facts_.address,
+      fmt::format("The majority of {} has no margin: writes stop if one more member fails "
+                  "(members: {}{})",
+                  facts_.is_set ? "the replica set" : "the shard of " + facts_.address, members,
+                  missing.empty() ? "" : "; missing: " + missing),
+      missing.empty() ? "Add members until there are three."
+      : members > 3   ? "Start the missing members. Remove those that are gone for good with "
+                        "'syntropy cluster remove'."
+                      : "Start the missing member, or replace it.");
 }
 
 void ProblemFinder::check_replication() {

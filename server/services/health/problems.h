@@ -84,6 +84,16 @@ struct HealthFacts {
   bool is_joining = false;                    // its site has yet to copy a peer
   std::optional<int64_t> certificate_life_s;  // until the first one expires; negative: it has
   bool cut_off = false;
+  // Only in a replica set or a strict shard (server/cluster/standing.h).
+  std::string unreached_primary;  // address of its primary, if it can't reach that; or empty
+  std::string uncounted;  // why it doesn't count in the majority, as "is ..."; empty: it counts
+  std::string old_id;     // its id before it lost its disk, if that still counts; or empty
+  /// Of a primary whose shard would stop if one more member did.
+  struct Margin {
+    size_t members = 0;
+    std::string missing;  // the names of those that don't follow
+  };
+  std::optional<Margin> no_margin;
   bool covered = true;            // Routing::covered
   uint64_t proof_interval_s = 0;  // 0: replicas are not compared
   uint64_t repaired_rows = 0;
@@ -94,7 +104,17 @@ struct HealthFacts {
 
   bool disk_hangs() const { return disk_wait_ms >= 2000; }
   /// Whether the node answers requests for keys.
-  bool serving() const { return !loading && !is_joining && !cut_off && covered && has_place; }
+  bool serving() const {
+    const bool is_linked = !is_set || unreached_primary.empty();
+    return !loading && !is_joining && !cut_off && is_linked && covered && has_place;
+  }
+  /// /readyz: a write through this node can commit, and the next member of its shard may be stopped.
+  /// If not, find_problems() has a critical problem.
+  bool ready() const {
+    const bool commits = serving() && disk_error.empty() && unreached_primary.empty() &&
+                         missing_quorum.empty() && strict_obstacle.empty();
+    return commits && !copying && uncounted.empty() && old_id.empty();
+  }
 };
 
 /// The worst first. No two of them are is_same().
