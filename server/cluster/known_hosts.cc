@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -45,7 +46,10 @@ void KnownHosts::store(std::string record) {
   const auto end = [this, record](const Status& done) {
     transport_.post([this, record, is_stored = done.ok()] {
       is_storing_ = false;
-      if (is_stored) stored_ = record;
+      if (!is_stored) return;
+      const auto names = std::ranges::count(record, '\n');
+      if (names > std::ranges::count(std::exchange(stored_, record), '\n'))
+        spdlog::info("the addresses of {} host names are stored, in case DNS fails", names);
     });
   };
   work_.change([this, record = std::move(record), end] {
