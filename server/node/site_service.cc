@@ -7,8 +7,10 @@
 #include <utility>
 
 #include "rpc/crypto.h"
+#include "server/cluster/open_store.h"
 #include "server/config/config_store.h"
 #include "server/services/follower.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/snapshots.h"
 #include "storage/engine/rocks/rocks_segment_files.h"
 #include "storage/upkeep/discard.h"
@@ -63,7 +65,7 @@ SiteService::Links::Links(SiteBus opened, SiteStore& store, const ServerContext&
 SiteService::SiteService(const ServerContext& server, Host host)
     : server_(server),
       host_(std::move(host)),
-      lone_store_(server.keyspace, lone_home_),
+      lone_store_(server.keyspace, lone_home_, [&server] { return server.disk->is_spent(); }),
       random_(system_seed()) {}
 
 SiteService::~SiteService() { stop(); }
@@ -73,7 +75,8 @@ void SiteService::use_cluster(Cluster& cluster) {
     host_.post([this, list = std::move(list)] { adopt(list); });
   });
   cluster_home_->set_write_acks(server_.config.current()->cluster.write_acks);
-  cluster_store_ = std::make_unique<SiteStore>(server_.keyspace, *cluster_home_);
+  cluster_store_ = std::make_unique<SiteStore>(server_.keyspace, *cluster_home_,
+                                               [this] { return server_.disk->is_spent(); });
   store_ = cluster_store_.get();
 }
 
@@ -139,6 +142,14 @@ void SiteService::tend() {
 Status SiteService::start_links(SiteBus bus, SiteId site) {
   if (server_.trees == nullptr)
     return Status::invalid_argument("a site needs its trees to catch up: set 'merkle-trees yes'");
+  // A member that speaks for its whole site would let the peers purge what the other members lack.
+  if (const Result<bool> is_member = knows_other_members(server_.engine);
+      server_.cluster == nullptr && (!is_member.ok() || *is_member)) {
+    return Status::invalid_argument(
+        "this store belongs to a cluster or a replica set, and can't speak for its site alone: "
+        "start "
+        "it with its options");
+  }
   auto links = std::make_shared<Links>(std::move(bus), *store_, server_, site);
   if (Status started = links->node.start(); !started.ok()) return started;
   spdlog::info("sites: links have started{}",
