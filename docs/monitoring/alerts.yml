@@ -9,7 +9,7 @@ groups:
     labels: {severity: page}
     annotations: {summary: "{{ $labels.instance }} reports keys that are not served. Run syntropy status."}
   - alert: SyntropyRequestsRefused
-    expr: syntropy_problem{kind=~"disk-failed|sync-failed|store-full|too-few-replicas|no-quorum|clients-at-limit|slots-unassigned"}
+    expr: syntropy_problem{kind=~"disk-failed|disk-full|replica-disks-full|disk-hung|sync-failed|store-full|too-few-replicas|no-quorum|clients-at-limit|slots-unassigned"}
     for: 1m
     labels: {severity: page}
     annotations: {summary: "{{ $labels.instance }} refuses requests: {{ $labels.kind }}."}

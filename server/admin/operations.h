@@ -29,6 +29,7 @@ struct OperationStep {
     kCopyFunctions,  // from `peer` to `node`
     kAwaitMembers,   // until `node` knows all ids in `words`; `peer` is the node that joins
     kAwaitServing,   // until `node` serves keys
+    kAwaitLead,      // until the members of its shard have elected `node`
     kAwaitCopy,      // until `node` has all that its primary, `peer`, had when the step began
   };
 

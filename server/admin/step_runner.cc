@@ -42,6 +42,8 @@ class StepRun {
         return repeat([this] { return check_members(); });
       case Kind::kAwaitServing:
         return repeat([this] { return check_serving(); });
+      case Kind::kAwaitLead:
+        return repeat([this] { return check_lead(); });
       case Kind::kAwaitCopy:
         return await_copy();
     }
@@ -156,6 +158,13 @@ class StepRun {
     const Result<bool> serves = nodes_.is_serving(step_.node);
     if (!serves.ok() || *serves) return serves.status();
     return Status::not_found(step_.node.address() + " does not serve keys.");
+  }
+
+  Status check_lead() {
+    const Result<std::string> text = nodes_.ask_text(step_.node, {"INFO", "replication"});
+    if (!text.ok()) return text.status();
+    if (parse_info(*text).contains("shard_members")) return {};
+    return Status::not_found(step_.node.address() + " has not been elected.");
   }
 
   const OperationStep& step_;

@@ -313,11 +313,14 @@ void ClusterNode::on_alarm(TimeMs now) {
   if (membership_->next_deadline() <= now) membership_->tick(now);
   if (replication_.next_deadline() <= now) replication_.tick(now);
   if (mover_.next_deadline() <= now) mover_.tick(now);
+  if (standing_.is_due(now) &&
+      standing_.review(*membership_, replication_.own(now), replication_.status(now).primary,
+                       relay_.can_relay(), options_.membership.detector.node_timeout, now)) {
+    // A stream has no TCP timeout: it would hold its clients, and resume long after the cut has ended.
+    replication_.drop(membership_->primary());
+    relay_.drop_upstream();
+  }
   obey_membership();
-  if (!standing_.is_due(now)) return;
-  standing_.review(*membership_, replication_.own(now), replication_.status(now).primary,
-                   !options_.relay.received || relay_.upstream() != 0,
-                   options_.membership.detector.node_timeout, now);
 }
 
 void ClusterNode::rearm() {
@@ -530,6 +533,7 @@ void ClusterNode::on_settled() {
   }
   quorum_.begin(now() + options_.write_acks_timeout_ms);
   routing_due_ = true;
+  refresh(now());  // a leader that takes its rows for spoilt would resign
   obey_membership();
 }
 

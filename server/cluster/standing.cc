@@ -10,7 +10,8 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kGraceInNodeTimeouts = 2;
-constexpr TimeMs kReviewMs = 20;  // a busy node has an alarm each millisecond
+constexpr size_t kMaxWatchedByAll = 9;  // members: each pings eight others
+constexpr TimeMs kReviewMs = 20;        // a busy node has an alarm each millisecond
 
 // The member whose place this node has taken with an empty disk. No node: none counts.
 NodeId find_old_id(const Membership& membership, const ShardConfig& config) {
@@ -52,12 +53,14 @@ void StandingWatch::note_message(const Membership& membership, const NodeId& fro
     caught_up_at_ = now;
 }
 
-ShardStanding::VoteState StandingWatch::review_vote(const Membership& membership, const NodeId& old_id) {
+ShardStanding::VoteState StandingWatch::review_vote(const Membership& membership,
+                                                    const NodeId& old_id) {
   using VoteState = ShardStanding::VoteState;
   const ShardGroup& group = membership.group();
   const ShardConfig& config = group.state().config;
   // Without terms there are no members. A primary serves before it has found the first ones.
-  if (!group.known().reads_terms || (config.empty() && !membership.primary())) return VoteState::kCounts;
+  if (!group.known().reads_terms || (config.empty() && !membership.primary()))
+    return VoteState::kCounts;
   if (!config.contains(membership.self()) || group.state().recovering) {
     has_joined_ = false;
     return config.contains(membership.self()) ? VoteState::kRecovering : VoteState::kJoining;
@@ -72,9 +75,9 @@ ShardStanding::VoteState StandingWatch::review_vote(const Membership& membership
   return has_joined_ ? VoteState::kCounts : VoteState::kJoining;
 }
 
-void StandingWatch::review(const Membership& membership, const OwnReplication& own,
-                           const ReplicationStatus::Link& link, bool relays,
-                           TimeMs node_timeout_ms, TimeMs now) {
+bool StandingWatch::review(const Membership& membership, const OwnReplication& own,
+                           const ReplicationStatus::Link& link, bool relays, TimeMs node_timeout_ms,
+                           TimeMs now) {
   review_at_ = now + kReviewMs;
   const ShardGroup& group = membership.group();
   const ShardConfig& config = group.state().config;
@@ -110,6 +113,10 @@ void StandingWatch::review(const Membership& membership, const OwnReplication& o
   });
   const std::lock_guard lock(mutex_);
   standing_ = std::move(standing);
+  if (!heard_at_ || holds(heard_at_)) return false;
+  heard_at_.reset();
+  // In a large cluster that merges, a primary may have nothing to say to its replica.
+  return config.mode != Consistency::kMerge || membership.members().size() <= kMaxWatchedByAll;
 }
 
 }  // namespace syntropy

@@ -46,7 +46,7 @@ struct ShardStanding {
   NodeId old_id;
   bool reaches_primary = true;  // true of a primary
   bool has_majority = true;
-  std::string missing;     // the names of the members that don't follow; on a replica, that are silent
+  std::string missing;  // the names of the members that don't follow; on a replica, that are silent
   bool has_margin = true;  // a majority would be left if one more member stopped
 
   bool is_ready() const { return vote == VoteState::kCounts && reaches_primary && has_majority; }
@@ -60,7 +60,9 @@ class StandingWatch {
   /// Whether review() should be called. Ask several times per node timeout.
   bool is_due(TimeMs now) const { return now >= review_at_; }
   /// `link` is a replica's to its primary. `relays`: it can pass clients on, or doesn't have to.
-  void review(const Membership& membership, const OwnReplication& own,
+  /// Returns true once when the primary, which sends several messages per node timeout, has sent none
+  /// for two.
+  bool review(const Membership& membership, const OwnReplication& own,
               const ReplicationStatus::Link& link, bool relays, TimeMs node_timeout_ms, TimeMs now);
   /// Null before the first review().
   std::shared_ptr<const ShardStanding> standing() const {

@@ -4,12 +4,14 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <functional>
 #include <iostream>
 #include <map>
 #include <memory>
 #include <set>
 #include <thread>
 
+#include "server/admin/recovery.h"
 #include "server/admin/step_runner.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/commands.h"
@@ -80,8 +82,9 @@ Result<bool> confirmed(const ClusterOptions& options) {
 
 // Prints those that need attention. False if there is none.
 bool print_problems(const std::vector<HealthProblem>& problems) {
+  std::set<std::string> printed;  // several nodes may say the same of a seed
   for (const HealthProblem& problem : problems) {
-    if (!needs_attention(problem)) continue;
+    if (!needs_attention(problem) || !printed.insert(problem.text()).second) continue;
     std::printf("%s  %s\n", problem.level == Severity::kCritical ? "PROBLEM" : "WARNING",
                 problem.text().c_str());
   }
@@ -172,13 +175,9 @@ bool nodes_agree(ClusterClient& cluster, const ClusterMembers& members) {
 }
 
 // A change causes problems for a moment. So this waits up to kSettleTimeout for the nodes to agree,
-// and for all problems to end that aren't among `before`.
-Result<std::vector<HealthProblem>> problems_after_change(ClusterClient& cluster,
-                                                         const std::vector<HealthProblem>& before) {
-  const auto is_new = [&before](const HealthProblem& problem) {
-    return needs_attention(problem) &&
-           std::ranges::none_of(before, [&](const auto& old) { return old.is_same(problem); });
-  };
+// and for all problems to end that `may_pass`.
+Result<std::vector<HealthProblem>> problems_after_change(
+    ClusterClient& cluster, const std::function<bool(const HealthProblem&)>& may_pass) {
   Progress progress;
   const auto give_up = SteadyClock::now() + kSettleTimeout;
   while (true) {
@@ -186,7 +185,7 @@ Result<std::vector<HealthProblem>> problems_after_change(ClusterClient& cluster,
     if (!members.ok()) return members.status();
     const bool is_agreed = nodes_agree(cluster, *members);
     std::vector<HealthProblem> problems = cluster.problems(*members);
-    if ((is_agreed && std::ranges::none_of(problems, is_new)) || SteadyClock::now() > give_up)
+    if ((is_agreed && std::ranges::none_of(problems, may_pass)) || SteadyClock::now() > give_up)
       return problems;
     progress.show("waiting until the cluster has settled", 0, 0);
     std::this_thread::sleep_for(kStepPoll);
@@ -222,7 +221,10 @@ int carry_out(const ClusterOptions& options, const ClusterMembers& planned_for,
   if (!members.ok()) return report_failure(members.status());
   const std::vector<HealthProblem> before = watcher.problems(*members);
   if (const Status done = run_steps(cluster, steps); !done.ok()) return report_failure(done);
-  const auto after = problems_after_change(watcher, before);
+  const auto after = problems_after_change(watcher, [&before](const HealthProblem& problem) {
+    return needs_attention(problem) &&
+           std::ranges::none_of(before, [&](const auto& old) { return old.is_same(problem); });
+  });
   if (!after.ok()) {
     std::printf("done, but the cluster can't be checked: %s\n",
                 std::string(after.status().message()).c_str());
@@ -244,8 +246,15 @@ int show_cluster(const ClusterOptions& options) {
   const bool ok = *serves;
   const bool down = std::any_of(members->begin(), members->end(),
                                 [](const ClusterMember& member) { return member.failed; });
-  const bool has_problems = print_problems(cluster.problems(*members));
+  const std::vector<HealthProblem> problems = cluster.problems(*members);
+  const bool has_problems = print_problems(problems);
+  const bool refuses = std::ranges::any_of(problems, [&](const HealthProblem& problem) {
+    const auto node = find_member(*members, problem.node);
+    return refuses_writes(problem) ||
+           (problem.kind == "disk-full" && node.ok() && (*node)->is_primary());
+  });
   std::printf("the cluster is %s\n", !ok            ? "NOT SERVING"
+                                     : refuses      ? "REFUSING WRITES"
                                      : down         ? "serving, with nodes down"
                                      : has_problems ? "serving, with problems"
                                                     : "ok");
@@ -406,6 +415,50 @@ int fail_over(const ClusterOptions& options) {
   return carry_out(options, *members, **replica, failover_operation(*members, **replica, how));
 }
 
+// The user may take any time to answer, and a lost member may have returned meanwhile.
+Status check_still_lost(ClusterClient& cluster, const OperationSteps& planned) {
+  const auto members = cluster.members();
+  const auto shards = members.ok() ? find_recoverable_shards(cluster, *members) : members.status();
+  if (!shards.ok()) return shards.status();
+  const auto is_same = [](const OperationStep& a, const OperationStep& b) {
+    return a.node.id == b.node.id && a.words == b.words;
+  };
+  if (std::ranges::equal(recover_operation(*shards), planned, is_same)) return {};
+  return Status::unavailable(
+      "the cluster has changed since the plan was made: run the command again");
+}
+
+int recover_majority(const ClusterOptions& options) {
+  ClusterClient cluster(options.entry);
+  const auto members = cluster.members();
+  const auto shards = members.ok() ? find_recoverable_shards(cluster, *members) : members.status();
+  if (!shards.ok()) return report_failure(shards.status());
+  for (const LostMajority& shard : *shards) {
+    for (const std::string& line : describe_recovery(shard)) std::puts(line.c_str());
+  }
+  const auto yes = confirmed(options);
+  if (!yes.ok()) return report_failure(yes.status());
+  if (!*yes) {
+    std::puts("nothing was changed");
+    return kExitOk;
+  }
+  std::fflush(stdout);
+  const OperationSteps steps = recover_operation(*shards);
+  Status done = options.yes ? Status() : check_still_lost(cluster, steps);
+  if (done.ok()) done = run_steps(cluster, steps);
+  if (!done.ok()) return report_failure(done);
+  ClusterClient watcher = cluster.through(steps.front().node);
+  const auto after = problems_after_change(watcher, [](const HealthProblem& problem) {
+    return problem.level == Severity::kCritical;
+  });
+  const bool has_problems = after.ok() && print_problems(*after);
+  for (const LostMajority& shard : *shards) {
+    for (const std::string& line : work_after_recovery(cluster, shard)) std::puts(line.c_str());
+  }
+  std::puts(has_problems ? "done, but the cluster has the problems above" : "done");
+  return kExitOk;
+}
+
 void add_join_options(CLI::App* command, ClusterOptions* options) {
   command->add_option("node", options->nodes, "host:port of the node")->required()->expected(1);
   command->add_option("--replica-of", options->target,
@@ -495,6 +548,10 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
     command->add_flag("--takeover", options->takeover,
                       "Also skip the election; use if most primaries are down");
   }
+  declare("recover", "Go on with the survivors after a majority is lost for good", recover_majority)
+      .first->footer(
+          "The most complete survivor of each such shard becomes its primary, and the lost members\n"
+          "are forgotten. Writes that no survivor has are lost. Refused if a majority is sound.");
 }
 
 }  // namespace syntropy

@@ -17,8 +17,20 @@ struct StatusOptions {
   bool json = false;
 };
 
+// A node sees what follows from a lost majority, and only the merged list has the cause. So the cause
+// takes the place of the node's problems that the merged list lacks.
+void name_the_cause(const std::vector<HealthProblem>& merged, std::vector<HealthProblem>* own) {
+  const auto cause = std::ranges::find(merged, "no-quorum", &HealthProblem::kind);
+  if (cause == merged.end()) return;
+  const size_t replaced = std::erase_if(*own, [&](const HealthProblem& problem) {
+    return problem.kind == cause->kind ||
+           std::ranges::none_of(merged, [&](const auto& other) { return other.is_same(problem); });
+  });
+  if (replaced != 0) own->insert(own->begin(), *cause);
+}
+
 // The problems of the node's cluster that need attention, and that the node doesn't list itself.
-std::vector<HealthProblem> problems_elsewhere(NodeAddress address, const NodeStatus& status) {
+std::vector<HealthProblem> problems_elsewhere(NodeAddress address, NodeStatus* status) {
   constexpr double kOthersTimeoutS = 2;  // a node that hangs must not fail the check of this one
   address.timeout_s = std::min(address.timeout_s, kOthersTimeoutS);
   ClusterClient cluster(address);
@@ -30,9 +42,10 @@ std::vector<HealthProblem> problems_elsewhere(NodeAddress address, const NodeSta
   }
   const auto self = std::ranges::find_if(*members, &ClusterMember::myself);
   std::vector<HealthProblem> problems = cluster.problems(*members);
+  name_the_cause(problems, &status->listed);
   std::erase_if(problems, [&](const HealthProblem& problem) {
     const bool is_own = self != members->end() && problem.node == self->address();
-    return !needs_attention(problem) || std::ranges::any_of(status.listed, [&](const auto& listed) {
+    return !needs_attention(problem) || std::ranges::any_of(status->listed, [&](const auto& listed) {
       return listed.is_same(problem) || (is_own && listed.node.empty() && listed.kind == problem.kind);
     });
   });
@@ -51,7 +64,7 @@ Result<NodeStatus> ask(const NodeAddress& address) {
   Result<NodeStatus> status = read_node_status(fields, known ? (*policy)[1] : std::string());
   if (status.ok() &&
       (field_number(fields, "cluster_enabled") != 0 || fields.contains("replica_set")))
-    status->elsewhere = problems_elsewhere(address, *status);
+    status->elsewhere = problems_elsewhere(address, &*status);
   return status;
 }
 

@@ -77,6 +77,13 @@ std::vector<std::pair<NodeId, std::string>> WitnessFeed::take_marks(const LogPos
   if (const TimeMs lease_ms = leadership.config.lease_ms; synced && lease_ms != 0)
     watch_lags(*synced, progress, lease_ms, now);
   const std::optional<uint64_t> replicated = offset_of_replicas(progress, leadership);
+  // After a recovery, the primary may be the only member with data. The shard becomes strict again only
+  // when the witness follows. No request runs until then, and the switch syncs the log.
+  const auto has_data = [this](const NodeId& node) { return !witnesses_.contains(node); };
+  if (!synced && leadership.config.mode == Consistency::kSwitching &&
+      std::ranges::count_if(leadership.config.nodes(), has_data) == 1) {
+    synced = position.offset;
+  }
   if (!replicated && !synced) {
     forget_acks();
     return {};

@@ -51,6 +51,12 @@ class RelayLinks {
   std::set<StreamId> guests() const;
   /// The open link to this node's primary, as of the last review(). 0: there is none.
   StreamId upstream() const { return upstream_; }
+  /// False in a replica set while there is no upstream().
+  bool can_relay() const { return !events_.received || upstream_ != 0; }
+  /// Ends the link to the primary. review() opens another one.
+  void drop_upstream() {
+    if (has(upstream_)) close(upstream_);
+  }
   /// After each event of the loop. Returns whether upstream() has changed.
   bool review(const Membership& membership);
   /// Sends this node's LeaderMark to the members whose last one doesn't cover what replicas may have.

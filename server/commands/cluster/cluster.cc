@@ -184,6 +184,9 @@ constexpr CommandSpec kClusterSubcommands[] = {
                  "Returns the id of this node's shard.", "O(1)"),
     varying(keyless_spec("nodes", 2, kAsk, in_cluster<cluster_nodes_command>, "3.0.0",
                          "Lists the nodes of the cluster, one per line.", kPerNode)),
+    keyless_spec("recover", -2, kChange, in_cluster<cluster_recover_command>, "7.0.0",
+                 "Makes this node the primary of a shard that has lost its majority.", kPerNode,
+                 "[lost-node-id ...]"),
     varying(keyless_spec(
         "replicas", 3, kAdmin | kAsk, in_cluster<cluster_replicas_command>, "5.0.0",
         "Describes the replicas of a primary in the form of CLUSTER NODES.", "O(1)", "node-id")),

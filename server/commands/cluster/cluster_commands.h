@@ -90,6 +90,7 @@ void cluster_failover_command(Call& call);
 void failover_command(Call& call);
 void cluster_forget_command(Call& call);
 void cluster_meet_command(Call& call);
+void cluster_recover_command(Call& call);
 void cluster_replicate_command(Call& call);
 void cluster_reset_command(Call& call);
 void cluster_saveconfig_command(Call& call);

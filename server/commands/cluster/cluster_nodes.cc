@@ -109,6 +109,18 @@ void cluster_failover_command(Call& call) {
   });
 }
 
+void cluster_recover_command(Call& call) {
+  std::vector<NodeId> lost;
+  for (size_t i = 2; i < call.argc(); ++i) {
+    const Result<NodeId> id = NodeId::parse(call.args[i]);
+    if (!id.ok()) return call.reply.error("ERR Unknown node " + std::string(call.args[i]));
+    lost.push_back(*id);
+  }
+  change_membership(call, [&lost](Membership& membership, TimeMs now) {
+    return error_text(membership.recover(lost, now));
+  });
+}
+
 void cluster_reset_command(Call& call) {
   if (call.argc() > 3) return reply_bad_arguments(call);
   const bool hard = call.argc() == 3 && equals_ignoring_case(call.args[2], "hard");

@@ -13,6 +13,7 @@
 #include "server/services/health/health_board.h"
 #include "server/services/health/site_problems.h"
 #include "server/services/stats/stats.h"
+#include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/services/upkeep/snapshots.h"
 #include "server/sites/sites.h"
@@ -27,6 +28,8 @@ namespace {
 
 void add_store_facts(const ServerContext& server, HealthFacts* facts) {
   facts->disk_error = server.engine.health().message();
+  facts->disk_full = server.disk->is_full();
+  facts->has_lost_deletions = server.has_lost_deletions;
   facts->sync_failed = !server.durability.last_sync_ok();
   facts->snapshot_failed = !server.snapshots.info().last_ok;
   facts->store_full = server.evictor->is_full();
@@ -119,7 +122,8 @@ void add_quorum_facts(const ServerContext& server, const Routing& routing,
   const bool refuses = routing.primary ? is_lacking
                                        : state == Quorum::State::kMissing ||
                                              (state == Quorum::State::kAwaited && is_lacking);
-  if (refuses) {
+  facts->replica_disks_full = !routing.primary && !routing.quorum.has_room_for(acks);
+  if (refuses && facts->has_place) {
     facts->missing_quorum = routing.primary ? standing.missing : routing.quorum.missing;
     facts->strict_obstacle = routing.quorum.obstacle;
     if (facts->missing_quorum.empty()) facts->missing_quorum = "members that have caught up";
@@ -134,7 +138,8 @@ void add_member_facts(const Routing& routing, const ShardStanding& standing,
   if (!standing.reaches_primary && routing.primary) facts->unreached_primary = primary;
   // Of a primary, the quorum says it.
   if (routing.primary) facts->uncounted = reason_not_to_count(standing.vote);
-  if (standing.vote == ShardStanding::VoteState::kOldIdCounts) facts->old_id = standing.old_id.hex();
+  if (standing.vote == ShardStanding::VoteState::kOldIdCounts)
+    facts->old_id = standing.old_id.hex();
   const bool lacks_members = routing.quorum.is_strict() || !standing.missing.empty();
   if (!routing.primary && !standing.has_margin && standing.has_majority && lacks_members)
     facts->no_margin = {standing.config.members.size(), standing.missing};
@@ -161,7 +166,8 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
                       std::ranges::none_of(replication.replicas, has_caught_up),
          .is_old = node.formats < FormatLevel::kAllTypes,
          .is_witness = node.place.is_witness,
-         .zone = node.place.zone});
+         .zone = node.place.zone,
+         .has_stepped_aside = !node.primary && !node.is_complete});
   }
   for (const uint16_t owner : routing.owner) {
     if (owner < facts->members.size()) ++facts->members[owner].slots;

@@ -4,12 +4,14 @@
 #include <set>
 #include <utility>
 
+#include "server/services/health/lost_majority.h"
+
 namespace syntropy {
 namespace {
 
 bool says_it_is_down(const HealthProblem& problem) {
   return problem.kind == "shard-down" || problem.kind == "no-primary" ||
-         problem.kind == "last-copy" || problem.kind == "node-down";
+         problem.kind == "last-copy" || problem.kind == "node-down" || problem.kind == "disk-unfit";
 }
 
 HealthProblem silence_of(const NodeReport& report) {
@@ -53,6 +55,11 @@ std::vector<HealthProblem> cluster_problems(const std::vector<NodeReport>& repor
   std::erase_if(all, [&](const HealthProblem& problem) {
     return !seen.emplace(problem.kind, problem.node).second;
   });
+  for (const LostMajority& shard : find_lost_majorities(reports)) {
+    // A member that only the asker can't reach is no cause of anything.
+    const bool is_confirmed = std::ranges::all_of(shard.silent, &ClusterMember::failed);
+    if (shard.refuses_writes && is_confirmed) replace_consequences(shard, &all);
+  }
   std::ranges::stable_sort(all, {}, &HealthProblem::level);
   return all;
 }

@@ -29,12 +29,18 @@ inline bool can_be_asked(const ClusterMember& member) {
 }
 
 /// The problems that the nodes list, each once, the worst first. A member without an answer, or
-/// without a list, is a problem too.
+/// without a list, is a problem too. A lost majority is one problem (lost_majority.h).
 std::vector<HealthProblem> cluster_problems(const std::vector<NodeReport>& reports);
 
 /// Whether it is critical or a warning. A cluster is ok if none of its problems is.
 inline bool needs_attention(const HealthProblem& problem) {
   return problem.level < Severity::kNotice;
+}
+
+/// Whether writes are refused for it, though all slots may have a primary.
+inline bool refuses_writes(const HealthProblem& problem) {
+  return problem.kind == "no-quorum" || problem.kind == "not-strict" ||
+         problem.kind == "replica-disks-full";
 }
 
 /// Says when a new replica has its copy: all that its primary had at the first check.

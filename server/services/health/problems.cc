@@ -72,10 +72,11 @@ void ProblemFinder::check_disk() {
             "Check the disk. The newest writes may not be durable.");
   }
   if (facts_.disk_hangs()) {
-    add_own(Severity::kCritical, "disk-hung",
-            fmt::format("has waited {} s for its disk to write or sync", facts_.disk_wait_ms / 1000),
-            "Check the disk, and whether its volume is frozen. If a replica can take over, a "
-            "primary steps aside by itself.");
+    add_own(
+        Severity::kCritical, "disk-hung",
+        fmt::format("has waited {} s for its disk to write or sync", facts_.disk_wait_ms / 1000),
+        "Check the disk, and whether its volume is frozen. If a replica can take over, a "
+        "primary steps aside by itself.");
   }
   if (facts_.has_damaged_log) {
     add_own(Severity::kWarning, "log-damaged",
@@ -89,8 +90,19 @@ void ProblemFinder::check_disk() {
     add_own(Severity::kCritical, "snapshot-failed", "could not make its last snapshot",
             "Look for the reason in its log. Then make a new snapshot.");
   }
-  if (facts_.free_bytes &&
-      *facts_.free_bytes < std::max(kLeastFreeBytes, facts_.store_bytes / 10 * 3)) {
+  constexpr const char* kFullAdvice =
+      "Delete keys, or give the volume more space. Reads and deletions go on, and writes resume by "
+      "themselves.";
+  if (facts_.replica_disks_full) {
+    add_own(Severity::kCritical, "replica-disks-full",
+            "refuses writes that add data, because the disks of its replicas are nearly full",
+            kFullAdvice);
+  }
+  if (facts_.disk_full) {
+    add_own(Severity::kCritical, "disk-full",
+            "has a nearly full disk, so it has no room for writes that add data", kFullAdvice);
+  } else if (facts_.free_bytes &&
+             *facts_.free_bytes < std::max(kLeastFreeBytes, facts_.store_bytes / 10 * 3)) {
     add_own(Severity::kWarning, "disk-low",
             fmt::format("has only {} MiB of free disk space", *facts_.free_bytes >> 20),
             "Free some space. Compaction needs room for new files.");
@@ -171,9 +183,10 @@ void ProblemFinder::check_majority() {
     add(Severity::kCritical, "not-counted", facts_.address,
         fmt::format("{} has a new id, and its old id {} still counts in the majority",
                     facts_.address, facts_.old_id),
-        fmt::format("Stop no other member yet. With seeds, the old id is forgotten when all members "
-                    "are up and have their copies. Otherwise run 'syntropy cluster remove {}'.",
-                    facts_.old_id));
+        fmt::format(
+            "Stop no other member yet. With seeds, the old id is forgotten when all members "
+            "are up and have their copies. Otherwise run 'syntropy cluster remove {}'.",
+            facts_.old_id));
   } else if (!facts_.uncounted.empty() && !facts_.copying && facts_.unreached_primary.empty()) {
     add_own(Severity::kCritical, "not-counted",
             "doesn't count in the majority yet, because it " + facts_.uncounted,
@@ -236,6 +249,12 @@ void ProblemFinder::check_replication() {
                 facts_.set_aside_entries, facts_.set_aside_transactions, facts_.set_aside_percent),
             "Review the writes that are set aside. 'syntropy set-aside' shows, replays and drops "
             "them.");
+  }
+  if (facts_.has_lost_deletions) {
+    add_own(Severity::kWarning, "site-keys-returned",
+            "has lost deletions under an older version, so deleted keys may have returned",
+            "Delete those keys again. This warning ends with the first restart after the site has "
+            "compared with all peers.");
   }
   if (facts_.repaired_rows != 0) {
     add_own(Severity::kNotice, "rows-repaired",
@@ -339,6 +358,14 @@ void ProblemFinder::check_shard(const Shard& shard) {
                       facts_.covered
                           ? ""
                           : " Until then all keys are refused ('cluster-require-full-coverage')."));
+      continue;
+    }
+    if (member->has_stepped_aside && owner.slots != 0) {
+      add(Severity::kCritical, "disk-unfit", node,
+          node + " has stepped aside because its disk hung, failed or lost data, and is silent now",
+          fmt::format("Check the disk of {}, and whether its volume is frozen. The node catches up "
+                      "by itself when its disk works.",
+                      node));
       continue;
     }
     const bool last = up == 1 && owner.slots != 0;

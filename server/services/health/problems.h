@@ -43,17 +43,21 @@ struct HealthFacts {
     bool is_behind = false;  // a replica of this node that isn't connected, or hasn't caught up
     bool is_old = false;     // it can't read all rows that this node writes
     bool is_witness = false;
-    std::string zone = {};  // empty: it has none
+    std::string zone = {};           // empty: it has none
+    bool has_stepped_aside = false;  // it last said that it is a primary that waits to be replaced
   };
   struct Replica {
     std::string address;
     uint64_t proof_age_s = 0;  // since it was proven equal
   };
 
-  std::string address;     // empty unless this node is in a cluster and knows it
-  std::string disk_error;  // not empty: writes are refused
-  uint64_t disk_wait_ms = 0;  // DiskActivity::waiting_ms
-  bool has_damaged_log = false;  // this start has dropped commits that may have been synced
+  std::string address;              // empty unless this node is in a cluster and knows it
+  std::string disk_error;           // not empty: writes are refused
+  uint64_t disk_wait_ms = 0;        // DiskActivity::waiting_ms
+  bool has_damaged_log = false;     // this start has dropped commits that may have been synced
+  bool disk_full = false;           // its reserve is reached (disk_reserve.h)
+  bool replica_disks_full = false;  // too few of its replicas have room for a write that adds data
+  bool has_lost_deletions = false;  // of a site, under an older version
   bool sync_failed = false;
   bool snapshot_failed = false;
   bool write_stalled = false;
@@ -111,8 +115,9 @@ struct HealthFacts {
   /// /readyz: a write through this node can commit, and the next member of its shard may be stopped.
   /// If not, find_problems() has a critical problem.
   bool ready() const {
-    const bool commits = serving() && disk_error.empty() && unreached_primary.empty() &&
-                         missing_quorum.empty() && strict_obstacle.empty();
+    const bool commits = serving() && disk_error.empty() && !disk_hangs() &&
+                         unreached_primary.empty() && missing_quorum.empty() &&
+                         strict_obstacle.empty();
     return commits && !copying && uncounted.empty() && old_id.empty();
   }
 };

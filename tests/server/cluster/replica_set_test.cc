@@ -340,5 +340,134 @@ TEST_F(SeededNodes, NodesWithEachOthersAddressesNeedNoSeeds) {
   start_all();
 }
 
+class NamedNodes : public SeededNodes {
+ protected:
+  NamedNodes() { settings_.dns = &dns_; }
+  MemoryDns dns_{network_};
+};
+
+TEST_F(NamedNodes, ASetRestartsAndFailsOverWhileDnsHangs) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  dns_.set_state(MemoryDns::State::kHangs);
+  for (const auto& one : nodes_) one->lose_power();
+  node(1).start();
+  node(2).start();
+  const auto has_leader = [&] { return admits(node(1)) || admits(node(2)); };
+  ASSERT_TRUE(run_until(has_leader, 5 * settings_.node_timeout));
+  EXPECT_EQ(set_nx(*await_heir(1, 2), key_), Reply::kPresent);
+}
+
+// What `syntropy cluster recover` asks of the survivor that it has chosen.
+class LostMajorityScene : public SeededNodes {
+ protected:
+  Status recover(size_t heir, const std::vector<NodeId>& lost) {
+    Status done = node(heir).membership().recover(lost, node(heir).now());
+    node(heir).cluster().obey_membership();
+    return done;
+  }
+  void expect_writes_at(size_t heir) {
+    ASSERT_TRUE(run_until([&] { return admits(node(heir)); }, 3 * settings_.node_timeout));
+    EXPECT_TRUE(node(heir).membership().group().is_strict());
+    EXPECT_EQ(set_nx(node(heir), "after"), Reply::kAbsent);
+  }
+};
+
+TEST_F(LostMajorityScene, NoMemberIsGivenUpThatIsStillHeard) {
+  form_set();
+  EXPECT_FALSE(recover(0, {}).ok());
+  EXPECT_FALSE(recover(1, {node(0).id(), node(2).id()}).ok());
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+}
+
+TEST_F(LostMajorityScene, ASalvagedSurvivorHandsOverWhatTheSoundOneLacks) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+  run(1000);
+  node(2).kill();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  node(1).kill();
+  node(1).lose_rows(1001, 2000, nullptr, false);
+  node(1).start();
+  node(2).start();
+  run(10'000);
+  ASSERT_FALSE(admits(node(1)) || admits(node(2)));
+  ASSERT_TRUE(recover(2, {node(0).id()}).ok());
+  expect_writes_at(2);
+  EXPECT_EQ(get(node(2), key_), Reply::kPresent);
+  EXPECT_TRUE(has_row(node(1), other_key_));
+}
+
+// What /readyz goes by.
+class Readiness : public SeededNodes {
+ protected:
+  ShardStanding standing(size_t index) { return *node(index).cluster().standing(); }
+  bool is_ready(size_t index) {
+    const auto standing = node(index).cluster().standing();
+    return standing != nullptr && standing->is_ready();
+  }
+  bool await_ready(size_t index) {
+    return run_until([&] { return is_ready(index); }, kFailoverMs);
+  }
+  bool stay_ready(size_t a, size_t b, TimeMs ms) {
+    return !run_until([&] { return !is_ready(a) || !is_ready(b); }, ms);
+  }
+};
+
+TEST_F(Readiness, TheNextDiskMayBeEmptiedOnceAMemberIsReady) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  for (const size_t index : {1, 2, 0}) {
+    const NodeId old_id = node(index).id();
+    lose_disk(index);
+    ASSERT_TRUE(await_ready(index));
+    EXPECT_FALSE(node(index).membership().group().state().config.contains(old_id));
+    EXPECT_FALSE(node(index).membership().group().state().recovering);
+    EXPECT_TRUE(has_row(node(index), key_));
+  }
+}
+
+TEST_F(Readiness, TheSurvivorsStayReadyThroughAFailover) {
+  form_set();
+  ASSERT_TRUE(standing(0).has_margin);
+  cut_off(0);
+  EXPECT_TRUE(stay_ready(1, 2, 10'000));
+  EXPECT_FALSE(is_ready(0));
+  EXPECT_FALSE(standing(await_heir(1, 2)->index()).has_margin);
+}
+
+TEST_F(Readiness, TheOthersStayReadyWhileAMemberIsReplaced) {
+  form_set();
+  lose_disk(2);
+  EXPECT_TRUE(stay_ready(0, 1, 15'000));
+  EXPECT_TRUE(is_ready(2));
+}
+
+TEST_F(Readiness, AMemberThatCannotReachThePrimaryIsNotReady) {
+  form_set();
+  cut(0, 1);
+  EXPECT_TRUE(stay_ready(0, 2, 3 * settings_.node_timeout));
+  EXPECT_FALSE(standing(1).reaches_primary);
+  EXPECT_NE(node(1).cluster().replication().primary.state,
+            ReplicationStatus::Link::State::kConnected);
+  heal(1);
+  EXPECT_TRUE(await_ready(1));
+}
+
+TEST_F(Readiness, ARestartedMemberIsReadyOnlyWhenItHasCaughtUp) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  node(1).kill();
+  run(3000);
+  const std::vector<std::string> keys = keys_in(SlotRanges::all(), 2000);
+  for (const std::string& key : keys) ASSERT_TRUE(put(node(0), key).ok());
+  node(1).start();
+  ASSERT_TRUE(await_ready(1));
+  node(0).kill();
+  ASSERT_EQ(await_heir(1, 1), &node(1));
+  EXPECT_TRUE(has_row(node(1), keys.back()));
+}
+
 }  // namespace
 }  // namespace syntropy::testing

@@ -36,6 +36,7 @@ function serving(cluster) {
     cluster,
     'shard-down',
     'no-primary',
+    'no-quorum',
     'slots-unassigned',
     'cut-off',
     'loading',
@@ -51,6 +52,9 @@ function serving(cluster) {
   const refusal = problemOf(
     cluster,
     'disk-failed',
+    'disk-hung',
+    'disk-full',
+    'replica-disks-full',
     'store-full',
     'too-few-replicas',
     'no-quorum',

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "server/services/health/lost_majority.h"
+
 namespace syntropy {
 namespace {
 
@@ -70,6 +72,72 @@ TEST(CopyWatch, ACopyIsCompleteWithAllThatThePrimaryHadAtFirst) {
   EXPECT_EQ(check(200, "master_link_status:down\nmaster_sync_rows:5"), StatusCode::kUnavailable);
   EXPECT_EQ(check(300, "master_link_status:up\nslave_repl_offset:99"), StatusCode::kIncomplete);
   EXPECT_EQ(check(400, "master_link_status:up\nslave_repl_offset:100"), StatusCode::kOk);
+}
+
+// A strict set of the nodes a, b and c, whose primary is a.
+class LostMajorityTest : public ::testing::Test {
+ protected:
+  LostMajorityTest() {
+    for (const char letter : {'a', 'b', 'c'}) {
+      NodeReport& report = reports_.emplace_back(answer_of({letter}, ""));
+      report.member.id = std::string(40, letter);
+      report.member.failed = true;
+      if (letter != 'a') report.member.primary = std::string(40, 'a');
+    }
+    reports_[0].member.slots = SlotRanges::all();
+  }
+  void answer(size_t index, uint64_t offset, const InfoFields& more = {}) {
+    NodeReport& report = reports_[index];
+    report.member.failed = false;
+    report.info = more;
+    report.info.merge(parse_info(
+        "replica_set:shop\nshard_consistency:strict\nshard_id:s\nshard_config_term:1\n"
+        "shard_log_term:1\nshard_log_whole:1\nproblems:0\nshard_log_offset:" +
+        std::to_string(offset) + "\nshard_node_id:" + report.member.id + "\nshard_voters:" +
+        std::string(40, 'a') + " " + std::string(40, 'b') + " " + std::string(40, 'c')));
+  }
+  // The host of the most complete survivor; empty if a majority is sound.
+  std::string heir() const {
+    const std::vector<LostMajority> found = find_lost_majorities(reports_);
+    return found.empty() ? "" : found.front().survivors.front().node.host;
+  }
+
+  std::vector<NodeReport> reports_;
+};
+
+TEST_F(LostMajorityTest, OnlyMembersThatAnswerAndAreNotRecoveringMakeAMajority) {
+  answer(1, 10);
+  EXPECT_EQ(heir(), "b");
+  answer(2, 20);
+  EXPECT_EQ(heir(), "");
+  answer(2, 20, {{"shard_recovering", "1"}});
+  EXPECT_EQ(heir(), "c");
+  answer(2, 20, {{"shard_node_id", std::string(40, 'd')}});
+  EXPECT_EQ(heir(), "b");
+}
+
+TEST_F(LostMajorityTest, AWitnessMakesNoMajorityWithAReplicaThatIsBehind) {
+  answer(1, 10);
+  answer(2, 10, {{"replica_set_witness", "1"}});
+  EXPECT_EQ(heir(), "");
+  answer(2, 11, {{"replica_set_witness", "1"}});
+  EXPECT_EQ(heir(), "b");
+}
+
+TEST_F(LostMajorityTest, KeysDecideAfterASalvage) {
+  answer(1, 10, {{"db0", "keys=5,expires=0"}});
+  answer(2, 0, {{"shard_recovering", "1"}, {"shard_log_whole", "0"}, {"db3", "keys=9,expires=0"}});
+  EXPECT_EQ(heir(), "c");
+}
+
+TEST_F(LostMajorityTest, TheCauseTakesThePlaceOfItsConsequences) {
+  answer(1, 10,
+         parse_info("problems:3\nproblem0:level=critical,kind=cut-off,node=b:1\n"
+                    "problem1:level=critical,kind=no-primary,node=a:1\n"
+                    "problem2:level=warning,kind=disk-low,node=b:1"));
+  EXPECT_EQ(merged_kinds(reports_), "no-quorum@a:1 disk-low@b:1 ");
+  reports_[2].member.failed = false;  // only the asker can't reach it
+  EXPECT_EQ(merged_kinds(reports_), "cut-off@b:1 no-primary@a:1 disk-low@b:1 unreachable@c:1 ");
 }
 
 }  // namespace

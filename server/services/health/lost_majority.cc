@@ -1,0 +1,208 @@
+#include "server/services/health/lost_majority.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <sstream>
+#include <tuple>
+
+namespace syntropy {
+namespace {
+
+using Reports = std::vector<const NodeReport*>;
+
+constexpr size_t kShortIdDigits = 8;
+
+uint64_t unsigned_field(const InfoFields& info, std::string_view name) {
+  return static_cast<uint64_t>(field_number(info, name));
+}
+
+// A node with an empty disk may answer at a member's address before the others have noticed.
+bool answers_itself(const NodeReport& report) {
+  const std::string id = field_text(report.info, "shard_node_id");
+  return !report.info.empty() && (id.empty() || id == report.member.id);
+}
+
+Survivor survivor_of(const NodeReport& report) {
+  const InfoFields& info = report.info;
+  Survivor survivor{report.member, field_number(info, "replica_set_witness") != 0,
+                    field_number(info, "shard_recovering") != 0};
+  if (info.contains("shard_log_offset")) {
+    survivor.log = {unsigned_field(info, "shard_log_term"),
+                    unsigned_field(info, "shard_log_offset"),
+                    field_number(info, "shard_log_whole") != 0};
+  }
+  for (const auto& [name, value] : info) {
+    if (name.starts_with("db")) survivor.keys += unsigned_field(parse_info_parts(value), "keys");
+  }
+  return survivor;
+}
+
+// The newest one that a node of the shard has stored.
+ShardConfig newest_config(const Reports& shard) {
+  ShardConfig newest;
+  for (const NodeReport* report : shard) {
+    const auto ids = [report](std::string_view field) {
+      std::vector<NodeId> nodes;
+      std::istringstream words(field_text(report->info, field));
+      for (std::string word; words >> word;) {
+        if (const Result<NodeId> id = NodeId::parse(word); id.ok()) nodes.push_back(*id);
+      }
+      std::ranges::sort(nodes);
+      return nodes;
+    };
+    const ConfigStamp stamp{unsigned_field(report->info, "shard_config_term"),
+                            unsigned_field(report->info, "shard_config_version")};
+    if (stamp > newest.stamp) newest = {stamp, ids("shard_voters"), ids("shard_former_voters")};
+  }
+  return newest;
+}
+
+bool has_sound_majority(const ShardConfig& config, const std::map<std::string, Survivor>& living,
+                        bool is_strict) {
+  return std::ranges::any_of(living, [&](const auto& entry) {
+    const Survivor& heir = entry.second;
+    return !heir.is_witness && config.has_majority([&](const NodeId& id) {
+      const auto voter = living.find(id.hex());
+      if (voter == living.end() || voter->second.is_recovering) return false;
+      // A primary's offset may be older than its witness's mark, as the nodes answer at different times.
+      const bool is_ahead = is_strict && voter->second.is_witness && !heir.node.is_primary() &&
+                            voter->second.log > heir.log;
+      return !heir.is_recovering && !is_ahead;
+    });
+  });
+}
+
+// A salvaged store has no log that could be compared. Then the number of keys decides.
+void sort_by_completeness(std::vector<Survivor>* survivors) {
+  const bool compares_logs = std::ranges::all_of(*survivors, [](const Survivor& survivor) {
+    return !survivor.has_data() || (survivor.log && survivor.log->is_whole);
+  });
+  std::ranges::stable_sort(*survivors, std::greater(), [compares_logs](const Survivor& survivor) {
+    return std::tuple(survivor.has_data(), compares_logs ? 0 : survivor.keys, survivor.log,
+                      survivor.node.is_primary(), !survivor.is_recovering);
+  });
+}
+
+bool takes_writes(const NodeReport& report) {
+  const std::vector<HealthProblem> problems = problems_of_node(report.info, {});
+  return !report.member.slots.empty() && field_text(report.info, "shard_consistency") == "merge" &&
+         std::ranges::count(problems, "no-quorum", &HealthProblem::kind) == 0;
+}
+
+void add_names(const ClusterMember& member, std::set<std::string>* names) {
+  names->insert({member.address(), member.id, member.id.substr(0, kShortIdDigits)});
+}
+
+// `shard` has the reports that name its id.
+std::optional<LostMajority> judge_shard(const Reports& shard, const std::vector<NodeReport>& all) {
+  const ShardConfig config = newest_config(shard);
+  // A node with an empty folder is a shard of its own until it has been given a place.
+  const auto has_place = [](const NodeReport* report) {
+    return !report->member.primary.empty() || !report->member.slots.empty();
+  };
+  if (config.empty() || std::ranges::none_of(shard, has_place)) return std::nullopt;
+  LostMajority lost{.members = config.nodes().size()};
+  std::map<std::string, Survivor> living;  // by id
+  for (const NodeReport* report : shard) living.emplace(report->member.id, survivor_of(*report));
+  for (const NodeId& id : config.nodes()) {
+    const auto report = std::ranges::find(all, id.hex(), [](const auto& r) { return r.member.id; });
+    if (report == all.end()) {
+      lost.silent.emplace_back().id = id.hex();
+      lost.silent.back().failed = true;
+    } else if (answers_itself(*report)) {
+      living.emplace(id.hex(), survivor_of(*report)).first->second.is_member = true;
+    } else {
+      lost.silent.push_back(report->member);
+      const auto is_at_its_address = [&report](const NodeReport& other) {
+        return !other.info.empty() && other.member.address() == report->member.address();
+      };
+      if (std::ranges::any_of(all, is_at_its_address)) lost.silent.back().port = 0;
+    }
+  }
+  const bool merges = std::ranges::all_of(shard, [](const NodeReport* report) {
+    return field_text(report->info, "shard_consistency") == "merge";
+  });
+  if (has_sound_majority(config, living, !merges)) return std::nullopt;
+
+  for (const auto& [id, survivor] : living) lost.survivors.push_back(survivor);
+  sort_by_completeness(&lost.survivors);
+  const bool is_set = shard.front()->info.contains("replica_set");
+  for (const NodeReport& report : all) {
+    const ClusterMember& member = report.member;
+    const bool belongs = is_set || living.contains(member.id) ||
+                         std::ranges::count(lost.silent, member.id, &ClusterMember::id) != 0;
+    if (belongs) add_names(member, &lost.nodes);
+    if (belongs && !member.slots.empty()) lost.primary = name_of_member(member);
+  }
+  lost.name = is_set ? "the replica set"
+                     : "the shard of " +
+                           (lost.primary.empty() ? shard.front()->member.address() : lost.primary);
+  // In a cluster that merges, the other primaries elect, and the members needn't.
+  const bool is_led = std::ranges::any_of(shard, [](const auto* r) { return takes_writes(*r); });
+  const bool has_primary =
+      std::ranges::any_of(shard, [](const auto* r) { return !r->member.slots.empty(); });
+  lost.refuses_writes = !merges || (!is_led && (is_set || has_primary));
+  return lost;
+}
+
+std::string cause_of(const LostMajority& shard) {
+  std::string cause;
+  const auto add = [&cause](const std::string& part) {
+    cause += (cause.empty() ? "" : "; ") + part;
+  };
+  for (const ClusterMember& member : shard.silent) {
+    add(name_of_member(member) + (member.port == 0 ? " is gone" : " doesn't answer"));
+  }
+  for (const Survivor& survivor : shard.survivors) {
+    if (survivor.is_recovering && survivor.is_member)
+      add(survivor.node.address() + " may lack writes");
+    if (survivor.is_witness && shard.has_data() && survivor.log > shard.survivors.front().log)
+      add("the witness knows of writes that " + shard.survivors.front().node.address() + " lacks");
+  }
+  return cause.empty() ? "its members have not caught up" : cause;
+}
+
+}  // namespace
+
+std::vector<LostMajority> find_lost_majorities(const std::vector<NodeReport>& reports) {
+  std::map<std::string, Reports> shards;  // by id
+  for (const NodeReport& report : reports) {
+    if (answers_itself(report) && report.info.contains("shard_id"))
+      shards[field_text(report.info, "shard_id")].push_back(&report);
+  }
+  std::vector<LostMajority> found;
+  for (const auto& [id, shard] : shards) {
+    if (std::optional<LostMajority> lost = judge_shard(shard, reports))
+      found.push_back(std::move(*lost));
+  }
+  return found;
+}
+
+std::string name_of_member(const ClusterMember& member) {
+  return member.port != 0 ? member.address() : "node " + member.id.substr(0, kShortIdDigits);
+}
+
+void replace_consequences(const LostMajority& shard, std::vector<HealthProblem>* problems) {
+  constexpr std::string_view kInShard[] = {
+      "disk-unfit", "incomplete-copy", "last-copy",     "no-margin",  "no-primary", "no-quorum",
+      "node-down",  "not-counted",     "not-following", "not-formed", "proof-old",  "unreachable"};
+  // The silent members may be seeds, and the other primaries may need their votes.
+  constexpr std::string_view kAnywhere[] = {"cut-off", "seed-unreachable"};
+  std::erase_if(*problems, [&](const HealthProblem& problem) {
+    const bool is_in_shard = shard.nodes.contains(problem.node);
+    return (is_in_shard && std::ranges::count(kInShard, problem.kind) != 0) ||
+           ((is_in_shard || !shard.silent.empty()) &&
+            std::ranges::count(kAnywhere, problem.kind) != 0);
+  });
+  problems->insert(
+      problems->begin(),
+      {Severity::kCritical, "no-quorum", shard.primary,
+       fmt::format("T{} has no majority of its {} members, so it takes no writes: {}",
+                   shard.name.substr(1), shard.members, cause_of(shard)),
+       "Start the missing members with their folders. If those are lost for good, run 'syntropy "
+       "cluster recover'."});
+}
+
+}  // namespace syntropy

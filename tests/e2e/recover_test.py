@@ -1,0 +1,140 @@
+#!/usr/bin/env python3
+"""`syntropy cluster recover` is the way back after a majority is lost."""
+
+import subprocess
+
+from harness.case import E2ETest, main, wait_until
+from harness.cli import CLI, cli, fill
+from harness.cluster import SETTLE_TIMEOUT_S
+from harness.replica_set import wait_formed
+
+OK = ("+", b"OK")
+KEYS = 200
+QUICK = ("--cluster-node-timeout", 500, "--cluster-write-acks-timeout", 500)
+
+
+class Recover(E2ETest):
+    def start_set(self, has_witness=False):
+        members = self.new_set(*QUICK)
+        if has_witness:
+            members.nodes[2].server.args += ["--replica-set-witness", "yes"]
+        primary = members.start().primary()
+        fill(self.connect(primary.server), KEYS)
+        self.await_copies(members.nodes[:3 - has_witness], KEYS)
+        return members
+
+    def await_copies(self, nodes, keys):
+        for node in nodes:
+            wait_until(lambda node=node: f"keys={keys}," in node.text("INFO", "keyspace"),
+                       SETTLE_TIMEOUT_S, "it has the keys")
+
+    def await_advice(self, node):
+        """Until the cause is the one problem that both kinds of status print."""
+        for command in (("cluster", "status"), ("status",)):
+            def names_the_cause(command=command):
+                code, text, _ = cli(*command, "-p", node.port)
+                self.assertNotIn("merge", text)
+                lines = [line for line in text.splitlines()
+                         if line.startswith(("PROBLEM", "WARNING")) and "free disk" not in line]
+                return code == 1 and len(lines) == 1 and "has no majority" in lines[0]
+            wait_until(names_the_cause, SETTLE_TIMEOUT_S, f"{command} names the cause")
+        self.assertIn("'syntropy cluster recover'", cli("cluster", "status", "-p", node.port)[1])
+
+    def recover(self, entry, heir):
+        self.await_advice(entry)
+        code, text, error = cli("cluster", "recover", "-p", entry.port, "--yes")
+        self.assertEqual(code, 0, error)
+        self.assertRegex(text, f"go on with [^ ]*:{heir.port} as the primary")
+        return text
+
+    def assert_whole_again(self, members, keys):
+        for node in members.nodes:
+            if node.server.process is None:
+                node.server.renew()
+        wait_formed(members.nodes)
+        primary = members.primary()
+        wait_until(lambda: primary.call("DBSIZE") == (":", str(keys).encode()), SETTLE_TIMEOUT_S,
+                   "it has the keys")
+        self.assertEqual(primary.call("SET", "after", "v"), OK)
+        self.assertEqual(primary.fields("INFO", "replication")["shard_consistency"], "strict")
+
+    def test_it_refuses_while_a_majority_is_sound(self):
+        members = self.start_set()
+        members.replicas()[0].kill()
+        primary = members.primary()
+        code, _, error = cli("cluster", "recover", "-p", primary.port, "--yes")
+        self.assertEqual(code, 2)
+        self.assertIn("a majority of the members is sound", error)
+        self.assert_error(primary, ("CLUSTER", "RECOVER"), "ERR a majority")
+
+    def test_a_replica_goes_on_alone_but_only_when_confirmed(self):
+        members = self.start_set()
+        primary, (heir, other) = members.primary(), members.replicas()
+        primary.kill()
+        other.kill()
+        self.await_advice(heir)
+        asked = subprocess.run([CLI, "cluster", "recover", "-p", str(heir.port)], input="",
+                               capture_output=True, text=True, check=False)
+        self.assertIn("writes that no survivor has are lost", asked.stdout)
+        self.assertIn("pass --yes", asked.stderr)
+        self.assertFalse(heir.is_primary())
+        self.assertIn("back to three members", self.recover(heir, heir))
+        self.assertEqual(heir.call("SET", "alone", "v"), OK)
+        self.assert_whole_again(members, KEYS + 1)
+
+    def test_the_lost_members_are_back_with_empty_folders(self):
+        for is_primary_lost in (True, False):
+            members = self.start_set()
+            heir = members.replicas()[0] if is_primary_lost else members.primary()
+            lost = [node for node in members.nodes if node is not heir]
+            for node in lost:
+                node.kill()
+            for node in lost:
+                node.server.renew()
+            self.recover(lost[0], heir)
+            self.assert_whole_again(members, KEYS)
+            for node in members.nodes:
+                node.kill()
+
+    def test_a_witness_knows_of_writes_that_the_replica_lacks(self):
+        members = self.start_set(has_witness=True)
+        primary, witness = members.primary(), members.nodes[2]
+        replica, = set(members.nodes) - {primary, witness}
+        replica.kill()
+        wait_until(lambda: primary.call("SET", "one copy", "v") == OK, SETTLE_TIMEOUT_S, "it writes")
+        primary.kill()
+        replica.start()
+        self.assertIn("the witness knows of later writes", self.recover(witness, replica))
+        self.assertEqual(replica.call("SET", "one copy", "again"), OK)
+        self.assert_whole_again(members, KEYS + 1)
+
+    def test_the_witness_and_the_primary_are_back_with_empty_folders(self):
+        members = self.start_set(has_witness=True)
+        lost = [members.primary(), members.nodes[2]]
+        replica, = set(members.nodes) - set(lost)
+        for node in lost:
+            node.kill()
+        for node in lost:
+            node.server.renew()
+        self.recover(replica, replica)
+        self.assert_whole_again(members, KEYS)
+
+    def test_a_shard_of_a_strict_cluster(self):
+        cluster = self.new_set(*QUICK, "--cluster-consistency", "strict", count=6, shards=2).start()
+        owner = next(node for node in cluster.nodes if node.call("SET", "b", "v") == OK
+                     and node.is_primary() and "db0" in node.text("INFO", "keyspace"))
+        heir, other = [node for node in cluster.nodes
+                       if node.nodes()[node.id()]["primary"] == owner.id()]
+        self.await_copies([heir], 1)
+        owner.kill()
+        other.kill()
+        entry = next(node for node in cluster.nodes if node not in (owner, heir, other))
+        self.recover(entry, heir)
+        wait_until(lambda: heir.call("GET", "b") == ("$", b"v"), SETTLE_TIMEOUT_S, "it serves")
+        owner.server.renew()
+        other.server.renew()
+        wait_formed(cluster.nodes, shards=2)
+
+
+if __name__ == "__main__":
+    main()
