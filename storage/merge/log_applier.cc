@@ -376,7 +376,12 @@ Status LogApplier::restamp(std::span<const PurgedRow> rows, HlcStamp floor) {
     }
     return Status();
   };
-  if (done.ok()) done = finish_spools();
+  // The elements of a spool keep its version. They would stay below the floor, or lose to rewritten rows.
+  const auto has_spool = [this](const PurgedRow& row) {
+    const Result<RowKeyView> key = decode_row_key(row.row_key);
+    return key.ok() && keyspace_.spools().is_locked(key->key, /*for_writing=*/false);
+  };
+  if (done.ok() && std::ranges::any_of(rows, has_spool)) done = finish_spools();
   if (done.ok()) done = commit(std::nullopt, restamp_some);
   while (done.ok() && !rows.empty()) done = commit(std::nullopt, restamp_some);
   return done;
@@ -413,8 +418,7 @@ Status LogApplier::hold(uint64_t generation) {
   if (!log().writer()) return Status::unavailable("this node follows another one");
   log().fence(generation);
   log().set_only_judged(true);
-  const Status committed = tick.commit();  // releases the lock
-  return committed.ok() ? finish_spools() : committed;
+  return tick.commit();
 }
 
 Status LogApplier::finish_spools() {
@@ -476,12 +480,15 @@ Status LogApplier::follow(const History& history, uint64_t offset,
                           std::span<const std::string> discards, std::string_view records,
                           const PrimarySpools& spools) {
   const LogPosition own = log().position();
-  const bool keeps_log = offset == own.offset && !history.empty() && !own.history.empty();
+  const bool shares_log = !history.empty() && !own.history.empty();
+  const bool keeps_log = shares_log && offset == own.offset;
+  const bool keeps_writer = keeps_log && history.back().id == own.history.back().id;
   // Finishing a spool here takes long, and this node acknowledges nothing meanwhile. So it leaves the
-  // spool to a primary that is sure to end it: one that has written it, or says that it holds it.
+  // spool to a primary that is sure to end it: one that has written it, or says that it holds it. A primary
+  // without a common log may have been promoted during its copy, with a part of that spool.
   const auto is_left_to_primary = [&](SpoolId id) {
-    if (spools.is_strict || !keeps_log) return spools.is_strict;
-    return history.back().id == own.history.back().id || std::ranges::count(spools.ids, id) != 0;
+    const bool is_named = shares_log && std::ranges::count(spools.ids, id) != 0;
+    return keeps_writer || spools.is_strict || is_named;
   };
   if (!std::ranges::all_of(keyspace_.spools().pending_ids(), is_left_to_primary)) {
     const Status owes = owe_spools();

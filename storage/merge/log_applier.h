@@ -117,7 +117,8 @@ class LogApplier {
   /// that are another node's, who has them. Errors as purge().
   Status remove(std::span<const PurgedRow> rows);
   /// Writes those of the rows that are alive anew, with versions above `floor` (RowPurger::restamp_row()),
-  /// and has the clock follow that. A large collection takes several commits. Errors as purge().
+  /// and has the clock follow that. A large collection takes several commits. If one has a pending spool,
+  /// all spools are applied first. Errors as purge().
   /// A linked site writes nothing. kInvalidArgument there: a flush at `floor` would kill such a row.
   Status restamp(std::span<const PurgedRow> rows, HlcStamp floor);
   /// No tick changes rows from here on, until resume_writes() or a change of roles. Returns where
@@ -128,7 +129,7 @@ class LogApplier {
   /// ReplicationLog::fence().
   void fence(uint64_t generation);
   /// The same, and until release() or a change of roles ReplicationLog::set_only_judged(): what
-  /// `generation` forbids is written by nobody. Applies all pending spools.
+  /// `generation` forbids is written by nobody. Only the pending spools go on.
   /// kUnavailable when this node isn't the writer.
   Status hold(uint64_t generation);
   void release();

@@ -186,6 +186,7 @@ void SlotExport::interrupted(TimeMs now) {
 void SlotExport::begin_round(TimeMs at) {
   ++round_;
   step_rows_ = 0;
+  round_has_spool_ = rows_.has_pending_spool(slots_);
   round_at_ = round_began_ = at;
   asker_.emplace(round_, ComparisonAsker::Purpose::kMove, rows_.questions(RowFlow::kPush, slots_),
                  StoreMarks(), 0, options_.stream);
@@ -225,6 +226,8 @@ void SlotExport::end_round(TimeMs now) {
   if (stage_ == Stage::kFinishing) {
     // The round that moved rows doesn't tell what has become of them.
     if (step_rows_ != 0) return begin_round(now);
+    // A spool writes its rows in the background, also during the pause. None begins then.
+    if (round_has_spool_) return begin_round(now + options_.short_ms);
     stage_ = Stage::kConfirming;
     control_at_ = now;
     return;

@@ -140,6 +140,8 @@ class RowSessions {
   virtual HlcStamp purged_for_sure() const = 0;
   /// StoreMarks::spools, as of now.
   virtual std::vector<uint64_t> spools() const { return {}; }
+  /// Whether a pending spool has yet to write rows of these slots.
+  virtual bool has_pending_spool(const SlotRanges&) const { return false; }
   /// Keyspace::latest_stamp().
   virtual HlcStamp latest_stamp() const = 0;
   /// Whether all nodes of the shard read that level.

@@ -12,6 +12,7 @@
 #include "server/cluster/replication/copy/unit_copy.h"
 #include "server/cluster/replication/hand_over/rollback_exchange.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
+#include "storage/base/slot.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/log_record.h"
 #include "storage/row/counter.h"
@@ -434,6 +435,11 @@ SlotRanges TreeSessions::foreign() const {
 }
 
 std::vector<uint64_t> TreeSessions::spools() const { return keyspace_.spools().ids(); }
+
+bool TreeSessions::has_pending_spool(const SlotRanges& slots) const {
+  const auto is_in_slots = [&](const std::string& key) { return slots.contains(slot_of(key)); };
+  return std::ranges::any_of(keyspace_.spools().pending_keys(), is_in_slots);
+}
 
 HlcStamp TreeSessions::purged_for_sure() const {
   const LogPosition position = keyspace_.replication_log()->position();

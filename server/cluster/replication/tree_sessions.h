@@ -39,6 +39,7 @@ class TreeSessions final : public RowSessions {
                                                const std::vector<std::string>& discards) override;
   HlcStamp purged_for_sure() const override;
   std::vector<uint64_t> spools() const override;
+  bool has_pending_spool(const SlotRanges& slots) const override;
   HlcStamp latest_stamp() const override { return keyspace_.latest_stamp(); }
   bool allows(FormatLevel level) const override { return keyspace_.formats().allows(level); }
   /// RowTrees::occupied_slots(), of the rows that sessions see. Any thread.

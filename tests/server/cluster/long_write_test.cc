@@ -162,6 +162,9 @@ TEST_F(LongWriteTest, CopiedReplicaFinishesItWithoutTheOldPrimary) {
 TEST_F(LongWriteTest, OldPrimaryLeavesASpoolToTheNewOneThatHoldsIt) {
   spool();
   await_replica();
+  // The old primary has one more step in its log.
+  ASSERT_TRUE(*SpoolApplier(primary().keyspace()).step());
+  ASSERT_TRUE(primary().engine().sync().ok());
   primary().kill();
   await_promotion();
   primary().start();
@@ -216,8 +219,31 @@ TEST_F(LongWriteTest, NothingIsPurgedOnAProofFromBeforeItsLastRows) {
 TEST_F(LongWriteTest, SlotsMoveWithTheWholeValue) {
   spool();
   primary().cluster().mover().start(slots_, node(1).id());
+  EXPECT_FALSE(run_until([&] { return node(1).serves(0); }, 3000));
+  finish(primary());
   ASSERT_TRUE(run_until([&] { return node(1).serves(0); }, kLongMs));
   EXPECT_EQ(members_at(node(1), key_).size(), kMembers);
+}
+
+TEST_F(LongWriteTest, OtherSlotsMoveWhileItIsPending) {
+  spool();
+  primary().cluster().mover().start({{100, 199}}, node(1).id());
+  ASSERT_TRUE(run_until([&] { return node(1).serves(100); }, kLongMs));
+  EXPECT_EQ(pending(primary()), 1U);
+}
+
+TEST_F(LongWriteTest, RemovalHoldsWhenItsSlotMovesToAFlushedShard) {
+  spool();
+  finish(primary());
+  run(100);
+  ASSERT_TRUE(node(1).write(node(1).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
+  run(100);
+  spool(/*removes=*/true);
+  primary().cluster().mover().start(slots_, node(1).id());
+  run(3000);
+  finish(primary());
+  ASSERT_TRUE(run_until([&] { return node(1).serves(0); }, kLongMs));
+  EXPECT_EQ(members_at(node(1), key_).size(), 1U);
 }
 
 TEST_F(LongWriteTest, NoSpoolIsMadeWhileAMemberIsOld) {
