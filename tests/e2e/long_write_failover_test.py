@@ -2,6 +2,7 @@
 """In a set, a long write stays whole over a failover, and holds up only the clients of its key.
 
 SYNTROPY_ELEMENTS sets the size of the values. The tests print how long writes have stopped.
+faults_test.py has more cases, with removals and slow commits.
 """
 
 import os
@@ -59,16 +60,6 @@ class LongWriteFailover(E2ETest):
         wait_until(lambda: self.primary.call("FAILOVER", *target) == OK, PATIENCE_S, "it may lead")
         wait_until(self.first.is_primary, PATIENCE_S, "it takes over")
         self.assert_sizes([self.first, self.second, self.primary], a=0, b=ELEMENTS)
-
-    @heavy
-    def test_a_copied_member_finishes_a_removal_after_a_kill(self):
-        self.copy_during("ZREMRANGEBYRANK", "a", 10, -1)
-        self.second.kill()  # so that its log is not ahead
-        self.assertEqual(self.client.call("SET", "other", 1), OK)
-        self.primary.kill()
-        self.second.start()
-        self.assertIs(self.members.primary(), self.first)
-        self.assert_sizes([self.first, self.second], a=10)
 
     def write_after(self, signal_number):
         self.form()
