@@ -92,7 +92,7 @@ Result<RowStep> RollbackQuestions::after_listing(Result<RowStep> step) {
   std::ranges::sort(row_keys_);
   row_keys_.erase(std::unique(row_keys_.begin(), row_keys_.end()), row_keys_.end());
   // Parts go first, because the removal of a key's first row takes its parts along.
-  std::ranges::stable_partition(row_keys_, [](const std::string& key) { return has_subkey(key); });
+  std::stable_partition(row_keys_.begin(), row_keys_.end(), has_subkey);
   return send_batch();
 }
 
