@@ -166,6 +166,7 @@ void ClusterNode::post(std::function<void()> job) { transport_.post(std::move(jo
 Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_view payload) {
   if (membership_->yields_to_twin())
     return Status::unavailable("another process has this node's id");
+  relay_.note_message(from.id);
   if (type == kPublicationType || type == kUsersType || type == kSitesType)
     return options_.listeners.receive(*membership_, transport_, from.id, type, payload);
   refresh(now());
@@ -315,10 +316,9 @@ void ClusterNode::on_alarm(TimeMs now) {
   if (mover_.next_deadline() <= now) mover_.tick(now);
   if (standing_.is_due(now) &&
       standing_.review(*membership_, replication_.own(now), replication_.status(now).primary,
-                       relay_.can_relay(), options_.membership.detector.node_timeout, now)) {
-    // A stream has no TCP timeout: it would hold its clients, and resume long after the cut has ended.
+                       relay_.can_relay(), node_timeout_ms(), now)) {
+    // A stream has no TCP timeout: it would resume long after the cut has ended.
     replication_.drop(membership_->primary());
-    relay_.drop_upstream();
   }
   obey_membership();
 }
@@ -366,7 +366,7 @@ void ClusterNode::obey_membership() {
   if (!membership_->primary()) lead_if_due(at);
   const bool has_settled = membership_->has_settled_slots();
   if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
-  if (relay_.review(*membership_)) routing_due_ = true;
+  if (relay_.review(*membership_, node_timeout_ms())) routing_due_ = true;
   succession_.review(*membership_, replication_.progress());
   replication_.note_leader_commit(membership_->group().leader_commit(), at);
   gate().set_lease_until(lease_end(unstored_ ? 0 : membership_->group().lease_until()));

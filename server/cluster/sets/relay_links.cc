@@ -48,16 +48,29 @@ std::set<StreamId> RelayLinks::guests() const {
   return guests_;
 }
 
-bool RelayLinks::review(const Membership& membership) {
+void RelayLinks::note_message(const NodeId& from) {
+  for (auto& [stream, link] : links_) {
+    if (link.node == from && link.heard_at != 0) link.heard_at = transport_.now();
+  }
+}
+
+bool RelayLinks::review(const Membership& membership, TimeMs node_timeout_ms) {
   if (!events_.received) return false;
   // A hollow primary answers its peers, but its disk may hold up its clients for good.
   const auto is_alive = [&](const NodeId& node) {
     return !membership.yields_to_twin() && membership.members().find(node) != nullptr &&
            membership.liveness(node) == Liveness::kAlive && !membership.is_hollow(node);
   };
+  // A node that only others reach stays alive, and TCP keeps a stream to it open for many minutes. Its
+  // heartbeats show the cut, as long as the set is so small that each two members exchange them.
+  const bool has_heartbeats = membership.members().size() <= DetectorConfig().observers + 1;
+  const auto is_cut = [&](const PeerLink& link) {
+    return has_heartbeats && link.heard_at != 0 &&
+           transport_.now() > link.heard_at + node_timeout_ms;
+  };
   for (auto next = links_.begin(); next != links_.end();) {
     const auto& [stream, link] = *next++;
-    if (!is_alive(link.node)) close(stream);
+    if (!is_alive(link.node) || is_cut(link)) close(stream);
   }
   const NodeId& primary = membership.primary();
   const auto found = std::ranges::find_if(links_, [&](const auto& entry) {
@@ -95,7 +108,7 @@ void RelayLinks::send_marks(const ReplicationLog& log, const ClusterGate& gate, 
 
 bool RelayLinks::on_open(StreamId stream, const Remote& remote, uint8_t purpose) {
   if (purpose != kRelayStream || !events_.received) return false;
-  links_[stream] = {remote.id, !remote.outbound};
+  links_[stream] = {remote.id, !remote.outbound, transport_.now()};
   transport_.post([this, stream] { open(stream, kReleaseTries); });
   return true;
 }

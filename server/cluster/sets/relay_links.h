@@ -2,7 +2,7 @@
 // primary. They carry *batches* of any size, whole and in order (server/dispatch/relay_message.h).
 //
 // A replica keeps one link to its primary. A link ends when its stream breaks, or when the node at its
-// other end is suspected or forgotten. Its number is never used again.
+// other end is suspected, forgotten or out of direct reach. Its number is never used again.
 //
 // Thread safety: send(), guests() and marker() from any thread; the rest, and the events, on the cluster's loop.
 // The batches of a DirectLink are received on the thread that reads it.
@@ -53,12 +53,10 @@ class RelayLinks {
   StreamId upstream() const { return upstream_; }
   /// False in a replica set while there is no upstream().
   bool can_relay() const { return !events_.received || upstream_ != 0; }
-  /// Ends the link to the primary. review() opens another one.
-  void drop_upstream() {
-    if (has(upstream_)) close(upstream_);
-  }
   /// After each event of the loop. Returns whether upstream() has changed.
-  bool review(const Membership& membership);
+  bool review(const Membership& membership, TimeMs node_timeout_ms);
+  /// A message has come straight from that node.
+  void note_message(const NodeId& from);
   /// Sends this node's LeaderMark to the members whose last one doesn't cover what replicas may have.
   /// `is_shipping`: the log is about to go to a replica, so this waits up to 20 ms for receipts.
   void send_marks(const ReplicationLog& log, const ClusterGate& gate, bool is_shipping);
@@ -81,6 +79,7 @@ class RelayLinks {
   struct PeerLink {
     NodeId node;
     bool is_inbound = false;
+    TimeMs heard_at = 0;  // the node's last message, or the stream's opening; 0: not open yet
     State state = State::kOpening;
     std::vector<std::string> early = {};  // batches that have come before it was open
     std::deque<std::string> unsent = {};
