@@ -4,10 +4,11 @@
 //   kMerge      kSwitching  the primary wants strict, there are three members, and all nodes follow
 //   kSwitching  kStrict     a member wants strict, and all nodes have stored kSwitching and the log
 //   kSwitching  kMerge      no member that has answered wants strict
-//   kStrict     kSwitching  all members have answered, and none wants strict
+//   kStrict     kSwitching  all members have answered, none wants strict, and all nodes follow
 //
-// So no node holds a write that the leader lacks when tails begin to be discarded. And a failover to a
-// node with another option doesn't end the mode.
+// So no node holds a write that the leader lacks when tails begin to be discarded. No node holds an
+// uncommitted write when tails begin to be merged. And a failover to a node with another option doesn't end
+// the mode.
 //
 // Thread safety: a value and a pure function.
 #pragma once
@@ -41,8 +42,8 @@ constexpr Consistency next_mode(const ModeFacts& facts) {
     case Consistency::kStrict:
       break;
   }
-  return facts.all_have_answered && !facts.any_wants_strict ? Consistency::kSwitching
-                                                            : Consistency::kStrict;
+  const bool may_end = facts.all_have_answered && !facts.any_wants_strict && facts.all_are_level;
+  return may_end ? Consistency::kSwitching : Consistency::kStrict;
 }
 
 }  // namespace syntropy

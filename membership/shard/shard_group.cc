@@ -442,7 +442,7 @@ void ShardGroup::change_config(TimeMs now) {
   }
   if (next.mode != Consistency::kMerge) next.lease_ms = wishes_.lease_ms;
   const bool waits_for_all = config.mode == Consistency::kSwitching ||
-                             (config.mode == Consistency::kMerge && wishes_.wants_strict);
+                             (config.mode == Consistency::kMerge) == wishes_.wants_strict;
   if (next == config && !keeps_lineage_) {
     next_slots_.reset();
     awaits_offsets_ = awaits_offsets_ || waits_for_all;

@@ -100,5 +100,22 @@ TEST_F(StrictTest, WriteThatWasNotCommittedNeverAppears) {
   for (const auto& one : nodes_) EXPECT_FALSE(has_row(*one, key_)) << one->name();
 }
 
+TEST_F(StrictTest, WriteThatWasNotCommittedStaysAwayWhenTheShardBeginsToMerge) {
+  form_shards(1);
+  cut_off(0);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kFailed);
+  node(0).kill();
+  ASSERT_NE(await_leader(), nullptr);
+  settings_.strict = false;
+  for (const auto& one : nodes_) one->configure();
+  heal(0);
+  node(0).start();
+  run(kFailoverMs);
+  for (const auto& one : nodes_) {
+    EXPECT_FALSE(one->membership().group().is_strict());
+    EXPECT_FALSE(has_row(*one, key_)) << one->name();
+  }
+}
+
 }  // namespace
 }  // namespace syntropy
