@@ -131,7 +131,7 @@ uint64_t ReplicationLog::unread_bytes() const {
   return position_.offset - std::min(position_.offset, *near_readers_.begin());
 }
 
-std::optional<uint64_t> ReplicationLog::most_applied() const {
+std::optional<uint64_t> ReplicationLog::least_applied() const {
   const std::lock_guard lock(mutex_);
   return applied_.empty() ? std::nullopt : std::optional(*applied_.begin());
 }

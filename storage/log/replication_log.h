@@ -118,8 +118,8 @@ class ReplicationLog {
   uint64_t held_bytes() const;
   /// How far the slowest LogReader of this site is behind; 0 if there is none.
   uint64_t unread_bytes() const;
-  /// The greatest offset of LogReader::note_applied(). nullopt: no reader has told one.
-  std::optional<uint64_t> most_applied() const;
+  /// The least offset of LogReader::note_applied(). nullopt: no reader has told one.
+  std::optional<uint64_t> least_applied() const;
 
   /// While true, ticks that change rows are refused as if this node weren't the writer, and all
   /// else goes on: a manual failover. A change of roles ends it. Under the keyspace's lock.

@@ -80,7 +80,7 @@ bool SpoolApplier::has_work() const {
 
 bool SpoolApplier::is_ahead_of_replicas() const {
   const ReplicationLog* const log = keyspace_.replication_log();
-  return log != nullptr && log->most_applied().value_or(UINT64_MAX) < table_.earlier_step();
+  return log != nullptr && log->least_applied().value_or(UINT64_MAX) < table_.earlier_step();
 }
 
 void SpoolApplier::begin_tick(Tick& tick, ReadTier tier) const {
