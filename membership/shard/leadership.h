@@ -62,7 +62,7 @@ struct LogProgress {
   ConfigStamp stamp = {};  // of the config by which the log commits
   uint64_t offset = 0;     // where the log ends
   std::vector<FollowerProgress> followers = {};
-  Term term = 0;  // of the lineage that this node writes, as LogMark::term
+  Term term = 0;           // of the lineage that this node writes, as LogMark::term
   uint64_t committed = 0;  // a majority holds the log up to here in that term; 0: not known
 
   /// Null if that node doesn't follow.

@@ -45,7 +45,8 @@ bool ShardGroup::set_progress(LogProgress progress) {
       progress.leading == progress_.leading && progress.stamp == progress_.stamp &&
       progress.term == progress_.term &&
       std::ranges::equal(progress.followers, progress_.followers, differ_only_in_offset);
-  const bool has_first_news = progress_.committed <= sent_commit_ && progress.committed > sent_commit_;
+  const bool has_first_news =
+      progress_.committed <= sent_commit_ && progress.committed > sent_commit_;
   progress_ = std::move(progress);
   for (const FollowerProgress& follower : progress_.followers) {
     highest_ = std::max(highest_, follower.promise.term);
@@ -537,7 +538,8 @@ LogMark ShardGroup::counted_mark(const NodeId& node) const {
   const auto proves_loss = [&](const auto& other) {
     return is_witness(other.first) && other.second.mark > standing.mark;
   };
-  return standing.recovering && std::ranges::any_of(marks_, proves_loss) ? LogMark() : standing.mark;
+  return standing.recovering && std::ranges::any_of(marks_, proves_loss) ? LogMark()
+                                                                         : standing.mark;
 }
 
 // Whether the answer of a witness may still change counted_mark() of this node and of others.
@@ -712,10 +714,9 @@ void ShardGroup::send_calls(TimeMs now) {
     if (is_needed) call_at_ = now + call_interval_ms_;
     if (!is_needed && !beats) continue;
     ready_.send.emplace_back(
-        node.id,
-        ShardCall{state_.shard, term_, config, epoch_, has_caught_up(node.id),
-                  role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_, own_mark(),
-                  committed});
+        node.id, ShardCall{state_.shard, term_, config, epoch_, has_caught_up(node.id),
+                           role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_,
+                           own_mark(), committed});
   }
   if (!is_due) return;
   call_interval_ms_ =

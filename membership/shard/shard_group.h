@@ -82,7 +82,7 @@ struct ShardWishes {
   /// What a primary does about its term. Only a strict shard looks at it.
   enum class Stance : uint8_t {
     kLeads,
-    kHandsOver,   // for a manual failover: it gives up its lease, and votes for its replicas
+    kHandsOver,  // for a manual failover: it gives up its lease, and votes for its replicas
     kStepsAside,  // it has lost data, or its disk is unfit: it asks for no term, and votes for its replicas
   };
 
@@ -252,13 +252,13 @@ class ShardGroup {
   ShardReady ready_;
 
   Role role_ = Role::kFollower;
-  Term term_ = 0;       // that this node asks for or leads in; 0: it is a follower
-  Term highest_ = 0;    // that it has heard of
+  Term term_ = 0;          // that this node asks for or leads in; 0: it is a follower
+  Term highest_ = 0;       // that it has heard of
   bool recovers_ = false;  // from recover() until the node has won
-  uint64_t epoch_ = 0;  // of seek()
+  uint64_t epoch_ = 0;     // of seek()
   bool took_over_ = false;
   std::map<NodeId, Answered> promised_;  // the other nodes that have promised term_
-  std::map<NodeId, LogStanding> marks_;     // of the nodes that have answered in this campaign
+  std::map<NodeId, LogStanding> marks_;  // of the nodes that have answered in this campaign
   std::map<NodeId, Session> sessions_;   // of the followers
   /// A leader's log has every write that was committed under earlier configs up to here. Unset: not
   /// known yet.

@@ -80,7 +80,7 @@ class LivenessCheck {
   std::array<TimeMs, 2>
       lacking_at_{};          // by data node: when it could not go on with only the witness
   TimeMs at_reserve_at_ = 0;  // when a disk was last down to its reserve
-  TimeMs faultless_at_ = 0;  // when all nodes were last sound and connected
+  TimeMs faultless_at_ = 0;   // when all nodes were last sound and connected
 };
 
 }  // namespace syntropy::testing

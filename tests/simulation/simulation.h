@@ -66,7 +66,7 @@ class Simulation {
   LivenessCheck liveness_{world_};
   RelayClients relay_{world_, liveness_};
   std::vector<Role> roles_{world_.nodes().size()};  // by node
-  std::set<std::string> moved_;  // moves that came to their end
+  std::set<std::string> moved_;                     // moves that came to their end
 };
 
 }  // namespace syntropy::testing

@@ -40,8 +40,8 @@ struct SimulationOptions {
   uint64_t seed = 1;
   Narrowing narrowing = {};
   TimeMs trouble_ms = 15'000;
-  bool trace = false;           // prints what happens
-  std::string trace_key = {};   // and what the nodes have of this key
+  bool trace = false;          // prints what happens
+  std::string trace_key = {};  // and what the nodes have of this key
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
   WorldFault world_fault = WorldFault::kNone;

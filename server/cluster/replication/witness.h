@@ -84,7 +84,7 @@ class WitnessFeed {
 
   std::map<NodeId, Witness> witnesses_;
   std::map<NodeId, Lag> lags_;  // of the replicas that are behind
-  LineageId lineage_;  // of the marks; none: there are none
+  LineageId lineage_;           // of the marks; none: there are none
   uint64_t serial_ = 0;
   TimeMs grace_until_ = 0;
   TimeMs next_deadline_ = UINT64_MAX;

@@ -61,7 +61,8 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
   if (probe_ && probe_->is_met) {
     const TimeMs took_ms = now - probe_->sent_at;
     // The answer is seen only at the next look.
-    const TimeMs bound_ms = std::max(disk.waiting_ms, disk.last_sync_ms) / kQuickerFactor + kDiskLookMs;
+    const TimeMs bound_ms =
+        std::max(disk.waiting_ms, disk.last_sync_ms) / kQuickerFactor + kDiskLookMs;
     if (!*probe_->is_met || took_ms > bound_ms) behind_ms_ = 0;
     probe_.reset();
     if (behind_ms_ >= node_timeout_ms) return true;

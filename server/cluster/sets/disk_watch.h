@@ -58,7 +58,7 @@ class DiskWatch {
   TimeMs look_at_ = UINT64_MAX;
   uint64_t syncs_ = 0;        // DiskActivity::syncs at the last tick
   TimeMs counted_until_ = 0;  // in behind_ms_
-  TimeMs behind_ms_ = 0;      // of slow calls, since a quick sync here or a slow one at the replicas
+  TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
   std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
   std::optional<TimeMs> unfit_at_;  // when the node became unfit last

@@ -159,9 +159,9 @@ class Replay {
   ReplayedLog replayed_;
   std::string decompressed_;  // room for the changes of one commit
   // Segments; 0: none.
-  uint64_t missing_ = 0;       // the first that should exist and doesn't
-  uint64_t last_applied_ = 0;  // of the last commit that was applied
-  uint64_t hole_ = 0;          // where the commits behind that one were lost
+  uint64_t missing_ = 0;            // the first that should exist and doesn't
+  uint64_t last_applied_ = 0;       // of the last commit that was applied
+  uint64_t hole_ = 0;               // where the commits behind that one were lost
   bool has_doubtful_hole_ = false;  // one of these commits doesn't look like a torn write
 };
 

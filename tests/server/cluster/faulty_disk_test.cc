@@ -51,7 +51,8 @@ class FaultyDisk : public QuorumScene {
     expect_keys(keys_.size());
   }
   void expect_keys(size_t count) {
-    ASSERT_TRUE(run_until([&] { return primary() && at_rest() && all_are_members(); }, kFailoverMs));
+    ASSERT_TRUE(
+        run_until([&] { return primary() && at_rest() && all_are_members(); }, kFailoverMs));
     for (size_t i = 0; i < count; ++i) EXPECT_EQ(get(*primary(), keys_[i]), Reply::kPresent) << i;
   }
   SimNode* primary() {

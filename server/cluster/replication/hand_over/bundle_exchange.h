@@ -61,7 +61,7 @@ class BundleQuestions final : public RowQuestions {
   Phase phase_ = Phase::kList;
   RowListing listing_;
   std::shared_ptr<RowQuestions> questions_;  // of phase 3
-  std::vector<std::string> discards_;  // RowStep::discards
+  std::vector<std::string> discards_;        // RowStep::discards
   std::vector<Bundle> bundles_;
   std::vector<LogPoint> ends_;
   std::map<UnitKey, size_t> bundle_of_;             // by written key

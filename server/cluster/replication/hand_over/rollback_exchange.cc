@@ -28,7 +28,8 @@ Status write_entries(Tick& tick, std::vector<EncodedRow> rows) {
   for (EncodedRow& row : rows) {
     if (!is_entry_row(row.first)) {
       lost.rows.push_back(std::move(row));
-    } else if (const Result<RowView> view = decode_row(row.second); view->kind == RowKind::kString) {
+    } else if (const Result<RowView> view = decode_row(row.second);
+               view->kind == RowKind::kString) {
       Result<SetAsideEntry> entry = decode_set_aside(view->payload);
       if (!entry.ok()) return entry.status();
       entry->is_rollback = true;
