@@ -399,6 +399,36 @@ TEST_F(LostMajorityScene, ASalvagedSurvivorHandsOverWhatTheSoundOneLacks) {
   EXPECT_TRUE(has_row(node(1), other_key_));
 }
 
+TEST_F(LostMajorityScene, APrimaryThatHasLostRowsGoesOnAlone) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  for (const auto& one : nodes_) one->kill();
+  node(0).lose_rows(1001, 2000, nullptr, false);
+  node(0).start();
+  run(4000);
+  ASSERT_TRUE(recover(0, {node(1).id(), node(2).id()}).ok());
+  expect_writes_at(0);
+  node(1).new_disk();
+  node(2).new_disk();
+  start_all();
+  EXPECT_TRUE(has_row(node(2), key_));
+}
+
+TEST_F(LostMajorityScene, AReplicaGoesOnBehindTheMarkOfItsWitness) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  node(1).kill();
+  run(3000);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  node(1).start();
+  run(10'000);
+  ASSERT_FALSE(admits(node(1)));
+  EXPECT_FALSE(recover(2, {node(0).id()}).ok());
+  ASSERT_TRUE(recover(1, {node(0).id()}).ok());
+  expect_writes_at(1);
+}
+
 // What /readyz goes by.
 class Readiness : public SeededNodes {
  protected:
