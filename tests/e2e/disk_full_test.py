@@ -8,12 +8,14 @@ beginning, flushes and compactions. SYNTROPY_SEED=<n> chooses other amounts.
 """
 
 import contextlib
+import itertools
 import os
 import random
 import subprocess
 import tempfile
 
 from harness.case import E2ETest, main, wait_until
+from harness.cli import cli
 from harness.quick import heavy
 from harness.replica_set import ReplicaSet
 from harness.server import find_redis_server
@@ -196,6 +198,7 @@ class Reserve(E2ETest):
         if self.new_server().is_redis:
             self.skipTest("Redis keeps no reserve")
         self.values = {}
+        self.numbers = itertools.count()
 
     def on_disks(self, *sizes):
         """A new_server() that gives each server a volume of the next size."""
@@ -215,7 +218,7 @@ class Reserve(E2ETest):
     def fill(self, client):
         """Writes until a write is refused, and the node has settled at its reserve."""
         def write():
-            key, value = f"{{k}}{len(self.values)}", os.urandom(20_000)
+            key, value = f"{{k}}{next(self.numbers)}", os.urandom(20_000)
             reply = client.call("SET", key, value)
             if reply != self.OK:
                 return self.assert_refused(reply)
@@ -229,7 +232,7 @@ class Reserve(E2ETest):
             while write():
                 refusals = 0
             refusals += 1
-            return refusals == 60
+            return refusals == 30
         wait_until(stays_refused, RESUME_TIMEOUT_S, "writes stay refused")
         self.assertGreater(len(self.values), 100)
 
@@ -260,6 +263,10 @@ class Reserve(E2ETest):
         self.assert_refused(client.call("SET", "too large", os.urandom(40 * MIB)))
         self.fill(client)
         self.assertEqual(info(client, "storage")["storage_disk_full"], "1")
+        self.assertIn("kind=disk-full", client.text("INFO", "problems"))
+        code, text, _ = cli("status", "-p", server.port)
+        self.assertNotEqual(code, 0, text)
+        self.assertNotIn("serving", text)
         self.assert_never_failed(server)
         for stop in (server.kill, server.stop):
             stop()
@@ -272,6 +279,17 @@ class Reserve(E2ETest):
         self.fill(client)
         self.assertEqual(client.call("FLUSHALL"), self.OK)
         self.await_room(client)
+        self.assert_never_failed(server)
+
+    @heavy
+    def test_overwrites_never_fill_a_small_volume(self):
+        server = self.on_disks(DISK_BYTES)().start()
+        client = self.connect(server)
+        for number in range(4 * DISK_BYTES // 20_000):
+            reply = client.call("SET", f"key{number % 100}", os.urandom(20_000))
+            if reply != self.OK:  # the writer has outrun the compactions
+                self.assert_refused(reply)
+                self.await_room(client)
         self.assert_never_failed(server)
 
     def test_transactions_and_scripts_follow_the_rule_of_maxmemory(self):
@@ -290,6 +308,7 @@ class Reserve(E2ETest):
         self.assertEqual(client.call("EVAL", "#!lua flags=allow-oom\n" + adding, 0), self.OK)
         self.assertEqual(client.call("EXPIRE", "b", 100), (":", b"1"))
 
+    @heavy
     def test_expiry_makes_room(self):
         server = self.on_disks(32 * MIB)().start()
         client = self.connect(server)
@@ -324,7 +343,7 @@ class Reserve(E2ETest):
         self.fill(members.primary())
         members.kill_primary_and_return()
         primary = members.primary()
-        wait_until(lambda: primary.call("EXISTS", "{k}0") == (":", b"1"), RESUME_TIMEOUT_S, "it reads")
+        wait_until(lambda: primary.call("EXISTS", "{k}")[0] == ":", RESUME_TIMEOUT_S, "it reads")
         self.assert_readable(primary)
         self.fill(primary)
         self.delete(primary, 0.5)

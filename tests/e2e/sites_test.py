@@ -545,6 +545,15 @@ class Restarts(SitesCase):
             self.assertEqual((ask("count"), hub.nodes[0].keys(), ask("state")),
                              ("0", 0, "following"), f"restart {number}")
 
+    def test_a_member_without_its_options_runs_no_links(self):
+        eu = self.site("eu", nodes=3).create()
+        node = eu.members.primary()
+        for member in eu.nodes:
+            member.kill()
+        node.server.args = []
+        node.start()
+        self.eventually(lambda: "start it with its options" in self.problems(eu), "it says why")
+
     def lose_deletions(self, *scope):
         """Release 0ee27506 loses the deletions of keys that are older than the watermark."""
         release = os.environ.get("SYNTROPY_E2E_0EE27506")
@@ -576,6 +585,7 @@ class Restarts(SitesCase):
         self.assertEqual(eu.do("compare"), "us: equal\n")
         self.assertEqual((node.keys(), eu.nodes[0].keys()), (len(self.KEYS), len(self.KEYS)))
         node.server.await_log("deleted keys may have returned")
+        self.assertIn("kind=site-keys-returned", self.problems(us))
 
     def test_a_core_site_that_has_lost_deletions(self):
         self.lose_deletions()

@@ -14,7 +14,7 @@ syntropy_library(
 syntropy_lump(site_simulation 12)
 
 syntropy_executable(simulate_sites SOURCES simulate_sites.cc LINK site_simulation syntropy::jemalloc)
-syntropy_executable(embedded_edge SOURCES embedded_edge.cc LINK syntropy_node)
+syntropy_executable(embedded_edge SOURCES embedded_edge.cc LINK syntropy_node spdlog::spdlog)
 
 syntropy_test(
   site_tests SOURCES link_test.cc shipping_delay_test.cc site_simulation_test.cc site_store_test.cc

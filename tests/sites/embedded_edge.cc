@@ -5,6 +5,8 @@
 //   join INVITATION | sync | put COUNT | erase COUNT    "ok", or the error
 //   count                                               the number of keys
 //   state                                               that of the link with the hub
+#include <spdlog/spdlog.h>
+
 #include <chrono>
 #include <iostream>
 #include <string>
@@ -50,6 +52,7 @@ std::string answer(Node& node, const std::string& word, const std::string& rest)
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
+  spdlog::set_level(spdlog::level::off);  // the log would go to the answers
   syntropy::Result<Node> node = Node::open({argv[1], {}});
   if (!node.ok()) {
     std::cerr << node.status().message() << '\n';

@@ -26,6 +26,8 @@ class OpenStore : public ::testing::Test {
       return &engine_;
     };
     keyspace_ = std::move(*open_store(open_engine, clock_, purge_, options, random_));
+    if (!is_member) return;
+    ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random_)).ok());
   }
   void leave_tombstone() {
     for (const bool erases : {false, true}) {
