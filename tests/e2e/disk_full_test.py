@@ -215,11 +215,11 @@ class Reserve(E2ETest):
     def assert_refused(self, reply):
         self.assertTrue(reply[0] == "-" and reply[1].startswith(self.REFUSAL), reply)
 
-    def fill(self, client):
+    def fill(self, client, *options):
         """Writes until a write is refused, and the node has settled at its reserve."""
         def write():
             key, value = f"{{k}}{next(self.numbers)}", os.urandom(20_000)
-            reply = client.call("SET", key, value)
+            reply = client.call("SET", key, value, *options)
             if reply != self.OK:
                 return self.assert_refused(reply)
             self.values[key] = value
@@ -312,9 +312,7 @@ class Reserve(E2ETest):
     def test_expiry_makes_room(self):
         server = self.on_disks(32 * MIB)().start()
         client = self.connect(server)
-        self.fill(client)
-        now_ms = int(client.call("TIME")[1][0][1]) * 1000
-        client.pipeline([("PEXPIREAT", key, now_ms + 2000) for key in self.values])
+        self.fill(client, "EX", 10)
         self.await_room(client)
 
     def test_another_program_takes_the_last_byte(self):

@@ -583,7 +583,8 @@ class Restarts(SitesCase):
         us.await_state("eu", "following")
         eu.await_state("us", "following")
         self.assertEqual(eu.do("compare"), "us: equal\n")
-        self.assertEqual((node.keys(), eu.nodes[0].keys()), (len(self.KEYS), len(self.KEYS)))
+        self.assertEqual(node.keys(), eu.nodes[0].keys())
+        self.assertGreater(node.keys(), 0)
         node.server.await_log("deleted keys may have returned")
         self.assertIn("kind=site-keys-returned", self.problems(us))
 

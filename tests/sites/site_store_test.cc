@@ -139,6 +139,7 @@ TEST_F(SiteStoreTest, ASiteThatHasLostTombstonesAgreesWithItsPeerAgain) {
   eu_.purge.set_mode(PurgePolicy::Mode::kImmediate);
   ASSERT_TRUE(eu_.engine.compact({}, {}).ok() && eu_.rows().empty());
   eu_.purge.set_mode(PurgePolicy::Mode::kNever);
+  eu_.keyspace->set_row_cache_bytes(0);  // as after a start
   const auto compare = [&] {
     const LinkTerms terms =
         make_link_terms(eu_.keyspace->site().list()->own(), {.id = 2, .databases = 1}, {},

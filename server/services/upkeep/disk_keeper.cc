@@ -135,6 +135,7 @@ bool DiskKeeper::wants_compaction(const Progress& progress) {
   constexpr uint64_t kMinIdlePauseMs = 3000;
   constexpr uint64_t kIdlePauseShare = 20;
   max_keys_ = std::max(max_keys_, progress.keys);
+  if (std::exchange(last_keys_, progress.keys) != progress.keys) keys_changed_ms_ = now_ms();
   if (!reserve_.is_low()) return false;
   const Measured last = last_measured();
 
@@ -154,7 +155,9 @@ bool DiskKeeper::wants_compaction(const Progress& progress) {
   const uint64_t idle_pause_ms = std::max(kMinIdlePauseMs, kIdlePauseShare * compaction_ms_)
                                  << std::min(idle_compactions_, 10U);
   const uint64_t pause_ms = is_promising ? std::min(compaction_ms_, kMaxPauseMs) : idle_pause_ms;
-  return (fits || has_lost_keys) && now_ms() - compacted_ms_ >= pause_ms && !is_held_by_snapshots();
+  // The keys that are gone may have been the large ones. That is tried once deleting has paused.
+  const bool may_fit = fits || (has_lost_keys && now_ms() - keys_changed_ms_ >= kMinIdlePauseMs);
+  return may_fit && now_ms() - compacted_ms_ >= pause_ms && !is_held_by_snapshots();
 }
 
 // A compaction copies the rows of such files, and frees none of them.

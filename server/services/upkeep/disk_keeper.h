@@ -75,6 +75,8 @@ class DiskKeeper {
   bool was_full_ = false;
 
   // Of wants_compaction() and compact().
+  uint64_t last_keys_ = 0;
+  uint64_t keys_changed_ms_ = 0;   // monotonic
   Progress compacted_;             // at the last compaction
   uint64_t max_keys_ = 0;          // since then
   uint64_t compacted_ms_ = 0;      // monotonic; when it ended
