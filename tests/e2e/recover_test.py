@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """`syntropy cluster recover` is the way back after a majority is lost."""
 
+import glob
 import subprocess
 
+from faults.disks import flip_in_the_last_write
 from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, fill
 from harness.cluster import SETTLE_TIMEOUT_S
@@ -10,6 +12,7 @@ from harness.replica_set import wait_formed
 
 OK = ("+", b"OK")
 KEYS = 200
+OTHER_CAUSES = ("free disk space", "write-ahead log damaged")
 QUICK = ("--cluster-node-timeout", 500, "--cluster-write-acks-timeout", 500)
 
 
@@ -34,8 +37,8 @@ class Recover(E2ETest):
             def names_the_cause(command=command):
                 code, text, _ = cli(*command, "-p", node.port)
                 self.assertNotIn("merge", text)
-                lines = [line for line in text.splitlines()
-                         if line.startswith(("PROBLEM", "WARNING")) and "free disk" not in line]
+                lines = [line for line in text.splitlines() if line.startswith(("PROBLEM", "WARNING"))
+                         and not any(cause in line for cause in OTHER_CAUSES)]
                 return code == 1 and len(lines) == 1 and "has no majority" in lines[0]
             wait_until(names_the_cause, SETTLE_TIMEOUT_S, f"{command} names the cause")
         self.assertIn("'syntropy cluster recover'", cli("cluster", "status", "-p", node.port)[1])
@@ -95,6 +98,23 @@ class Recover(E2ETest):
             self.assert_whole_again(members, KEYS)
             for node in members.nodes:
                 node.kill()
+
+    def test_the_only_survivors_have_damaged_logs(self):
+        members = self.start_set()
+        primary, (ahead, behind) = members.primary(), members.replicas()
+        self.assertEqual(primary.call("SET", "first damaged", "v"), OK)
+        self.await_copies([behind], KEYS + 1)
+        behind.kill()
+        for key in ("sound", "second damaged"):
+            self.assertEqual(primary.call("SET", key, "v"), OK)
+        ahead.kill()
+        primary.kill()
+        for node, key in ((behind, b"first damaged"), (ahead, b"second damaged")):
+            flip_in_the_last_write(glob.glob(f"{node.server.directory}/changes-*.log"), key)
+            node.server.args += ["--wal-recovery", "salvage"]
+            node.start()
+        self.assertIn("may lack writes", self.recover(behind, ahead))
+        self.assert_whole_again(members, KEYS + 2)
 
     def test_a_witness_knows_of_writes_that_the_replica_lacks(self):
         members = self.start_set(has_witness=True)
