@@ -74,7 +74,8 @@ class DnsIsDown(E2ETest):
         members.primary().server.await_log("its last good answer is used")
 
     def test_the_proxy_reaches_another_shard(self):
-        members = self.start_named("--cluster-replicas", 0, "--cluster-routing", "proxy", count=2, shards=2)
+        members = self.start_named("--cluster-replicas", 0, "--cluster-routing", "proxy",
+                                   count=2, shards=2)
         self.dns.state = "hangs"
         for key in ("a", "b"):  # of different shards
             self.assertEqual(members.nodes[0].call("SET", key, "v"), ("+", b"OK"))

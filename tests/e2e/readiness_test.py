@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""/readyz says that a write through a member can commit, and that the next member may be stopped."""
+"""/readyz: a write through a member can commit, and the next member may be stopped."""
 
 import http.client
 
@@ -40,7 +40,7 @@ class Readiness(E2ETest):
             old_id = node.id()
             node.kill()
             other = members.nodes[turn - 1]
-            wait_until(lambda: other.call("SET", turn, "v") == OK, SETTLE_TIMEOUT_S, "the set writes")
+            wait_until(lambda: other.call("SET", turn, "v") == OK, SETTLE_TIMEOUT_S, "it writes")
             node.server.renew()
             self.await_ready(node)
             self.assertNotIn(old_id, node.fields("INFO", "replication")["shard_voters"])

@@ -37,7 +37,8 @@ class Recover(E2ETest):
             def names_the_cause(command=command):
                 code, text, _ = cli(*command, "-p", node.port)
                 self.assertNotIn("merge", text)
-                lines = [line for line in text.splitlines() if line.startswith(("PROBLEM", "WARNING"))
+                lines = [line for line in text.splitlines()
+                         if line.startswith(("PROBLEM", "WARNING"))
                          and not any(cause in line for cause in OTHER_CAUSES)]
                 return code == 1 and len(lines) == 1 and "has no majority" in lines[0]
             wait_until(names_the_cause, SETTLE_TIMEOUT_S, f"{command} names the cause")
@@ -121,7 +122,8 @@ class Recover(E2ETest):
         primary, witness = members.primary(), members.nodes[2]
         replica, = set(members.nodes) - {primary, witness}
         replica.kill()
-        wait_until(lambda: primary.call("SET", "one copy", "v") == OK, SETTLE_TIMEOUT_S, "it writes")
+        wait_until(lambda: primary.call("SET", "one copy", "v") == OK, SETTLE_TIMEOUT_S,
+                   "it writes")
         primary.kill()
         replica.start()
         self.assertIn("the witness knows of later writes", self.recover(witness, replica))
