@@ -28,7 +28,8 @@ void FaultyTransport::set_alarm(TimeMs at) { inner_->set_alarm(at); }
 
 void FaultyTransport::send(const Peer& to, uint8_t type, std::string payload) {
   if (process_.is_blocked()) {
-    return process_.run([this, to, type, bytes = std::move(payload)] { send(to, type, bytes); });
+    return process_.after_block(
+        [this, to, type, bytes = std::move(payload)] { send(to, type, bytes); });
   }
   watch_.sent(to.id, type, payload);
   inner_->send(to, type, std::move(payload));

@@ -32,8 +32,11 @@ class Process {
   }
   /// A call to the disk doesn't return. The job that has made the call still runs to its end.
   void block() { is_blocked_ = true; }
+  /// While blocked: what that job does behind its call. It comes before all that was held.
+  void after_block(std::function<void()> rest) { after_block_.push_back(std::move(rest)); }
   void unblock() {
     is_blocked_ = false;
+    for (const auto& rest : std::exchange(after_block_, {})) rest();
     run_held();
   }
 
@@ -68,6 +71,7 @@ class Process {
   MemoryNetwork& network_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
   std::deque<std::function<void()>> held_;
+  std::vector<std::function<void()>> after_block_;
   bool is_halted_ = false;
   bool is_blocked_ = false;
 };
