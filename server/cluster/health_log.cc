@@ -22,7 +22,9 @@ std::string uncovered(const Routing& routing) {
 std::string cut_off(const Membership& membership) {
   if (membership.yields_to_twin()) return "another process has the id of this node";
   if (membership.has_lost_data()) return "this node has lost its data";
-  if (membership.is_unfit()) return "this primary steps aside, because its disk hangs, is slow or fails";
+  if (membership.is_unfit())
+    return "this primary steps aside, because its disk hangs, is slow or fails, or because "
+           "too few members answer it";
   return "this node's observers have not answered in time, so it may have been replaced";
 }
 

@@ -11,6 +11,9 @@
 //
 // To compare, the primary asks its replicas for a sync again and again, while it waits for a slow disk.
 //
+// The failure detector also sees nothing if a primary is cut off from most members, but a third node reaches
+// all. So a strict primary is unfit too when it has had no lease for two node timeouts (Raft's CheckQuorum).
+//
 // Invariants
 //   1. A primary becomes unfit only while the other nodes could replace it without its vote.
 //   2. A disk that is merely slow makes a node unfit at most once in kHoldDownTimeouts node timeouts.
@@ -40,6 +43,8 @@ class DiskWatch {
   /// At each alarm of the loop. `health` is the engine's.
   void tick(Membership& membership, const DiskActivity& disk, const Status& health,
             TimeMs node_timeout_ms, TimeMs now);
+  /// Before tick(): whether this primary has paused for a manual failover, and so given up its lease.
+  void set_handing_over(bool is_handing_over) { is_handing_over_ = is_handing_over; }
   /// UINT64_MAX: the loop's other alarms are enough.
   TimeMs next_deadline() const { return look_at_; }
 
@@ -51,6 +56,7 @@ class DiskWatch {
   };
 
   void measure(const DiskActivity& disk, TimeMs now);
+  bool lacks_majority(const Membership& membership, TimeMs node_timeout_ms, TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
                    TimeMs now);
 
@@ -61,6 +67,8 @@ class DiskWatch {
   TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
   std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
+  bool is_handing_over_ = false;
+  std::optional<TimeMs> leaseless_since_;
   std::optional<TimeMs> unfit_at_;  // when the node became unfit last
 };
 

@@ -31,6 +31,16 @@ TEST_F(StrictTest, WriteIsSyncedByAMajorityWhateverTheClientAsksFor) {
   EXPECT_TRUE(has_durable(node(0), key_) && has_durable(node(1), key_));
 }
 
+TEST_F(StrictTest, PrimaryThatOnlyOtherShardsReachStepsAside) {
+  form_shards(3);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  cut(0, 3);
+  cut(0, 6);
+  const auto has_heir = [&] { return admits(node(3)) || admits(node(6)); };
+  ASSERT_TRUE(run_until(has_heir, 5 * settings_.node_timeout));
+  EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
+}
+
 TEST_F(StrictTest, ReplicaThatLacksACommittedWriteIsNotElected) {
   form_shards(3);
   cut(0, 6);
