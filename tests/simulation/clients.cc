@@ -113,9 +113,13 @@ const std::set<uint16_t>& Clients::slots() {
   return kSlots;
 }
 
+TimeMs Clients::pause_ms(TimeMs max_ms) {
+  return 1 + world_.random().below(max_ms * world_.mix().pause_factor);
+}
+
 void Clients::client() {
   if (!world_.troubled() || world_.over()) return;
-  world_.in(1 + world_.random().below(20), [this] { client(); });
+  world_.in(pause_ms(20), [this] { client(); });
   const uint64_t kind = world_.random().below(4);
   const std::string key =
       kind == 3
@@ -142,7 +146,7 @@ void Clients::client() {
 
 void Clients::client_of_expiring_keys() {
   if (!world_.troubled() || world_.over()) return;
-  world_.in(1 + world_.random().below(40), [this] { client_of_expiring_keys(); });
+  world_.in(pause_ms(40), [this] { client_of_expiring_keys(); });
   const std::string key = expiring_keys_.choose_key();
   const std::optional<Admitted> request = admit_anywhere(world_, key);
   if (!request || !expiring_keys_.request(*request, key)) return;
@@ -151,7 +155,7 @@ void Clients::client_of_expiring_keys() {
 
 void Clients::client_of_streams() {
   if (!world_.troubled() || world_.over()) return;
-  world_.in(1 + world_.random().below(80), [this] { client_of_streams(); });
+  world_.in(pause_ms(80), [this] { client_of_streams(); });
   const std::string key =
       StreamClients::kKeys[world_.random().below(std::size(StreamClients::kKeys))];
   const std::optional<Admitted> request = admit_anywhere(world_, key);
@@ -161,7 +165,7 @@ void Clients::client_of_streams() {
 
 void Clients::client_of_inherited_values() {
   if (!world_.troubled() || world_.over()) return;
-  world_.in(1 + world_.random().below(80), [this] { client_of_inherited_values(); });
+  world_.in(pause_ms(80), [this] { client_of_inherited_values(); });
   inherited_.request();
 }
 
@@ -173,20 +177,20 @@ void Clients::client_of_long_writes() {
 
 void Clients::client_of_reshaped_keys() {
   if (!world_.troubled() || world_.over()) return;
-  world_.in(1 + world_.random().below(30), [this] { client_of_reshaped_keys(); });
+  world_.in(pause_ms(30), [this] { client_of_reshaped_keys(); });
   reshaping_.request();
 }
 
 void Clients::client_of_majorities() {
   if (!world_.troubled() || world_.over()) return;
-  world_.in(1 + world_.random().below(50), [this] { client_of_majorities(); });
+  world_.in(pause_ms(50), [this] { client_of_majorities(); });
   majorities_.request();
 }
 
 void Clients::client_of_banks() {
   if (!world_.troubled() || world_.over()) return;
   const TimeMs max_pause_ms = world_.mix().strict ? 15 : 60;
-  world_.in(1 + world_.random().below(max_pause_ms), [this] { client_of_banks(); });
+  world_.in(pause_ms(max_pause_ms), [this] { client_of_banks(); });
   banks_.request();
 }
 
@@ -292,7 +296,7 @@ size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
   // A witness has no copy. It may stand in for the replica until the last strict write is committed.
   const bool stands_in =
       acks == WriteAcks::kAll || node.membership().group().lineage_term() != Term{0};
-  return std::max<size_t>(1, stands_in ? nodes - 1 : std::min(nodes, members - 1));
+  return std::clamp<size_t>(stands_in ? nodes - 1 : std::min(nodes, members - 1), 1, 2);
 }
 
 void Clients::await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee) {

@@ -38,6 +38,8 @@ class Clients {
   BankClients& banks() { return banks_; }
 
  private:
+  /// Draws the time until a client's next request. `max_ms` holds for the busiest seeds.
+  TimeMs pause_ms(TimeMs max_ms);
   void client();
   void client_of_expiring_keys();
   void client_of_streams();

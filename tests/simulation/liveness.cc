@@ -83,6 +83,7 @@ void LivenessCheck::note_roles() {
     primaries_ |= NodeBits{1} << node->index();
     if (node->membership().group().leadership().mode == Consistency::kSwitching)
       switching_at_ = world_.now();
+    if (serves_without_majority(*node)) serves_alone_at_ = world_.now();
     const ShardConfig& config = node->membership().group().state().config;
     for (const NodeId& id : world_.past().former_ids) {
       if (std::ranges::binary_search(config.members, id)) former_id_at_ = world_.now();
@@ -90,7 +91,26 @@ void LivenessCheck::note_roles() {
   }
 }
 
+bool LivenessCheck::serves_without_majority(SimNode& primary) {
+  if (primary.membership().group().is_strict() || !primary.may_serve() ||
+      world_.network().is_whole())
+    return false;
+  const std::vector<SimNode*> peers = world_.peers_of(primary);
+  // No member replaces a primary that the failure detector finds alive.
+  const bool seems_alive = std::ranges::any_of(peers, [&primary](SimNode* peer) {
+    return peer->running() && peer->membership().primary() == primary.id() &&
+           peer->membership().liveness(primary.id()) == Liveness::kAlive;
+  });
+  const auto followers = std::ranges::count_if(peers, [&](SimNode* peer) {
+    return is_sound(*peer) && is_connected(*peer, primary) && is_connected(primary, *peer);
+  });
+  const size_t members = primary.membership().group().known().nodes.size();
+  return seems_alive && 2 * static_cast<size_t>(followers + 1) <= members;
+}
+
 bool LivenessCheck::is_sound(SimNode& node) {
+  if (node.up() && node.work().applies_spool() && !node.membership().group().is_strict())
+    return false;
   return node.up() && !node.process().is_halted() && node.disk_hang() == DiskHang::kNone &&
          node.sync_delay_ms() <= kQuickSyncMs && !node.disk().log().is_full() &&
          node.engine().health().ok() && !world_.impairments().is_impaired(node) &&
@@ -99,6 +119,8 @@ bool LivenessCheck::is_sound(SimNode& node) {
 
 bool LivenessCheck::is_connected(const SimNode& from, const SimNode& to) {
   const Past& past = world_.past();
+  // A dial of its former address may be under way.
+  if (to.has_moved() && world_.now() < to.began() + TransportLimits().handshake_ms) return false;
   const bool needs_resolver = to.has_moved() || past.lost_at[from.index()] != 0;
   if (needs_resolver && world_.now() < past.resolver_fails_until) return false;
   return world_.settings().messages.lost_per_mille == 0 &&
@@ -128,7 +150,8 @@ bool LivenessCheck::can_commit_with_witness(SimNode& data_node) {
 }
 
 LivenessCheck::NodeBits LivenessCheck::sound_majority_since(TimeMs since) {
-  if (primary_hit_at_ >= since) return 0;
+  note_faults();  // a node may have gone down since the last look
+  if (std::max(primary_hit_at_, serves_alone_at_) >= since) return 0;
   const size_t count = world_.nodes().size();
   std::vector<NodeBits> cliques = {0};  // each is sound and connected
   for (size_t added = 0; added < count; ++added) {

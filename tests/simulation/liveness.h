@@ -10,6 +10,9 @@
 // because a node refuses requests while any slot has no owner. Beside a witness, the majority needs the
 // data nodes that docs/replica-set.md names. A shard that becomes strict needs all its members.
 //
+// In merge mode, two things hold up writes that ask for a majority, and no others: a node finishes a spool
+// that its new primary lacks (docs/large-values.md), or the primary serves on without its members.
+//
 // No protocol is live if each new primary fails at once. So the time begins anew when a fault hits a primary.
 //
 // The check sends its own writes, which ask for a majority. A commit that needs a sync of a slow disk
@@ -58,6 +61,7 @@ class LivenessCheck {
   void look();
   void note_faults();
   void note_roles();
+  bool serves_without_majority(SimNode& primary);
   bool is_sound(SimNode& node);
   bool is_connected(const SimNode& from, const SimNode& to);
   bool has_majorities(NodeBits nodes);
@@ -74,6 +78,7 @@ class LivenessCheck {
   std::vector<std::vector<TimeMs>> faulty_at_;
   TimeMs looked_at_ = 0;
   NodeBits primaries_ = 0;     // at the last look
+  TimeMs serves_alone_at_ = 0;  // when a primary last did so in merge mode
   TimeMs primary_hit_at_ = 0;  // when a fault has begun at a primary
   TimeMs switching_at_ = 0;    // when a shard was last seen on its way to strict mode
   TimeMs former_id_at_ = 0;    // when a primary last counted one of Past::former_ids

@@ -110,6 +110,7 @@ void draw_settings(SeededRandom random, Mix* mix) {
 }
 
 void draw_workloads(SeededRandom random, const Narrowing& narrowing, Mix* mix) {
+  mix->pause_factor = one_of<TimeMs>(random, {1, 2, 3, 4, 6});
   mix->max_value_bytes = one_of<size_t>(random, {8, 150, 150, 1200});
   mix->long_rows = random.one_in(8) || narrowing.long_rows;
   mix->patches = random.one_in(3) || narrowing.patches;
@@ -197,7 +198,8 @@ std::string Mix::text() const {
   text += ", node timeout " + std::to_string(node_timeout_ms) + ", repl-timeout " +
           std::to_string(replication_timeout_ms) +
           (sync == SyncPolicy::kAlways ? ", always" : ", everysec") + ", backlog " +
-          std::to_string(backlog_bytes) + "; values up to " + std::to_string(max_value_bytes);
+          std::to_string(backlog_bytes) + "; load 1/" + std::to_string(pause_factor) +
+          ", values up to " + std::to_string(max_value_bytes);
   add(row_elements.has_value(), "spread above " + std::to_string(row_elements.value_or(0)));
   add(has_long_writes(), "long writes of " + std::to_string(long_write_elements));
   add(long_rows, "long rows");

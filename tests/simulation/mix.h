@@ -103,6 +103,7 @@ struct Mix {
   std::optional<size_t>
       row_elements;  // a collection with more is spread; unset: the server's limit
 
+  TimeMs pause_factor = 1;  // clients pause so many times longer than in the busiest seeds
   size_t max_value_bytes = 0;
   size_t long_write_elements = 0;  // 0: no client writes through spools
   TimeMs spool_step_ms = 0;        // to apply one chunk of a spool, which has two elements

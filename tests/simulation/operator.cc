@@ -64,6 +64,7 @@ void Operator::give_up_lost_writes() {
 void Operator::fail_over() {
   SimNode& node = world_.any_node();
   if (world_.mix().is_set() && node.running() && hand_over(node, NodeId())) {
+    if (world_.random().one_in(2)) processes_.stop_after_hand_over(node);
     return world_.trace(node.name() + " hands over");
   }
   if (!node.running() || !node.membership().primary()) return;

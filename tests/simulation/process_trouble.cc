@@ -43,6 +43,25 @@ void ProcessTrouble::kill_for(SimNode& node, TimeMs max_ms) {
   start_in(world_.downtime_ms(max_ms), node);
 }
 
+void ProcessTrouble::stop_after_hand_over(SimNode& node) {
+  constexpr TimeMs kPollMs = 5;
+  constexpr TimeMs kMaxLingerMs = 150;
+  constexpr TimeMs kMaxExitMs = 50;
+  if (!world_.troubled() || node.frontend() == nullptr) return;
+  if (node.cluster().replication().failing_over)
+    return node.process().in(kPollMs, [this, &node] { stop_after_hand_over(node); });
+  node.process().in(world_.random().below(kMaxLingerMs), [this, &node] {
+    world_.trace(node.name() + " shuts down");
+    node.frontend()->begin_stop();
+    // Not a job of the process, which ends in it.
+    world_.in(world_.random().below(kMaxExitMs), [this, &node, began = node.began()] {
+      if (!node.up() || node.began() != began) return;
+      world_.renew_spell();
+      kill_for(node, 2 * world_.settings().node_timeout);
+    });
+  });
+}
+
 void ProcessTrouble::restart_replica_and_kill_primary() {
   SimNode& node = world_.any_node();
   if (!node.up() || !node.membership().primary()) return;

@@ -27,6 +27,8 @@ class ProcessTrouble {
   void lose_power_of_shard(SimNode& primary);
   /// Kills the node, which is up, and starts it again after World::downtime_ms().
   void kill_for(SimNode& node, TimeMs max_ms);
+  /// As SIGTERM does: the running node stops serving soon after its hand-over has ended, and then exits.
+  void stop_after_hand_over(SimNode& node);
   void start_in(TimeMs ms, SimNode& node);
   /// Does nothing if the node is up. The node may get another address. If its disk hangs or is full, it
   /// starts when that is over.

@@ -79,6 +79,8 @@ class SimNode {
    public:
     virtual ~Frontend() = default;
     virtual RelayLinks::Events relay_events() = 0;
+    /// The process is about to end in good order. It answers its clients, and closes their connections.
+    virtual void begin_stop() = 0;
     /// The store is open, and the cluster has started.
     virtual void begin_life() = 0;
     /// The cluster is gone, and the store is still open.
@@ -94,6 +96,8 @@ class SimNode {
   void set_tenant(Tenant* tenant) { tenant_ = tenant; }
   /// Before the first start(). The frontend kills the node before it goes.
   void set_frontend(Frontend* frontend) { frontend_ = frontend; }
+  /// Null: it has none.
+  Frontend* frontend() { return frontend_; }
 
   size_t index() const { return index_; }
   const std::string& host() const { return host_; }
