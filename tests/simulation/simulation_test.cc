@@ -141,8 +141,10 @@ class ClusterMutant : public ::testing::TestWithParam<Mutant> {
 TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
   for (uint64_t tried = 0; tried <= kMutantSeeds; ++tried) {
     const uint64_t seed = tried == 0 ? GetParam().found_by : tried;
-    Simulation simulation(
-        {.seed = seed, .only = GetParam().breaks, .world_fault = GetParam().world});
+    Simulation simulation({.seed = seed,
+                           .narrowing = {.layout = Layout::kCluster, .strict = false},
+                           .only = GetParam().breaks,
+                           .world_fault = GetParam().world});
     const std::string violation = simulation.run();
     if (violation.empty()) continue;
     std::printf("seed %llu, %s\n", static_cast<unsigned long long>(seed), violation.c_str());

@@ -61,81 +61,52 @@ void Troubles::end() {
   operator_.clean_up();
 }
 
+void Troubles::fail_resolver() {
+  links_.fail_resolver();
+  processes_.restart_replica_and_kill_primary();
+}
+
 void Troubles::cause(Trouble trouble) {
   using Loss = DiskTrouble::Loss;
+  // clang-format off
   switch (trouble) {
-    case Trouble::kKill:
-      return processes_.kill();
-    case Trouble::kLosePower:
-      return processes_.lose_power();
-    case Trouble::kLoseAllPower:
-      return processes_.lose_all_power();
-    case Trouble::kStopProcess:
-      return processes_.stop_process();
-    case Trouble::kDieUnheard:
-      return processes_.die_unheard();
-    case Trouble::kUpgrade:
-      return processes_.upgrade();
-    case Trouble::kFailDisk:
-      return disks_.fail_disk();
-    case Trouble::kSlowDisk:
-      return disks_.slow_disk();
-    case Trouble::kFillDisk:
-      return disks_.fill_disk();
-    case Trouble::kReachReserve:
-      return disks_.reach_reserve();
-    case Trouble::kHangDisk:
-      return disks_.hang_disk(DiskHang::kSyncs);
-    case Trouble::kFreezeDisk:
-      return disks_.hang_disk(DiskHang::kWrites);
-    case Trouble::kOldDisk:
-      return disks_.lose_writes(Loss::kOldCopy);
-    case Trouble::kEmptyDisk:
-      return disks_.lose_writes(Loss::kEmptied);
-    case Trouble::kLostFile:
-      return disks_.lose_writes(Loss::kLostFile);
-    case Trouble::kFlipBit:
-      return disks_.lose_writes(Loss::kFlippedBit);
-    case Trouble::kCutLog:
-      return disks_.lose_writes(Loss::kCutLog);
-    case Trouble::kPartition:
-      return links_.partition();
-    case Trouble::kIsolate:
-      return links_.isolate();
-    case Trouble::kOneWay:
-      return links_.one_way();
-    case Trouble::kBridge:
-      return links_.bridge();
-    case Trouble::kCutLink:
-      return links_.cut_link();
-    case Trouble::kSlowLinks:
-      return links_.slow_links();
-    case Trouble::kMessageTrouble:
-      return links_.message_trouble();
-    case Trouble::kFailResolver:
-      links_.fail_resolver();
-      return processes_.restart_replica_and_kill_primary();
-    case Trouble::kSetClocks:
-      return clocks_.set_clocks();
-    case Trouble::kGlitchClock:
-      return clocks_.glitch_clock();
-    case Trouble::kFailOver:
-      return operator_.fail_over();
-    case Trouble::kFailOverAfterLongWrite:
-      return operator_.fail_over_after_long_write();
-    case Trouble::kFailOverToFilled:
-      return operator_.fail_over_to_filled();
-    case Trouble::kForgetAndMeet:
-      return operator_.forget_and_meet();
-    case Trouble::kMoveSlots:
-      return operator_.move_slots();
-    case Trouble::kSetSlot:
-      return operator_.set_slot();
-    case Trouble::kSwitchMode:
-      return operator_.switch_mode();
-    case Trouble::kRepair:
-      return repair(/*is_complete=*/false);
+    case Trouble::kKill: return processes_.kill();
+    case Trouble::kLosePower: return processes_.lose_power();
+    case Trouble::kLoseAllPower: return processes_.lose_all_power();
+    case Trouble::kStopProcess: return processes_.stop_process();
+    case Trouble::kDieUnheard: return processes_.die_unheard();
+    case Trouble::kUpgrade: return processes_.upgrade();
+    case Trouble::kFailDisk: return disks_.fail_disk();
+    case Trouble::kSlowDisk: return disks_.slow_disk();
+    case Trouble::kFillDisk: return disks_.fill_disk();
+    case Trouble::kReachReserve: return disks_.reach_reserve();
+    case Trouble::kHangDisk: return disks_.hang_disk(DiskHang::kSyncs);
+    case Trouble::kFreezeDisk: return disks_.hang_disk(DiskHang::kWrites);
+    case Trouble::kOldDisk: return disks_.lose_writes(Loss::kOldCopy);
+    case Trouble::kEmptyDisk: return disks_.lose_writes(Loss::kEmptied);
+    case Trouble::kLostFile: return disks_.lose_writes(Loss::kLostFile);
+    case Trouble::kFlipBit: return disks_.lose_writes(Loss::kFlippedBit);
+    case Trouble::kCutLog: return disks_.lose_writes(Loss::kCutLog);
+    case Trouble::kPartition: return links_.partition();
+    case Trouble::kIsolate: return links_.isolate();
+    case Trouble::kOneWay: return links_.one_way();
+    case Trouble::kBridge: return links_.bridge();
+    case Trouble::kCutLink: return links_.cut_link();
+    case Trouble::kSlowLinks: return links_.slow_links();
+    case Trouble::kMessageTrouble: return links_.message_trouble();
+    case Trouble::kFailResolver: return fail_resolver();
+    case Trouble::kSetClocks: return clocks_.set_clocks();
+    case Trouble::kGlitchClock: return clocks_.glitch_clock();
+    case Trouble::kFailOver: return operator_.fail_over();
+    case Trouble::kFailOverAfterLongWrite: return operator_.fail_over_after_long_write();
+    case Trouble::kFailOverToFilled: return operator_.fail_over_to_filled();
+    case Trouble::kForgetAndMeet: return operator_.forget_and_meet();
+    case Trouble::kMoveSlots: return operator_.move_slots();
+    case Trouble::kSetSlot: return operator_.set_slot();
+    case Trouble::kSwitchMode: return operator_.switch_mode();
+    case Trouble::kRepair: return repair(/*is_complete=*/false);
   }
+  // clang-format on
 }
 
 }  // namespace syntropy::testing

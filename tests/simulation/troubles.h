@@ -24,6 +24,7 @@ class Troubles {
  private:
   void strike();
   void cause(Trouble trouble);
+  void fail_resolver();
   void repair(bool is_complete);
 
   World& world_;
