@@ -302,7 +302,7 @@ void ClusterNode::on_alarm(TimeMs now) {
   seeding_.tick(now);
   duplicates_.tick(now);
   set_aside_.look();
-  disk_watch_.tick(*membership_, work_.disk_activity(), keyspace_.engine().health(),
+  disk_watch_.tick(*membership_, work_.disk_activity(), keyspace_.engine().health(), paused_,
                    node_timeout_ms(), now);
   if (now >= pause_log_at_) stop_log();
   if (quorum_.tick(now)) routing_due_ = true;

@@ -77,22 +77,23 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
   return false;
 }
 
-bool DiskWatch::lacks_majority(const Membership& membership, TimeMs node_timeout_ms, TimeMs now) {
+bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
+                               TimeMs node_timeout_ms, TimeMs now) {
   const ShardGroup& group = membership.group();
   const bool wants_lease =
-      group.is_strict() && !membership.primary() && !membership.is_unfit() && !is_handing_over_;
+      group.is_strict() && !membership.primary() && !membership.is_unfit() && !hands_over;
   const bool lacks_lease = wants_lease && group.lease_until() <= now;
   leaseless_since_ = lacks_lease ? std::optional(leaseless_since_.value_or(now)) : std::nullopt;
   return leaseless_since_ && now >= *leaseless_since_ + 2 * node_timeout_ms;
 }
 
 void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,
-                     TimeMs node_timeout_ms, TimeMs now) {
+                     bool hands_over, TimeMs node_timeout_ms, TimeMs now) {
   measure(disk, now);
   failing_since_ = health.ok() ? std::nullopt : std::optional(failing_since_.value_or(now));
   const bool is_hung = disk.waiting_ms >= node_timeout_ms;
   const bool is_slower = is_outpaced(membership, disk, node_timeout_ms, now);
-  const bool is_outvoted = lacks_majority(membership, node_timeout_ms, now);
+  const bool is_outvoted = lacks_majority(membership, hands_over, node_timeout_ms, now);
   const bool is_watching = probe_ || (is_slow(disk) && !membership.primary());
   look_at_ = is_watching ? now + kDiskLookMs : UINT64_MAX;
 

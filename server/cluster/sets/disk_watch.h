@@ -40,11 +40,10 @@ class DiskWatch {
   /// `replication` is stopped before this goes.
   explicit DiskWatch(ReplicationDriver& replication) : replication_(replication) {}
 
-  /// At each alarm of the loop. `health` is the engine's.
-  void tick(Membership& membership, const DiskActivity& disk, const Status& health,
+  /// At each alarm of the loop. `health` is the engine's. A primary that `hands_over` in a manual failover
+  /// has given up its lease.
+  void tick(Membership& membership, const DiskActivity& disk, const Status& health, bool hands_over,
             TimeMs node_timeout_ms, TimeMs now);
-  /// Before tick(): whether this primary has paused for a manual failover, and so given up its lease.
-  void set_handing_over(bool is_handing_over) { is_handing_over_ = is_handing_over; }
   /// UINT64_MAX: the loop's other alarms are enough.
   TimeMs next_deadline() const { return look_at_; }
 
@@ -56,7 +55,8 @@ class DiskWatch {
   };
 
   void measure(const DiskActivity& disk, TimeMs now);
-  bool lacks_majority(const Membership& membership, TimeMs node_timeout_ms, TimeMs now);
+  bool lacks_majority(const Membership& membership, bool hands_over, TimeMs node_timeout_ms,
+                      TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
                    TimeMs now);
 
@@ -67,7 +67,6 @@ class DiskWatch {
   TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
   std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
-  bool is_handing_over_ = false;
   std::optional<TimeMs> leaseless_since_;
   std::optional<TimeMs> unfit_at_;  // when the node became unfit last
 };
