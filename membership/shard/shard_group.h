@@ -252,11 +252,11 @@ class ShardGroup {
   ShardReady ready_;
 
   Role role_ = Role::kFollower;
-  Term term_ = 0;          // that this node asks for or leads in; 0: it is a follower
-  Term highest_ = 0;       // that it has heard of
-  bool recovers_ = false;  // from recover() until the node has won
-  uint64_t epoch_ = 0;     // of seek()
-  bool took_over_ = false;
+  bool took_over_ = false;               // from take_over() or recover() until the node has won
+  bool recovers_ = false;                // from recover() until the node has won
+  Term term_ = 0;                        // that this node asks for or leads in; 0: it is a follower
+  Term highest_ = 0;                     // that it has heard of
+  uint64_t epoch_ = 0;                   // of seek()
   std::map<NodeId, Answered> promised_;  // the other nodes that have promised term_
   std::map<NodeId, LogStanding> marks_;  // of the nodes that have answered in this campaign
   std::map<NodeId, Session> sessions_;   // of the followers

@@ -82,12 +82,13 @@ struct HealthFacts {
   std::vector<Member> members;    // with this node; empty outside a cluster
   std::vector<Replica> replicas;  // of this node, if they have a proof
   bool is_set = false;
-  bool has_place = true;  // false: it has seeds, and has yet to join or to found
+  bool has_place = true;    // false: it has seeds, and has yet to join or to found
+  bool is_joining = false;  // its site has yet to copy a peer
+  bool cut_off = false;
+  bool covered = true;  // Routing::covered
   std::vector<HealthProblem> of_seeds;
   std::vector<HealthProblem> of_sites;
-  bool is_joining = false;                    // its site has yet to copy a peer
   std::optional<int64_t> certificate_life_s;  // until the first one expires; negative: it has
-  bool cut_off = false;
   // Only in a replica set or a strict shard (server/cluster/standing.h).
   std::string unreached_primary;  // address of its primary, if it can't reach that; or empty
   std::string uncounted;  // why it doesn't count in the majority, as "is ..."; empty: it counts
@@ -98,7 +99,6 @@ struct HealthFacts {
     std::string missing;  // the names of those that don't follow
   };
   std::optional<Margin> no_margin;
-  bool covered = true;            // Routing::covered
   uint64_t proof_interval_s = 0;  // 0: replicas are not compared
   uint64_t repaired_rows = 0;
   uint64_t rollbacks = 0;               // entries with committed writes that the shard has lost
