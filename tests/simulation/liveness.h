@@ -77,11 +77,11 @@ class LivenessCheck {
   /// By two nodes: when they were last seen apart. By a node and itself: when it was not sound.
   std::vector<std::vector<TimeMs>> faulty_at_;
   TimeMs looked_at_ = 0;
-  NodeBits primaries_ = 0;     // at the last look
+  NodeBits primaries_ = 0;      // at the last look
   TimeMs serves_alone_at_ = 0;  // when a primary last did so in merge mode
-  TimeMs primary_hit_at_ = 0;  // when a fault has begun at a primary
-  TimeMs switching_at_ = 0;    // when a shard was last seen on its way to strict mode
-  TimeMs former_id_at_ = 0;    // when a primary last counted one of Past::former_ids
+  TimeMs primary_hit_at_ = 0;   // when a fault has begun at a primary
+  TimeMs switching_at_ = 0;     // when a shard was last seen on its way to strict mode
+  TimeMs former_id_at_ = 0;     // when a primary last counted one of Past::former_ids
   std::array<TimeMs, 2>
       lacking_at_{};          // by data node: when it could not go on with only the witness
   TimeMs at_reserve_at_ = 0;  // when a disk was last down to its reserve

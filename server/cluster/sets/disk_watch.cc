@@ -84,7 +84,16 @@ bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
       group.is_strict() && !membership.primary() && !membership.is_unfit() && !hands_over;
   const bool lacks_lease = wants_lease && group.lease_until() <= now;
   leaseless_since_ = lacks_lease ? std::optional(leaseless_since_.value_or(now)) : std::nullopt;
-  return leaseless_since_ && now >= *leaseless_since_ + 2 * node_timeout_ms;
+  if (!leaseless_since_ || now < *leaseless_since_ + 2 * node_timeout_ms) return false;
+  // Members that still copy give no lease either. They need this primary, and a new term ends their copies.
+  const ReplicationStatus status = replication_.status(now);
+  const auto may_elect = [&](const NodeId& node) {
+    const auto replica = std::ranges::find(status.replicas, node, &ReplicationStatus::Replica::id);
+    const bool copies = replica != status.replicas.end() && replica->lag_ms < 2 * node_timeout_ms &&
+                        replica->state == ReplicationStatus::Replica::State::kSyncing;
+    return node != membership.self() && !copies;
+  };
+  return group.state().config.has_majority(may_elect);
 }
 
 void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,

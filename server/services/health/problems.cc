@@ -362,7 +362,9 @@ void ProblemFinder::check_shard(const Shard& shard) {
     }
     if (member->has_stepped_aside && owner.slots != 0) {
       add(Severity::kCritical, "disk-unfit", node,
-          node + " has stepped aside because its disk hung, failed or lost data, and is silent now",
+          node +
+              " has stepped aside as the primary, and is silent now. Its disk has hung, failed or "
+              "lost data, or its links are cut",
           fmt::format("Check the disk of {}, and whether its volume is frozen. The node catches up "
                       "by itself when its disk works.",
                       node));

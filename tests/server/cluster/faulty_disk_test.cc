@@ -162,6 +162,20 @@ TEST_F(FaultyDisk, ASalvagedMemberSetsAsideTheLastCopyOfAWrite) {
   EXPECT_EQ(primary()->set_aside().front().rows.at(0).first, row_key_of(key_));
 }
 
+TEST_F(FaultyDisk, APrimaryKeepsItsTermWhileTwoSalvagedMembersCopy) {
+  form_set();
+  acknowledge_keys();
+  const Term term = node(0).membership().group().state().promised;
+  for (const size_t index : {1U, 2U}) {
+    node(index).kill();
+    node(index).lose_rows(0, kSlotCount - 1, nullptr, /*own_too=*/false);
+    network_.set_link(node(0).host(), node(index).host(), settings_.node_timeout / 4, 0);
+    node(index).start();
+  }
+  expect_keys(keys_.size());
+  EXPECT_EQ(node(0).membership().group().state().promised, term);
+}
+
 TEST_F(FaultyDisk, AWriteThatWasNeverCommittedIsNotSetAside) {
   form_set();
   acknowledge_keys();
