@@ -287,7 +287,10 @@ void Clients::acknowledge(Ledger::Number number) {
 size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
   size_t members = world_.nodes().size() / world_.mix().primaries;
   const Past& past = world_.past();
-  if (past.took_over || !past.forgotten.empty() || past.changed_disks != 0 ||
+  // The first config after an upgrade has the replicas that have caught up by then.
+  const bool has_late_config = !world_.mix().reads(FormatLevel::kTerms) &&
+                               !node.membership().group().leadership().config.empty();
+  if (has_late_config || past.took_over || !past.forgotten.empty() || past.changed_disks != 0 ||
       world_.figures().moves != 0) {
     members = std::max<size_t>(1, node.membership().group().leadership().config.members.size());
   }

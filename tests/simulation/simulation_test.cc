@@ -154,16 +154,19 @@ TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
 }
 
 constexpr Mutant kMutants[] = {
-    {.name = "SyncsLie", .breaks = "as synced", .world = WorldFault::kSyncsLie, .found_by = 39},
+    {.name = "SyncsLie", .breaks = "as synced", .world = WorldFault::kSyncsLie, .found_by = 46},
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
-     .found_by = 18},
+     .found_by = 25},
     {.name = "HearsOfAllAtOnce",
      .breaks = "deleted key is back",
      .world = WorldFault::kAllHeard,
-     .found_by = 3},
-    {.name = "PurgesTombstones", .breaks = "other rows", .world = WorldFault::kPurge},
+     .found_by = 53},
+    {.name = "PurgesTombstones",
+     .breaks = "other rows",
+     .world = WorldFault::kPurge,
+     .found_by = 2},
 };
 
 INSTANTIATE_TEST_SUITE_P(All, ClusterMutant, ::testing::ValuesIn(kMutants),
