@@ -83,7 +83,7 @@ void RelayClients::begin() {
   if (servers_.empty()) return;
   constexpr auto kMaxPausesMs = std::to_array<TimeMs>({20, 60, 200});
   for (uint64_t left = 2 + random_.below(3); left != 0; --left)
-    act(nullptr, kMaxPausesMs[random_.below(kMaxPausesMs.size())]);
+    act(nullptr, world_.mix().pause_factor * kMaxPausesMs[random_.below(kMaxPausesMs.size())]);
   deliberate(nullptr, 0);
   check_waits();
   relayed_at_.assign(servers_.size(), world_.now());

@@ -45,7 +45,7 @@ class SimServer final : public SimNode::Frontend {
 
   RelayLinks::Events relay_events() override;
   void begin_life() override;
-  void begin_stop();
+  void begin_stop() override;
   void end_life() override;
 
  private:
