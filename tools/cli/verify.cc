@@ -81,6 +81,8 @@ class Verification {
   void check_log() {
     const RocksInspection::Log& log = store_.log();
     if (!log.damage.ok()) problem(std::string(log.damage.message()));
+    if (log.damaged_tail)
+      problem("the end of the write-ahead log is damaged, so synced writes may be lost");
     std::string text = fmt::format("{} {}, {} records", log.files,
                                    log.files == 1 ? "file" : "files", with_separators(log.records));
     if (log.lost_tail) text += "; a tail was lost that had never been synced, which is not damage";

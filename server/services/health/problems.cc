@@ -121,7 +121,7 @@ void ProblemFinder::check_disk() {
     add_own(Severity::kNotice, "disk-recovered", "has recovered from a disk failure",
             "Check the disk.");
   }
-  if (facts_.tail_dropped) {
+  if (facts_.tail_dropped && !facts_.has_damaged_log) {
     add_own(Severity::kNotice, "unsynced-writes-lost",
             "lost unsynced writes when its machine stopped",
             "If every write must survive a power loss, set 'appendfsync always'.");

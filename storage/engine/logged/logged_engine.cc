@@ -334,7 +334,7 @@ EngineStats LoggedEngine::stats() const {
   stats.write_stalled =
       stats.write_stalled || backlog_ > 0 || (has_frozen_ && fill_ >= WritePacer::kPacedFill);
   stats.recoveries = recoveries_;
-  stats.dropped_tail = stats.dropped_tail || survey_.lost_tail;
+  stats.dropped_tail = stats.dropped_tail || survey_.lost_tail || survey_.damaged_tail;
   stats.has_damaged_log = has_damage(survey_);
   const auto add = [&stats](const char* name, uint64_t value) {
     stats.more.emplace_back(name, std::to_string(value));

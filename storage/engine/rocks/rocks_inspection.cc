@@ -137,6 +137,7 @@ Status RocksInspection::replay(const std::string& dir, std::shared_ptr<Engine> t
   log_.files += survey.segments;
   log_.records += survey.commits;
   log_.lost_tail = log_.lost_tail || survey.lost_tail;
+  log_.damaged_tail = survey.damaged_tail;
   if (log_.damage.ok()) log_.damage = survey.damage;
   log_.breaks_tables = survey.breaks_tables;
   engine_ = *std::move(engine);

@@ -52,6 +52,7 @@ class RocksInspection {
     uint64_t files = 0;
     uint64_t records = 0;    // readable ones
     bool lost_tail = false;  // what was lost at its end had never been synced: no damage
+    bool damaged_tail = false;  // LogSurvey::damaged_tail
     Status damage;           // ok, or which file has lost records that had been synced
     bool breaks_tables = false;  // the table files hold a part of what is lost: see LogSurvey
   };
