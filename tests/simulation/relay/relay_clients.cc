@@ -164,7 +164,10 @@ void RelayClients::check_waits() {
   world_.in(kWaitCheckMs, [this] { check_waits(); });
   for (const ConnectionPtr& connection : connections_) {
     const SimNode& member = connection->server().node();
-    if (!member.running() || member.is_frozen()) connection->excuse_wait();
+    // With `appendfsync always`, each reply of a node waits for the sync of its last commit.
+    const bool awaits_disk =
+        member.disk_hang() != DiskHang::kNone && world_.settings().sync == SyncPolicy::kAlways;
+    if (!member.running() || member.is_frozen() || awaits_disk) connection->excuse_wait();
     const TimeMs waited_ms = world_.now() - connection->progress_at();
     if (connection->open_commands() == 0 ||
         waited_ms <= max_wait_ms(world_.settings(), timeout_ms_))
