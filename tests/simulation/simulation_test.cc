@@ -130,7 +130,7 @@ struct Mutant {
   const char* name;
   const char* breaks;  // what the violation says that it must lead to
   WorldFault world = WorldFault::kNone;
-  uint64_t found_by = 1;  // where it was found last: tried first, as it saves most of the time
+  Trouble trouble = Trouble::kKill;  // the only one in its runs
 };
 
 class ClusterMutant : public ::testing::TestWithParam<Mutant> {
@@ -139,10 +139,11 @@ class ClusterMutant : public ::testing::TestWithParam<Mutant> {
 };
 
 TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
-  for (uint64_t tried = 0; tried <= kMutantSeeds; ++tried) {
-    const uint64_t seed = tried == 0 ? GetParam().found_by : tried;
+  const Narrowing narrowing{
+      .layout = Layout::kCluster, .strict = false, .troubles = {GetParam().trouble}};
+  for (uint64_t seed = 1; seed <= kMutantSeeds; ++seed) {
     Simulation simulation({.seed = seed,
-                           .narrowing = {.layout = Layout::kCluster, .strict = false},
+                           .narrowing = narrowing,
                            .only = GetParam().breaks,
                            .world_fault = GetParam().world});
     const std::string violation = simulation.run();
@@ -154,19 +155,22 @@ TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
 }
 
 constexpr Mutant kMutants[] = {
-    {.name = "SyncsLie", .breaks = "as synced", .world = WorldFault::kSyncsLie, .found_by = 46},
+    {.name = "SyncsLie",
+     .breaks = "as synced",
+     .world = WorldFault::kSyncsLie,
+     .trouble = Trouble::kLoseAllPower},
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
-     .found_by = 25},
+     .trouble = Trouble::kMoveSlots},
     {.name = "HearsOfAllAtOnce",
      .breaks = "deleted key is back",
      .world = WorldFault::kAllHeard,
-     .found_by = 53},
+     .trouble = Trouble::kDieUnheard},
     {.name = "PurgesTombstones",
      .breaks = "other rows",
      .world = WorldFault::kPurge,
-     .found_by = 2},
+     .trouble = Trouble::kKill},
 };
 
 INSTANTIATE_TEST_SUITE_P(All, ClusterMutant, ::testing::ValuesIn(kMutants),
