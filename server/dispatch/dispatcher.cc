@@ -35,7 +35,9 @@ bool leaves_pipeline(Session::Wait wait) {
 }
 
 Session::Wait await_owner(Session::Tries& tries, uint64_t now_ms) {
-  if (tries.unserved_since_ms == 0) tries.unserved_since_ms = now_ms;
+  // If the date is set back, the wait begins anew. It would last until the date had caught up.
+  if (tries.unserved_since_ms == 0 || now_ms < tries.unserved_since_ms)
+    tries.unserved_since_ms = now_ms;
   return Session::Wait::kPause;
 }
 
