@@ -92,9 +92,7 @@ void LivenessCheck::note_roles() {
 }
 
 bool LivenessCheck::serves_without_majority(SimNode& primary) {
-  if (primary.membership().group().is_strict() || !primary.may_serve() ||
-      world_.network().is_whole())
-    return false;
+  if (primary.membership().group().is_strict() || !primary.may_serve()) return false;
   const std::vector<SimNode*> peers = world_.peers_of(primary);
   // No member replaces a primary that the failure detector finds alive.
   const bool seems_alive = std::ranges::any_of(peers, [&primary](SimNode* peer) {
