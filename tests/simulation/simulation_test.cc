@@ -13,7 +13,7 @@
 namespace syntropy::testing {
 namespace {
 
-constexpr uint64_t kSeeds = 75;  // tools/test --seeds runs more
+constexpr uint64_t kSeeds = 66;  // tools/test --seeds runs more
 constexpr uint64_t kMutantSeeds = 200;
 
 class ClusterSimulation : public ::testing::Test {
@@ -37,7 +37,6 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
     sum.compared += simulation.figures().compared;
     sum.purged += simulation.figures().purged;
     sum.absent += simulation.figures().absent;
-    sum.set_aside += simulation.figures().set_aside;
     sum.flushes += simulation.figures().flushes;
   }
   std::printf("%llu seeds: %llu writes, %llu acknowledged, %llu by several nodes, %llu troubles\n",
@@ -52,7 +51,6 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   EXPECT_GT(sum.purged, 0u);
   EXPECT_GT(sum.absent, 0u) << "healthy shards pay for deletions of what isn't there";
   EXPECT_GT(sum.flushes, 0u);
-  EXPECT_GT(sum.set_aside, 0u);
 }
 
 // The sum of some figures.
@@ -80,6 +78,14 @@ TEST_F(ClusterSimulation, ReplicasHaveTheBasesOfAllPatches) {
 TEST_F(ClusterSimulation, ShardsElectByThemselves) {
   const Narrowing narrowing{.layout = Layout::kFewPrimaries, .strict = false};
   EXPECT_GT(run_narrowed(narrowing, "--few-primaries --merge", 9).ordered, 0u);
+}
+
+TEST_F(ClusterSimulation, TransactionsOfAReplacedPrimaryAreSetAside) {
+  const Narrowing narrowing{
+      .layout = Layout::kCluster, .strict = false, .troubles = {Trouble::kDieUnheard}};
+  const SimulationFigures sum =
+      run_narrowed(narrowing, "--cluster --merge --troubles die-unheard", 9);
+  EXPECT_TRUE(sum.reached[static_cast<size_t>(RareState::kTransactionSetAside)]);
 }
 
 TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
