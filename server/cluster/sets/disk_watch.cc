@@ -37,6 +37,17 @@ bool can_be_replaced(const Membership& membership) {
           membership.group().state().config.has_majority(is_in_reach));
 }
 
+// Whether the other members are a majority, without those that copy and were heard within `silence_ms`.
+bool has_majority_without_copiers(const Membership& membership, const ReplicationStatus& status,
+                                  TimeMs silence_ms) {
+  return membership.group().state().config.has_majority([&](const NodeId& node) {
+    const auto replica = std::ranges::find(status.replicas, node, &ReplicationStatus::Replica::id);
+    const bool copies = replica != status.replicas.end() && replica->lag_ms < silence_ms &&
+                        replica->state == ReplicationStatus::Replica::State::kSyncing;
+    return node != membership.self() && !copies;
+  });
+}
+
 // How many replicas with rows the successor's commits would wait for, with the successor itself.
 size_t replicas_to_probe(const Membership& membership) {
   if (!membership.group().is_strict()) return 1;
@@ -82,18 +93,12 @@ bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
   const ShardGroup& group = membership.group();
   const bool wants_lease =
       group.is_strict() && !membership.primary() && !membership.is_unfit() && !hands_over;
-  const bool lacks_lease = wants_lease && group.lease_until() <= now;
-  leaseless_since_ = lacks_lease ? std::optional(leaseless_since_.value_or(now)) : std::nullopt;
-  if (!leaseless_since_ || now < *leaseless_since_ + 2 * node_timeout_ms) return false;
   // Members that still copy give no lease either. They need this primary, and a new term ends their copies.
-  const ReplicationStatus status = replication_.status(now);
-  const auto may_elect = [&](const NodeId& node) {
-    const auto replica = std::ranges::find(status.replicas, node, &ReplicationStatus::Replica::id);
-    const bool copies = replica != status.replicas.end() && replica->lag_ms < 2 * node_timeout_ms &&
-                        replica->state == ReplicationStatus::Replica::State::kSyncing;
-    return node != membership.self() && !copies;
-  };
-  return group.state().config.has_majority(may_elect);
+  const bool lacks_lease =
+      wants_lease && group.lease_until() <= now &&
+      has_majority_without_copiers(membership, replication_.status(now), 2 * node_timeout_ms);
+  leaseless_since_ = lacks_lease ? std::optional(leaseless_since_.value_or(now)) : std::nullopt;
+  return leaseless_since_ && now >= *leaseless_since_ + 2 * node_timeout_ms;
 }
 
 void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,

@@ -169,7 +169,7 @@ TEST_F(FaultyDisk, APrimaryKeepsItsTermWhileTwoSalvagedMembersCopy) {
   for (const size_t index : {1U, 2U}) {
     node(index).kill();
     node(index).lose_rows(0, kSlotCount - 1, nullptr, /*own_too=*/false);
-    network_.set_link(node(0).host(), node(index).host(), settings_.node_timeout / 4, 0);
+    network_.set_link(node(0).host(), node(index).host(), settings_.node_timeout / 6, 0);
     node(index).start();
   }
   expect_keys(keys_.size());
