@@ -18,6 +18,12 @@ constexpr TimeMs kLastWritesMs = 2000;  // less than half of a manual failover's
 constexpr TimeMs kLingerMs = 1000;  // of a stream whose replica was refused
 constexpr TimeMs kUnservedLogMs = 60'000;
 
+// Only such a replica waits for the hand-over of another one, which may have a slow disk or link.
+bool has_rows_to_give(const Follow& follow, const ReplicationLog& log) {
+  return !follow.strict &&
+         plan_to_follow(log.position(), follow.position).hand_over != FollowPlan::HandOver::kNothing;
+}
+
 }  // namespace
 
 ReplicationDriver::ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transport& transport,
@@ -265,7 +271,7 @@ Status ReplicationDriver::on_frame(StreamId stream, uint8_t type, std::string_vi
     Downstream& replica = at->second;
     const bool begins = std::holds_alternative<Follow>(*message) &&
                         replica.session->state() == PrimarySession::State::kWaiting;
-    if (begins && hands_over(now)) {
+    if (begins && has_rows_to_give(std::get<Follow>(*message), log()) && hands_over(now)) {
       replica.waiting = std::move(*message);
     } else {
       replica.session->step(*message, now);
