@@ -77,7 +77,15 @@ void Formation::step(const NodeId& from, const std::string& host, const Declarat
     state.node = from;
     state.error.clear();
   }
-  if (!seeds_.empty() && from == membership_.slots().owner(0)) take_place(message.assignment, now);
+  if (seeds_.empty()) return;
+  if (from == membership_.slots().owner(0)) take_place(message.assignment, now);
+  // The member that this node has met may have lost that news before it told the others. Then no member
+  // answers this node's probes, and only another meeting ends that.
+  const bool is_stranger = message.shard && !message.knows_you && !message.has_forgotten_you &&
+                           membership_.members().find(from) != nullptr &&
+                           membership_.liveness(from) != Liveness::kAlive;
+  if (is_stranger && !has_place() && membership_.pending_meets().empty() && !objection(from, heard))
+    (void)membership_.meet(host, message.bus_port, now);
 }
 
 bool Formation::on_dial_failed(const std::string& host, uint16_t bus_port, const Status& why,

@@ -59,6 +59,19 @@ TEST_F(SeededNodes, ANodeWithANewDiskTakesThePlaceOfItsFormerSelf) {
   EXPECT_TRUE(has_row(node(0), key_));
 }
 
+TEST_F(SeededNodes, ANewNodeMeetsAgainWhenTheMembersHaveLostTheNewsOfIt) {
+  form_set();
+  std::unique_ptr<MemoryDisk> copies[] = {node(0).copy_disk(), node(1).copy_disk()};
+  lose_disk(2);
+  ASSERT_TRUE(run_until([&] { return bool{node(2).membership().slots().owner(0)}; }, 5'000));
+  ASSERT_FALSE(node(2).membership().primary());
+  for (const size_t index : {0, 1}) {
+    node(index).kill();
+    node(index).replace_disk(std::move(copies[index]));
+  }
+  start_all();
+}
+
 TEST_F(SeededNodes, TwoNodesWithKeysFormNothing) {
   declare({"shop", 1, 1}, 2);
   cut(0, 1);
