@@ -7,6 +7,17 @@
 #include "tests/simulation/liveness.h"
 
 namespace syntropy::testing {
+namespace {
+
+size_t synced_log_bytes(SimNode& node) {
+  const std::unique_ptr<MemorySegments> synced = node.disk().log().synced_copy();
+  const std::vector<uint64_t> segments = *synced->list();
+  size_t bytes = 0;
+  for (const uint64_t segment : segments) bytes += synced->bytes(segment).size();
+  return bytes;
+}
+
+}  // namespace
 
 void DiskTrouble::keep_copy() {
   if (!world_.random().one_in(4)) return;
@@ -198,13 +209,18 @@ bool DiskTrouble::lose_writes_of(SimNode& node, Loss loss) {
   loses_power ? node.lose_power() : node.kill();
   world_.past().lost_at[node.index()] = world_.now();
   world_.past().may_have_lost = true;
+  const size_t synced_before = synced_log_bytes(node);
   const bool brings_rows_back = change_disk(node, loss) && is_of_other_shard;
   world_.figures().lost_with_disks +=
       world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));
   world_.ledger().disk_changed(node.index(), node.engine());
   if (brings_rows_back) world_.ledger().brought_back(node.engine());
   // After a power cut, a log that is cut short can look like one that was never synced.
-  if (loss == Loss::kOldCopy || (loss == Loss::kCutLog && loses_power)) {
+  // With `everysec`, a cut that takes only unsynced bytes leaves the same files as a power cut.
+  const bool is_like_power_cut = world_.settings().sync != SyncPolicy::kAlways &&
+                                 !world_.is_always_strict() &&
+                                 synced_log_bytes(node) == synced_before;
+  if (loss == Loss::kOldCopy || (loss == Loss::kCutLog && (loses_power || is_like_power_cut))) {
     world_.past().lost_unnoticed = true;
     world_.impairments().lose_writes_unnoticed(node);
   } else {

@@ -84,6 +84,10 @@ void LivenessCheck::note_roles() {
     if (node->membership().group().leadership().mode == Consistency::kSwitching)
       switching_at_ = world_.now();
     if (serves_without_majority(*node)) serves_alone_at_ = world_.now();
+  }
+  // While no primary runs, the replicas elect by the members that it has last told them.
+  for (const auto& node : world_.nodes()) {
+    if (!node->up() || (primaries_ != 0 && !has_node(primaries_, node->index()))) continue;
     const ShardConfig& config = node->membership().group().state().config;
     for (const NodeId& id : world_.past().former_ids) {
       if (std::ranges::binary_search(config.members, id)) former_id_at_ = world_.now();
