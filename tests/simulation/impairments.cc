@@ -39,7 +39,18 @@ void Impairments::forget(const SimNode& node) {
   count_losses(member.shard);
 }
 
-void Impairments::take_over(SimNode& node) {
+bool Impairments::is_half_silent(SimNode& node) {
+  const ShardGroup& group = node.membership().group();
+  const std::vector<NodeId>& members = group.state().config.members;
+  const auto silent = std::ranges::count_if(members, [&group](const NodeId& id) {
+    const KnownShard::Node* const known = group.known().find(id);
+    return known == nullptr || known->silent;
+  });
+  return 2 * static_cast<size_t>(silent) >= members.size();
+}
+
+void Impairments::take_over(SimNode& node, bool was_half_silent) {
+  if (was_half_silent) raise(Excuse::kAll);
   of(node).takes_over = true;
   look_at_takeover(node);
 }
@@ -71,12 +82,7 @@ void Impairments::count_losses(const NodeId& shard) {
 void Impairments::look_at_takeover(SimNode& node) {
   Member& member = of(node);
   const ShardGroup& group = node.membership().group();
-  const std::vector<NodeId>& members = group.state().config.members;
-  const auto silent = std::ranges::count_if(members, [&group](const NodeId& id) {
-    const KnownShard::Node* const known = group.known().find(id);
-    return known == nullptr || known->silent;
-  });
-  if (member.is_forgotten || 2 * static_cast<size_t>(silent) >= members.size()) raise(Excuse::kAll);
+  if (member.is_forgotten || is_half_silent(node)) raise(Excuse::kAll);
   if (node.membership().primary() || group.leadership().has_majority) member.takes_over = false;
 }
 

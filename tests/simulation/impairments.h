@@ -46,7 +46,10 @@ class Impairments {
   /// Another node has forgotten this running or stopped one.
   void forget(const SimNode& node);
   /// The running node was sent CLUSTER FAILOVER TAKEOVER.
-  void take_over(SimNode& node);
+  /// The command may drop the silent members at once, so `was_half_silent` is from before it.
+  void take_over(SimNode& node, bool was_half_silent);
+  /// Whether half or more of its shard's members are silent in the node's view.
+  static bool is_half_silent(SimNode& node);
 
   /// Every few milliseconds. `is_outsider`: some node has forgotten that one, and not met it again.
   void look(const std::function<bool(const SimNode&)>& is_outsider);

@@ -74,13 +74,14 @@ void Operator::fail_over() {
   // It may not know of a slot that its primary was just given, and would leave it there: two
   // primaries of one shard, of which neither hands anything over.
   if (mode == FailoverMode::kTakeover && !set_slots_.empty()) return;
+  const bool was_half_silent = Impairments::is_half_silent(node);
   const Status begun = node.membership().fail_over(mode, node.now());
   if (!begun.ok()) return;
   world_.trace("failover to " + node.name() + ", mode " + std::to_string(static_cast<int>(mode)));
   if (mode != FailoverMode::kDefault) world_.past().forced = true;
   if (mode == FailoverMode::kTakeover) {
     world_.past().took_over = true;
-    world_.impairments().take_over(node);
+    world_.impairments().take_over(node, was_half_silent);
   }
   node.cluster().obey_membership();
 }
