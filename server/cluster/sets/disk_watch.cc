@@ -48,6 +48,17 @@ bool has_majority_without_copiers(const Membership& membership, const Replicatio
   });
 }
 
+// Whether its observers give it no lease, though it hears of most primaries through third nodes. On the
+// smaller side of a plain partition, a successor could serve no better.
+bool is_out_of_direct_reach(const Membership& membership, TimeMs now) {
+  if (membership.serve_until() > now || membership.yields_to_twin()) return false;
+  const auto is_alive = [&](const NodeId& id) {
+    return id == membership.self() || membership.liveness(id) == Liveness::kAlive;
+  };
+  const auto alive = std::ranges::count_if(membership.slots().owners(), is_alive);
+  return 2 * static_cast<size_t>(alive) > membership.slots().owner_count();
+}
+
 // How many replicas with rows the successor's commits would wait for, with the successor itself.
 size_t replicas_to_probe(const Membership& membership) {
   if (!membership.group().is_strict()) return 1;
@@ -88,14 +99,21 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
   return false;
 }
 
+bool DiskWatch::is_held_down(TimeMs node_timeout_ms, TimeMs now) const {
+  return unfit_at_ && now < *unfit_at_ + kHoldDownTimeouts * node_timeout_ms;
+}
+
 bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
                                TimeMs node_timeout_ms, TimeMs now) {
   const ShardGroup& group = membership.group();
   const bool wants_lease =
       group.is_strict() && !membership.primary() && !membership.is_unfit() && !hands_over;
+  // The successor may be out of reach as well, so the hold-down keeps the two from taking turns.
+  const bool is_unobserved =
+      wants_lease && is_out_of_direct_reach(membership, now) && !is_held_down(node_timeout_ms, now);
   // Members that still copy give no lease either. They need this primary, and a new term ends their copies.
   const bool lacks_lease =
-      wants_lease && group.lease_until() <= now &&
+      wants_lease && (group.lease_until() <= now || is_unobserved) &&
       has_majority_without_copiers(membership, replication_.status(now), 2 * node_timeout_ms);
   leaseless_since_ = lacks_lease ? std::optional(leaseless_since_.value_or(now)) : std::nullopt;
   return leaseless_since_ && now >= *leaseless_since_ + 2 * node_timeout_ms;
@@ -116,10 +134,10 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
     if (!is_hung && now >= *unfit_at_ + 2 * node_timeout_ms) membership.set_unfit(false, now);
     return;
   }
-  const bool is_held_down = unfit_at_ && now < *unfit_at_ + kHoldDownTimeouts * node_timeout_ms;
+  const bool is_held = is_held_down(node_timeout_ms, now);
   const bool has_failed =
       failing_since_ && now >= *failing_since_ + std::min(kFailingDiskWaitMs, 2 * node_timeout_ms);
-  const bool is_worse = has_failed || (is_slower && (is_hung || !is_held_down));
+  const bool is_worse = has_failed || (is_slower && (is_hung || !is_held));
   const bool is_unfit = is_outvoted || disk.waiting_ms >= 2 * node_timeout_ms ||
                         (is_worse && best_successor(membership, replication_.progress()));
   if (!is_unfit || !can_be_replaced(membership)) return;

@@ -13,6 +13,7 @@
 //
 // The failure detector also sees nothing if a primary is cut off from most members, but a third node reaches
 // all. So a strict primary is unfit too when it has had no lease for two node timeouts (Raft's CheckQuorum).
+// It needs two leases to serve: that of its shard, and that of its observers in the whole cluster.
 //
 // Invariants
 //   1. A primary becomes unfit only while the other nodes could replace it without its vote.
@@ -55,6 +56,7 @@ class DiskWatch {
   };
 
   void measure(const DiskActivity& disk, TimeMs now);
+  bool is_held_down(TimeMs node_timeout_ms, TimeMs now) const;
   bool lacks_majority(const Membership& membership, bool hands_over, TimeMs node_timeout_ms,
                       TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,

@@ -41,6 +41,15 @@ TEST_F(StrictTest, PrimaryThatOnlyOtherShardsReachStepsAside) {
   EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
 }
 
+TEST_F(StrictTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
+  form_shards(3);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  for (const size_t index : {1, 2, 4, 5, 6, 7, 8}) cut(0, index);
+  const auto has_heir = [&] { return admits(node(3)) || admits(node(6)); };
+  ASSERT_TRUE(run_until(has_heir, 5 * settings_.node_timeout));
+  EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
+}
+
 TEST_F(StrictTest, ReplicaThatLacksACommittedWriteIsNotElected) {
   form_shards(3);
   cut(0, 6);
