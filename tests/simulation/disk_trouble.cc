@@ -101,7 +101,16 @@ void DiskTrouble::reach_reserve() {
 void DiskTrouble::slow_disk() {
   constexpr TimeMs kSlowMs = LivenessCheck::kSlowSyncMs;
   const TimeMs delay_ms = world_.random().one_in(2) ? kSlowMs : world_.random().below(kSlowMs);
-  for (SimNode* const node : one_or_all(6)) {
+  std::vector<SimNode*> slowed = one_or_all(6);
+  // Only a primary that stays slow for a whole spell shows whether it hands over.
+  if (delay_ms == kSlowMs && slowed.size() == 1 && slowed.front()->up() &&
+      !world_.random().one_in(4)) {
+    for (SimNode* const peer : world_.peers_of(*slowed.front())) {
+      if (!peer->membership().primary()) slowed = {peer};
+    }
+    world_.begin_spell();
+  }
+  for (SimNode* const node : slowed) {
     world_.trace("a sync of " + node->name() + " takes " + std::to_string(delay_ms) + " ms more");
     node->set_sync_delay(delay_ms);
   }
