@@ -15,10 +15,10 @@ NodeReport ask_standing(NodeCaller& nodes, const ClusterMember& member) {
 }
 
 Status refuse_without_data(const std::string& name) {
-  return Status::invalid_argument("no node with the data of " + name +
-                                  " answers. Start one that has its disk. If none has, restore a "
-                                  "backup: into a new replica set, "
-                                  "or after 'syntropy cluster add --in-place-of'");
+  return Status::invalid_argument(
+      "no node with the data of " + name +
+      " answers. Start one that has its disk. If none has, restore a "
+      "backup: into a new replica set, or after 'syntropy cluster add --in-place-of'");
 }
 
 // Why there is nothing to recover.
@@ -98,13 +98,11 @@ std::vector<std::string> describe_recovery(const LostMajority& shard) {
     lines.push_back("forget " + name_of_member(member) + ", and give up its data");
   lines.emplace_back(
       "WARNING  acknowledged writes that no survivor has are lost, and a transaction among them "
-      "may be "
-      "left in part. Writes that got no reply may appear");
+      "may be left in part. Writes that got no reply may appear");
   if (!shard.silent.empty()) {
     lines.emplace_back(
         "WARNING  the forgotten members must be stopped for good. If they are only cut off, or "
-        "start "
-        "again with their folders, they may serve beside this primary");
+        "start again with their folders, they may serve beside this primary");
   }
   return lines;
 }
@@ -141,8 +139,7 @@ std::vector<std::string> work_after_recovery(NodeCaller& nodes, const LostMajori
   if (count >= kMinStrictMembers) return lines;
   lines.push_back(
       fmt::format("next: bring {} back to three members; until then, it may keep one copy of a "
-                  "write. Start the "
-                  "lost ones with empty folders{}",
+                  "write. Start the lost ones with empty folders{}",
                   name,
                   info.contains("replica_set")
                       ? ""

@@ -10,8 +10,8 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kGraceInNodeTimeouts = 2;
-constexpr size_t kMaxWatchedByAll = 9;  // members: each pings eight others
-constexpr TimeMs kReviewMs = 20;        // a busy node has an alarm each millisecond
+constexpr size_t kMaxWatchedByAll = DetectorConfig().observers + 1;  // members
+constexpr TimeMs kReviewMs = 20;  // a busy node has an alarm each millisecond
 
 // The member whose place this node has taken with an empty disk. No node: none counts.
 NodeId find_old_id(const Membership& membership, const ShardConfig& config) {

@@ -8,6 +8,7 @@
 #include "membership/base/facts.h"
 #include "storage/base/last_stamp.h"
 #include "storage/engine/logged/log_format.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -29,19 +30,11 @@ Result<ShardState> read_shard_state(Engine& engine) {
   return decode_shard_state(bytes);
 }
 
-// Empty if there is no such record.
-Result<std::string> read_record(Engine& engine, const std::string& key) {
-  std::string bytes;
-  const Status read = engine.get(key, ReadTier::kDisk, &bytes);
-  if (read.is(StatusCode::kNotFound)) return std::string();
-  return read.ok() ? Result<std::string>(std::move(bytes)) : read;
-}
-
 // Whether a start has dropped synced commits since the state was saved.
 Result<bool> has_new_damage(Engine& engine) {
-  const Result<std::string> counted = read_record(engine, damaged_logs_record_key());
+  const auto counted = read_record(engine, damaged_logs_record_key());
   if (!counted.ok()) return counted.status();
-  const Result<std::string> known = read_record(engine, known_damage_record_key());
+  const auto known = read_record(engine, known_damage_record_key());
   if (!known.ok()) return known.status();
   return *counted != *known;
 }
@@ -146,11 +139,11 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
 
 Status StateStore::save(const MembershipState& membership, Keep joining) {
   // Only a start raises the count, so only the first save reads it.
-  const Result<std::string> damage =
-      has_saved_ ? std::string() : read_record(engine_, damaged_logs_record_key());
+  const Result<std::optional<std::string>> damage =
+      has_saved_ ? std::optional<std::string>() : read_record(engine_, damaged_logs_record_key());
   if (!damage.ok()) return damage.status();
   const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-  if (!damage->empty()) batch->put(known_damage_record_key(), *damage);
+  if (*damage) batch->put(known_damage_record_key(), **damage);
   batch->put(state_record_key(), encode(membership));
   batch->put(lost_clock_record_key(), encode_u64(membership.lost_clock));
   batch->put(shard_record_key(), encode(membership.shard));

@@ -131,8 +131,7 @@ std::string admission_error(const Admission& admission, const Request& request,
       return std::string(kStoreIsFull);
     case RefusalCode::kDiskFull:
       return "OOM command not allowed when the disk is nearly full. Delete keys, or give the "
-             "volume "
-             "of 'dir' more space. 'disk-reserve' sets how much stays free.";
+             "volume of 'dir' more space. 'disk-reserve' sets how much stays free.";
     case RefusalCode::kReplicaDisksFull:
       return "OOM command not allowed when the disk is nearly full at replicas that must hold the "
              "write. Delete keys, or give their volumes more space.";

@@ -147,8 +147,7 @@ Status SiteService::start_links(SiteBus bus, SiteId site) {
       server_.cluster == nullptr && (!is_member.ok() || *is_member)) {
     return Status::invalid_argument(
         "this store belongs to a cluster or a replica set, and can't speak for its site alone: "
-        "start "
-        "it with its options");
+        "start it with its options");
   }
   auto links = std::make_shared<Links>(std::move(bus), *store_, server_, site);
   if (Status started = links->node.start(); !started.ok()) return started;
