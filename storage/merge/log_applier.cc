@@ -284,6 +284,9 @@ Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   if (!begun.ok()) return begun;
   begun = move(lost_clock, [&] {
     LogPosition position = log().position();
+    // First, because a higher offset could seem to pay the debt, though the rows never came.
+    position.drop_paid_debt();
+    if (position.owed) position.history.clear();
     if (orphans_units) position.offset = before.offset;  // or the move would cut them off
     position.begin_lineage(id);
     return position;

@@ -218,6 +218,29 @@ TEST_F(SetAsideTest, ReplicaWhoseFirstCopyBreaksOffHasNothingSetAsideThatThePrim
   EXPECT_TRUE(node(0).set_aside().empty());
 }
 
+TEST_F(SetAsideTest, ReplicaThatIsPromotedWithCopiedTransactionsStillGetsTheRowsBeforeThem) {
+  ASSERT_TRUE(put(node(0), "{b}first").ok());
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), "{b}first"); }, kLongMs));
+  cut_off(3);
+  ASSERT_TRUE(put(node(0), "{b}missed").ok());
+  const LogPoint owed{node(0).log().position().lineage(), node(0).log().offset()};
+  transact(node(0), {"{b}a", "{b}b"});
+  LogRecordBuilder copied;
+  ASSERT_TRUE(UnitTable::walk(node(0).engine(), nullptr, 0, [&](auto key, auto value) {
+                copied.add_unit_record(key, value);
+                return Status();
+              }).ok());
+  const LogPosition own = node(3).log().position();
+  LogApplier applier(node(3).keyspace());
+  ASSERT_TRUE(applier.follow(own.history, own.offset, owed, {}, *copied.take()).ok());
+  node(0).kill();
+  ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kTakeover, node(3).now()).ok());
+  heal(3);
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kLongMs));
+  rejoin();
+  EXPECT_TRUE(has_row(node(3), "{b}missed"));
+}
+
 TEST_F(SetAsideTest, ReplicaThatHasCopiedATransactionHandsItOverWhole) {
   node(3).kill();
   for (const std::string& key : keys_in({{0, 5000}}, 3000)) ASSERT_TRUE(put(node(0), key).ok());
