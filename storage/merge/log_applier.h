@@ -178,14 +178,14 @@ class LogApplier {
   /// Nothing is written here from now on, even after the loss of power, with a stamp up to this
   /// one. As drop().
   Status follow_clock(HlcStamp stamp);
-  /// Applies the pending spools outside of the log. If there is one, any row is owed. As drop().
-  Status owe_spools();
   /// Any row is owed from here on, until arrive(). The spools are dropped. As drop().
   Status begin_discard();
   /// Removes rows without a trace in the log, and with a first row all parts of its key. As drop().
   Status discard(std::span<const std::string> row_keys);
 
  private:
+  /// Applies the pending spools outside of the log. If there is one, any row is owed. As drop().
+  Status owe_spools();
   ReplicationLog& log() { return *keyspace_.replication_log(); }
   Status finish_spools();
   SpoolApplier unlogged_spools();

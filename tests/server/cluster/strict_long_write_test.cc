@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "server/cluster/replication/hand_over/known_commit.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/types/element_writer.h"
 #include "storage/types/hash.h"
@@ -113,6 +114,29 @@ class StrictLongWrite : public QuorumScene {
     EXPECT_FALSE(run_until(has_ended, 2 * SimNode::kWriteAcksTimeoutMs));
     ASSERT_TRUE(run_until(has_ended, kFailoverMs));
     EXPECT_TRUE((*result)->ok()) << (*result)->message();
+  }
+
+  /// Nodes 0 and 1 commit `write` and another key. Then nodes 1 and 2 elect without these, because node 1
+  /// has its disk of before. Returns the new primary when node 0 has started again.
+  SimNode* roll_back(const std::function<void()>& write) {
+    std::unique_ptr<MemoryDisk> copy = node(1).copy_disk();
+    node(2).kill();
+    write();
+    EXPECT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+    run(4 * KnownCommit::kStoreIntervalMs);
+    node(0).kill();
+    node(1).kill();
+    node(1).replace_disk(std::move(copy));
+    node(1).start();
+    node(2).start();
+    SimNode* const heir = await_heir(1, 2);
+    node(0).start();
+    return heir;
+  }
+  static size_t rows_set_aside(SimNode& at) {
+    size_t rows = 0;
+    for (const SetAsideEntry& entry : at.set_aside()) rows += entry.rows.size();
+    return rows;
   }
 
   std::string padding_;  // of each member
@@ -288,6 +312,29 @@ TEST_F(StrictLongWrite, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites)
   }
   ASSERT_TRUE(result->has_value());
   EXPECT_FALSE((*result)->ok());
+}
+
+TEST_F(StrictLongWrite, ARolledBackWriteIsSetAsideFromItsSpool) {
+  SimNode* const heir = roll_back([&] { spool(); });
+  ASSERT_NE(heir, nullptr);
+  ASSERT_TRUE(run_until([&] { return heir->keyspace().set_aside().entries != 0; }, kFailoverMs));
+  EXPECT_EQ(pending(0), 1U) << "the node has taken the time to apply its spool";
+  await_sync(0, heir->index());
+  EXPECT_EQ(rows_set_aside(*heir), kMembers + 2) << "with the head and the other key";
+  expect_members(heir->index(), 0);
+}
+
+TEST_F(StrictLongWrite, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
+  spool();
+  await_sync(1);
+  await_sync(2);
+  run(100);
+  SimNode* const heir = roll_back([] {});
+  ASSERT_NE(heir, nullptr);
+  step(heir->index());
+  await_sync(0, heir->index());
+  EXPECT_EQ(rows_set_aside(*heir), 1U);
+  expect_members(heir->index(), kMembers);
 }
 
 }  // namespace

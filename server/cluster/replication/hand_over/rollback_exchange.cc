@@ -2,13 +2,17 @@
 
 #include <algorithm>
 #include <cassert>
+#include <optional>
 #include <span>
 #include <utility>
 
 #include "server/cluster/replication/hand_over/known_commit.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/tick.h"
+#include "storage/log/log_record.h"
 #include "storage/merge/set_aside.h"
 #include "storage/row/row.h"
+#include "storage/row/spool_records.h"
 
 namespace syntropy {
 namespace {
@@ -20,6 +24,14 @@ constexpr size_t kRollbackBatchBytes = size_t{1} << 20;
 bool is_entry_row(std::string_view row_key) {
   const Result<RowKeyView> key = decode_row_key(row_key);
   return key.ok() && is_set_aside_key({key->db, std::string(key->key)});
+}
+
+// The spools are asked first, because one that ends meanwhile has written the row.
+Result<bool> has_or_will_write(Keyspace& keyspace, const EncodedRow& row) {
+  if (keyspace.spools().has_pending(decode_row(row.second)->version)) return true;
+  const Result<RowRef> own = keyspace.committed_row(row.first);
+  if (!own.ok()) return own.status();
+  return *own && (*own)->value() == row.second;
 }
 
 // An entry that the sender has stays an entry of its own, so that an operator can read its rows.
@@ -41,12 +53,18 @@ Status write_entries(Tick& tick, std::vector<EncodedRow> rows) {
 }
 
 Status set_rows_aside(Keyspace& keyspace, std::string_view bytes) {
-  std::vector<EncodedRow> rows;
+  std::vector<EncodedRow> sent;
   ByteReader reader(bytes);
-  if (!decode_rows(&reader, &rows) || !reader.at_end())
+  if (!decode_rows(&reader, &sent) || !reader.at_end())
     return Status::corruption("the rows of a rollback are ill-formed");
+  std::vector<EncodedRow> rows;
+  for (EncodedRow& row : sent) {
+    const Result<bool> is_here = has_or_will_write(keyspace, row);
+    if (!is_here.ok()) return is_here.status();
+    if (!*is_here) rows.push_back(std::move(row));
+  }
   Status done = keyspace.replication_log()->check_writer();
-  if (done.ok()) {
+  if (done.ok() && (!rows.empty() || sent.empty())) {
     Tick tick(keyspace);
     tick.begin_command(0, ReadTier::kDisk);
     tick.begin_write();
@@ -61,14 +79,64 @@ Status set_rows_aside(Keyspace& keyspace, std::string_view bytes) {
   return done.ok() ? keyspace.engine().sync() : done;
 }
 
+struct SpooledRows {
+  std::vector<std::string> chunk_keys;  // empty: no pending spool has a chunk left
+  std::vector<EncodedRow> rows;
+  size_t bytes = 0;
+};
+
+Status add_rows_of_chunk(const SpoolHeader& header, std::string_view chunk, SpooledRows* batch) {
+  std::vector<ElementChange> changes;
+  if (Status decoded = decode_spool_chunk(chunk, &changes); !decoded.ok()) return decoded;
+  for (const ElementChange& change : changes) {
+    EncodedRow& row = batch->rows.emplace_back();
+    row.first = part_row_key(header.head_key, header.kind, change.name);
+    encode_row(spooled_row(change, header.version), &row.second);
+    batch->bytes += row.first.size() + row.second.size();
+  }
+  return {};
+}
+
+// One batch of the chunks that are left. A chunk without a header belongs to no committed write.
+Result<SpooledRows> read_spooled_rows(Engine& engine) {
+  SpooledRows batch;
+  std::optional<std::pair<SpoolId, SpoolHeader>> pending;
+  const std::unique_ptr<EngineIterator> at =
+      engine.iterate(kSpoolRecordsBegin, std::string(1, kSortRunPrefix), nullptr);
+  for (at->seek(kSpoolRecordsBegin); at->valid() && batch.bytes < kRollbackBatchBytes; at->next()) {
+    const std::optional<SpoolKey> key = decode_spool_key(at->key());
+    if (key && key->is_header()) {
+      Result<SpoolHeader> header = decode_spool_header(at->value());
+      if (!header.ok()) return header.status();
+      pending.emplace(key->id, *std::move(header));
+    } else if (key && pending && key->id == pending->first) {
+      if (Status added = add_rows_of_chunk(pending->second, at->value(), &batch); !added.ok())
+        return added;
+      batch.chunk_keys.emplace_back(at->key());
+    }
+  }
+  if (!at->status().ok()) return at->status();
+  return batch;
+}
+
+RowStep request_to_set_aside(const std::vector<EncodedRow>& rows) {
+  RowStep step;
+  encode_rows(rows, &step.requests.emplace_back(1, kRollbackMessage));
+  return step;
+}
+
+Status read_rollback_reply(std::string_view reply) {
+  if (!reply.starts_with(kRollbackMessage))
+    return Status::corruption("the primary has not understood the rollback of this node");
+  return reply.size() == 1 ? Status() : Status::unavailable(std::string(reply.substr(1)));
+}
+
 }  // namespace
 
 Result<RowStep> RollbackQuestions::begin(const StoreMarks& theirs, const LogPoint& source) {
   const Result<uint64_t> committed = read_known_commit(keyspace_);
   if (!committed.ok()) return committed.status();
   if (*committed <= common_) return begin_discard(source);
-  // The elements of a long write may be in its spool alone.
-  if (Status applied = applier_.owe_spools(); !applied.ok()) return applied;
   const auto note = [this](std::string_view row_key) { row_keys_.emplace_back(row_key); };
   return after_listing(listing_.begin(make_(note), theirs, source));
 }
@@ -78,8 +146,11 @@ Result<RowStep> RollbackQuestions::go_on(const std::vector<std::string>& replies
   switch (phase_) {
     case Phase::kList:
       return after_listing(listing_.go_on(replies, source));
+    case Phase::kSpools:
     case Phase::kSetAside:
-      return replies.empty() ? RowStep() : after_batch(replies.front(), source);
+      if (replies.empty()) return RowStep();
+      if (Status kept = read_rollback_reply(replies.front()); !kept.ok()) return kept;
+      return phase_ == Phase::kSpools ? after_chunks() : after_batch(source);
     case Phase::kDiscard:
       break;
   }
@@ -88,13 +159,35 @@ Result<RowStep> RollbackQuestions::go_on(const std::vector<std::string>& replies
 
 Result<RowStep> RollbackQuestions::after_listing(Result<RowStep> step) {
   if (!step.ok() || !listing_.is_done()) return step;
-  phase_ = Phase::kSetAside;
+  phase_ = Phase::kSpools;
   // A comparison that begins anew tells its rows again.
   std::ranges::sort(row_keys_);
   row_keys_.erase(std::unique(row_keys_.begin(), row_keys_.end()), row_keys_.end());
   // Parts go first, because the removal of a key's first row takes its parts along.
   std::stable_partition(row_keys_.begin(), row_keys_.end(), has_subkey);
+  return send_chunks();
+}
+
+// The chunks go before the rows, because the first removal of a row drops all spools.
+Result<RowStep> RollbackQuestions::send_chunks() {
+  assert(phase_ == Phase::kSpools && sent_chunks_.empty());
+  Result<SpooledRows> batch = read_spooled_rows(keyspace_.engine());
+  if (!batch.ok()) return batch.status();
+  sent_chunks_ = std::move(batch->chunk_keys);
+  if (!sent_chunks_.empty()) return request_to_set_aside(batch->rows);
+  phase_ = Phase::kSetAside;
   return send_batch();
+}
+
+Result<RowStep> RollbackQuestions::after_chunks() {
+  LogRecordBuilder erasures;
+  for (const std::string& key : std::exchange(sent_chunks_, {})) erasures.add_spool_record(key, {});
+  const Result<std::string> record = erasures.take();
+  if (!record.ok()) return record.status();
+  // This node could no longer finish the spool, so it must not be elected before its next copy.
+  const LogPoint any_row{keyspace_.replication_log()->position().lineage(), kAnyRow};
+  if (Status erased = applier_.merge(*record, any_row); !erased.ok()) return erased;
+  return send_chunks();
 }
 
 Result<RowStep> RollbackQuestions::send_batch() {
@@ -108,16 +201,11 @@ Result<RowStep> RollbackQuestions::send_batch() {
     bytes += row_keys_[sent_].size() + row.size();
     rows.emplace_back(row_keys_[sent_], std::move(row));
   }
-  RowStep step;
-  encode_rows(rows, &step.requests.emplace_back(1, kRollbackMessage));
-  return step;
+  return request_to_set_aside(rows);
 }
 
 // Each batch goes at once. So the next attempt goes on from here if the primary runs out of room.
-Result<RowStep> RollbackQuestions::after_batch(std::string_view reply, const LogPoint& source) {
-  if (!reply.starts_with(kRollbackMessage))
-    return Status::corruption("the primary has not understood the rollback of this node");
-  if (reply.size() != 1) return Status::unavailable(std::string(reply.substr(1)));
+Result<RowStep> RollbackQuestions::after_batch(const LogPoint& source) {
   Status removed = applier_.begin_discard();
   if (removed.ok())
     removed = applier_.discard(std::span(row_keys_).subspan(removed_, sent_ - removed_));

@@ -1,16 +1,20 @@
 // How a replica in a strict shard discards the end of its log, which its primary lacks. It is one comparison
-// (comparison.h). Mostly that end was never committed, and only phase 3 runs. If the replica knows better
+// (comparison.h). Mostly that end was never committed, and only phase 4 runs. If the replica knows better
 // (known_commit.h), the shard has *rolled back* committed writes, and this node may have their only copy:
 //
 //   1. list       find the rows that differ, and move none
-//   2. set aside  send them in batches. The primary syncs each as an entry (storage/merge/set_aside.h), and
-//                 only then does the replica remove that batch
-//   3. discard    remove all rows that still differ
+//   2. spools     send the rows that pending spools would write. To apply them first would take far longer,
+//                 and the shard may need this node for its majority
+//   3. set aside  send the rows of phase 1
+//   4. discard    remove all rows that still differ
+//
+// Rows go in batches. The primary syncs each as an entry (storage/merge/set_aside.h), and only then does the
+// replica remove that batch. The primary leaves out the rows that it has, or that its own spools will write.
 //
 // The replica can't tell which rows the lost writes have changed. So the entries also hold its rows that
 // were changed since at the primary.
 //
-// The messages of phase 2 stand beside those of merkle/reconcile_message.h, and 80 to 83 of other phases:
+// The messages of phases 2 and 3 stand beside those of merkle/reconcile_message.h, and 80 to 83 of other phases:
 //
 //   request := 84 rows                 as in an entry
 //   reply   := 84 message:rest         empty: the rows are set aside; else the error
@@ -34,7 +38,7 @@ namespace syntropy {
 class RollbackQuestions final : public RowQuestions {
  public:
   /// The primary has this node's log up to `common`. `make` gives the questions of phase 1 or, without a
-  /// listener, those of phase 3. The keyspace and the applier outlive this.
+  /// listener, those of phase 4. The keyspace and the applier outlive this.
   RollbackQuestions(Keyspace& keyspace, LogApplier& applier, uint64_t common,
                     RowListing::MakeQuestions make)
       : keyspace_(keyspace), applier_(applier), common_(common), make_(std::move(make)) {}
@@ -46,11 +50,13 @@ class RollbackQuestions final : public RowQuestions {
 
  private:
   /// Each ends when its last reply has come.
-  enum class Phase : uint8_t { kList, kSetAside, kDiscard };
+  enum class Phase : uint8_t { kList, kSpools, kSetAside, kDiscard };
 
   Result<RowStep> after_listing(Result<RowStep> step);
+  Result<RowStep> send_chunks();
+  Result<RowStep> after_chunks();
   Result<RowStep> send_batch();
-  Result<RowStep> after_batch(std::string_view reply, const LogPoint& source);
+  Result<RowStep> after_batch(const LogPoint& source);
   Result<RowStep> begin_discard(const LogPoint& source);
 
   Keyspace& keyspace_;
@@ -59,15 +65,16 @@ class RollbackQuestions final : public RowQuestions {
   const RowListing::MakeQuestions make_;
   Phase phase_ = Phase::kList;
   RowListing listing_;
-  std::vector<std::string> row_keys_;  // that differ, and have a row here
-  size_t removed_ = 0;                 // the first so many of them
+  std::vector<std::string> sent_chunks_;  // keys of the spool records in the batch under way
+  std::vector<std::string> row_keys_;     // that differ, and have a row here
+  size_t removed_ = 0;                    // the first so many of them
   size_t sent_ = 0;
   std::shared_ptr<RowQuestions> discarding_;
 };
 
 bool is_rollback_request(std::string_view request);
 
-/// The primary's side of phase 2.
+/// The primary's side of phases 2 and 3.
 std::string answer_rollback(Keyspace& keyspace, std::string_view request);
 
 }  // namespace syntropy
