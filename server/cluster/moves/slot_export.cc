@@ -47,6 +47,7 @@ void SlotExport::break_off(std::string why, TimeMs now) {
 }
 
 void SlotExport::release_writes() {
+  spool_pause_.reset();
   pause_due_ = false;
   pause_until_ = UINT64_MAX;
   if (!hands_over_ && (holding() || paused_)) resume_due_ = true;
@@ -186,7 +187,7 @@ void SlotExport::interrupted(TimeMs now) {
 void SlotExport::begin_round(TimeMs at) {
   ++round_;
   step_rows_ = 0;
-  round_has_spool_ = rows_.has_pending_spool(slots_);
+  if (settled_ && !spool_pause_) spool_pause_ = rows_.pause_spools();
   round_at_ = round_began_ = at;
   asker_.emplace(round_, ComparisonAsker::Purpose::kMove, rows_.questions(RowFlow::kPush, slots_),
                  StoreMarks(), 0, options_.stream);
@@ -200,7 +201,8 @@ void SlotExport::asked(const Result<RowStep>& step, TimeMs now) {
       return break_off(std::string(step.status().message()), now);
     }
     trouble_ = std::string(step.status().message());  // trees that are being made take a while
-    if (stage_ == Stage::kFinishing) release_writes();
+    release_writes();
+    settled_ = false;
     stage_ = Stage::kCopying;
     return begin_round(now + options_.retry_ms);
   }
@@ -226,8 +228,6 @@ void SlotExport::end_round(TimeMs now) {
   if (stage_ == Stage::kFinishing) {
     // The round that moved rows doesn't tell what has become of them.
     if (step_rows_ != 0) return begin_round(now);
-    // A spool writes its rows in the background, also during the pause. None begins then.
-    if (round_has_spool_) return begin_round(now + options_.short_ms);
     stage_ = Stage::kConfirming;
     control_at_ = now;
     return;
@@ -237,6 +237,12 @@ void SlotExport::end_round(TimeMs now) {
   if (!settled_) {
     stage_ = Stage::kSettling;
     control_at_ = now;
+    return;
+  }
+  // A spool writes its rows in the background, so a pause would last as long as the spool does. No new
+  // spool has become pending since this round froze its rows.
+  if (rows_.has_pending_spool(slots_)) {
+    ask_at_ = now + options_.short_ms;
     return;
   }
   stage_ = Stage::kPausing;

@@ -3,9 +3,10 @@
 //
 // Rows are compared with the target's again and again, and those that it lacks are pushed: each
 // round costs what has changed during the one before. When a round had little to move, and all that
-// came before is on the target's disk and on its replicas, writes to these slots are paused, until a
-// round finds that nothing is left to move, and no long write has yet to end there. The target says when that is safe as well; then this
-// node gives the slots away, durably, and the target may claim them.
+// came before is on the target's disk and on its replicas, new long writes wait. When the slots have
+// no pending spool, all writes to them are paused, until a round finds that nothing is left to move.
+// The target says when that is safe as well; then this node gives the slots away, durably, and the
+// target may claim them.
 //
 //   offer -> copy, copy, ... -> settle -> copy -> pause -> finish -> confirm -> give -> grant
 //            \_____ nothing is lost up to here: whatever fails, the slots stay _____/   until claimed
@@ -16,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -159,7 +161,6 @@ class SlotExport {
   TimeMs ask_at_ = 0;    // the same, of the next work
   TimeMs asked_at_ = 0;  // when the last began
   uint64_t round_ = 0;
-  bool round_has_spool_ = false;  // one was pending in the slots before this round froze its rows
   TimeMs round_began_ = 0;
   uint64_t last_rows_ = UINT64_MAX;  // moved in the round before
   uint64_t step_rows_ = 0;           // moved in this round, as counted so far
@@ -167,6 +168,7 @@ class SlotExport {
 
   bool bulk_moved_ = false;  // from here on it is a race with those who write
   bool settled_ = false;     // most of the rows are safe at the target
+  std::shared_ptr<void> spool_pause_;  // RowSessions::pause_spools(), while settled_
   bool pause_due_ = false;
   bool paused_ = false;
   bool resume_due_ = false;

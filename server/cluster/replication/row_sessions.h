@@ -142,6 +142,8 @@ class RowSessions {
   virtual std::vector<uint64_t> spools() const { return {}; }
   /// Whether a pending spool has yet to write rows of these slots.
   virtual bool has_pending_spool(const SlotRanges&) const { return false; }
+  /// No further spool becomes pending while the result lives (SpoolTable::Pause).
+  virtual std::shared_ptr<void> pause_spools() { return nullptr; }
   /// Keyspace::latest_stamp().
   virtual HlcStamp latest_stamp() const = 0;
   /// Whether all nodes of the shard read that level.

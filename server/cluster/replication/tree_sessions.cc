@@ -441,6 +441,10 @@ bool TreeSessions::has_pending_spool(const SlotRanges& slots) const {
   return std::ranges::any_of(keyspace_.spools().pending_keys(), is_in_slots);
 }
 
+std::shared_ptr<void> TreeSessions::pause_spools() {
+  return std::make_shared<SpoolTable::Pause>(keyspace_.spools());
+}
+
 HlcStamp TreeSessions::purged_for_sure() const {
   const LogPosition position = keyspace_.replication_log()->position();
   return position.history.empty() || position.owed ? 0 : keyspace_.purged_up_to();

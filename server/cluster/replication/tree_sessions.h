@@ -40,6 +40,7 @@ class TreeSessions final : public RowSessions {
   HlcStamp purged_for_sure() const override;
   std::vector<uint64_t> spools() const override;
   bool has_pending_spool(const SlotRanges& slots) const override;
+  std::shared_ptr<void> pause_spools() override;
   HlcStamp latest_stamp() const override { return keyspace_.latest_stamp(); }
   bool allows(FormatLevel level) const override { return keyspace_.formats().allows(level); }
   /// RowTrees::occupied_slots(), of the rows that sessions see. Any thread.

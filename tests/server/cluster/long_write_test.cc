@@ -11,6 +11,7 @@
 #include "storage/types/element_writer.h"
 #include "tests/server/cluster/cluster_scene.h"
 #include "tests/simulation/long_writes.h"
+#include "tests/simulation/request_path.h"
 
 namespace syntropy::testing {
 namespace {
@@ -223,6 +224,17 @@ TEST_F(LongWriteTest, SlotsMoveWithTheWholeValue) {
   finish(primary());
   ASSERT_TRUE(run_until([&] { return node(1).serves(0); }, kLongMs));
   EXPECT_EQ(members_at(node(1), key_).size(), kMembers);
+}
+
+TEST_F(LongWriteTest, AMoveThatWaitsForASpoolHoldsUpOnlyNewLongWrites) {
+  spool();
+  primary().cluster().mover().start(slots_, node(1).id());
+  const auto holds_writes = [&] { return !admit_at(primary(), key_, {}).has_value(); };
+  EXPECT_FALSE(run_until(holds_writes, 3000));
+  EXPECT_TRUE(primary().keyspace().spools().is_paused());
+  finish(primary());
+  ASSERT_TRUE(run_until([&] { return node(1).serves(0); }, kLongMs));
+  EXPECT_TRUE(run_until([&] { return !primary().keyspace().spools().is_paused(); }, 1000));
 }
 
 TEST_F(LongWriteTest, OtherSlotsMoveWhileItIsPending) {
