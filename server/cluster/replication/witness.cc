@@ -29,6 +29,7 @@ void WitnessFeed::set_witnesses(const std::vector<NodeId>& nodes) {
 void WitnessFeed::forget_acks() {
   for (auto& [node, witness] : witnesses_) witness = {};
   lineage_ = {};
+  in_sync_since_.reset();
   lags_.clear();
 }
 
@@ -88,7 +89,8 @@ std::vector<std::pair<NodeId, std::string>> WitnessFeed::take_marks(const LogPos
     forget_acks();
     return {};
   }
-  if (replicated) grace_until_ = now + kGraceMs;
+  in_sync_since_ = replicated ? std::optional(in_sync_since_.value_or(now)) : std::nullopt;
+  if (in_sync_since_) grace_until_ = now + std::min(kGraceMs, now - *in_sync_since_);
   if (!replicated && now < grace_until_) return {};
   const uint64_t offset = std::min(replicated.value_or(UINT64_MAX), synced.value_or(UINT64_MAX));
   lineage_ = position.history.back().id;

@@ -40,7 +40,8 @@ class WitnessFeed {
  public:
   /// A witness that hasn't acknowledged for so long doesn't follow.
   static constexpr TimeMs kSilenceMs = 2000;
-  /// Rule 2 waits so long for a replica that was in sync, which may just be connecting again.
+  /// Rule 2 waits for a replica that may just be connecting again: as long as that replica was in sync,
+  /// and at most so long. A former primary that stops after its hand-over was in sync only for a moment.
   static constexpr TimeMs kGraceMs = 500;
 
   void set_witnesses(const std::vector<NodeId>& nodes);
@@ -86,6 +87,7 @@ class WitnessFeed {
   std::map<NodeId, Lag> lags_;  // of the replicas that are behind
   LineageId lineage_;           // of the marks; none: there are none
   uint64_t serial_ = 0;
+  std::optional<TimeMs> in_sync_since_;  // unset: no replica is in sync
   TimeMs grace_until_ = 0;
   TimeMs next_deadline_ = UINT64_MAX;
 };
