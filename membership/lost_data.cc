@@ -4,6 +4,8 @@
 #include <cassert>
 #include <utility>
 
+#include "membership/shard/lineage_mark.h"
+
 namespace syntropy {
 namespace {
 
@@ -28,7 +30,11 @@ bool LostData::should_end(bool learning, const std::vector<ReplicaView>& replica
                           const OwnReplication& own, TimeMs now, TimeMs node_timeout_ms) {
   assert(since_.has_value());
   const bool has_successor = std::ranges::any_of(replicas, [&own](const ReplicaView& replica) {
-    const bool has_more = replica.lineage != own.lineage || replica.offset > own.offset;
+    // No strict shard elects a log of an earlier term over this node's whole one.
+    const Term term = term_of(replica.lineage);
+    const bool is_outdated = term != 0 && term < own.term && !own.owes;
+    const bool has_more =
+        !is_outdated && (replica.lineage != own.lineage || replica.offset > own.offset);
     return has_more && replica.complete && !replica.failed && !replica.no_failover;
   });
   const bool waited_enough = now >= *since_ + kMaxWaitTimeouts * node_timeout_ms;

@@ -155,6 +155,8 @@ void Membership::become_primary(TimeMs now) {
   ready_.store = true;
   ready_.routing_changed = true;
   election_due_ = shard_stale_ = true;
+  // First, or the others would take a primary whose last word was "incomplete" for hollow.
+  tell_replication(now);
   tell_role(now);
 }
 
@@ -506,7 +508,7 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   if (id != self_) lost_claims_.on_change(change);
   constexpr KeySet kOfShard = {EntryKey::kRole,        EntryKey::kSlots,    EntryKey::kSuspects,
                                EntryKey::kIncarnation, EntryKey::kSoftware, EntryKey::kClock,
-                               EntryKey::kPlace};
+                               EntryKey::kPlace,       EntryKey::kAddress};
   const bool of_primary = id == role_.primary;  // it may say that it has lost its data
   if (!change.after || change.keys.intersects(kOfShard) || of_primary) shard_stale_ = true;
   if (change.before == nullptr || change.after == nullptr) roster_cache_.reset();
@@ -757,7 +759,8 @@ void Membership::update_group() {
 bool Membership::pump_group(TimeMs now) {
   if (!has_log_ || joining_.listening()) return false;
   const auto chances = [this] {
-    return std::tuple(group_.can_elect_alone(), group_.may_be_elected(), group_.is_strict());
+    return std::tuple(group_.can_elect_alone(), group_.may_be_elected(), group_.is_strict(),
+                      group_.has_majority_in_reach());
   };
   const auto before = chances();
   update_group();

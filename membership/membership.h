@@ -152,8 +152,9 @@ class Membership final : private Roster, private ElectionView {
   void set_disk_full(bool is_full, TimeMs now);
   /// This node's own copy; whether a primary's is complete is known here.
   void set_replication(const OwnReplication& replication, TimeMs now);
-  /// Whether this primary leaves its place to a replica because its disk is unfit. It is then hollow
-  /// (lost_data.h), so the replicas elect one of them. That needs no write to this node's disk.
+  /// Whether this primary leaves its place to a replica because its disk is unfit, or it gets no
+  /// lease. It is then hollow (lost_data.h), so the replicas elect one of them. That needs no write to
+  /// this node's disk.
   void set_unfit(bool is_unfit, TimeMs now);
   /// The node takes part in its shard's group from the first call on. Returns false if nothing has
   /// become ready.
@@ -190,6 +191,7 @@ class Membership final : private Roster, private ElectionView {
   Result<std::optional<uint64_t>> bump_epoch(TimeMs now);
   /// Become a replica of `primary`; this node must own no slots.
   Status replicate(const NodeId& primary, TimeMs now);
+  /// kIoError: the mode is kDefault, and the last sync here took half a node timeout or more.
   Status fail_over(FailoverMode mode, TimeMs now);
   /// Makes this node the primary of a shard that has lost its majority, and forgets `lost`
   /// (ShardGroup::recover()). kInvalidArgument: this node is a witness, or leads a majority, or still
@@ -249,7 +251,7 @@ class Membership final : private Roster, private ElectionView {
   /// What set_unfit() has said.
   bool is_unfit() const { return is_unfit_; }
   /// Whether the node is a primary that serves nothing and waits to be replaced, as far as it has told.
-  bool is_hollow(const NodeId& node) const;
+  bool is_hollow(const NodeId& node) const override;
   /// A stamp that its former rows don't exceed, nor those of its shard if it has lost data. What it
   /// writes must be above. 0: nobody has told it more than its disk knew. Outlives a restart.
   HlcStamp lost_clock() const { return lost_data_.clock(); }
@@ -269,7 +271,7 @@ class Membership final : private Roster, private ElectionView {
   VoterSet voters() const override;
   std::shared_ptr<RosterCache> cache() const override;
   bool lease_withheld(const NodeId& id) const override;
-  bool may_be_replaced(const NodeId& id) const override { return election_.is_open(id); }
+  bool may_be_replaced(const NodeId& id) const override;
 
   // ElectionView
   NodeId primary_of(const NodeId& node) const override;
@@ -277,6 +279,7 @@ class Membership final : private Roster, private ElectionView {
   bool is_member(const NodeId& node) const override { return members().find(node) != nullptr; }
   bool doubted() const override { return doubted_; }
   bool shard_elects() const override { return group_.can_elect_alone(); }
+  bool has_shard_majority() const override { return group_.has_majority_in_reach(); }
   bool shard_confirms() const override { return group_.is_strict(); }
   bool may_be_confirmed() const override { return group_.may_be_elected(); }
   std::vector<ReplicaView> replicas_of(const NodeId& primary) const override;

@@ -5,6 +5,7 @@
 
 #include "membership/base/announced_formats.h"
 #include "membership/membership.h"
+#include "membership/shard/lineage_mark.h"
 
 namespace syntropy {
 namespace {
@@ -208,8 +209,10 @@ ReplicationFact Membership::own_replication_fact() const {
 }
 
 void Membership::tell_replication(TimeMs now) {
-  gossiped_ = own_replication_fact();
+  const ReplicationFact before = std::exchange(gossiped_, own_replication_fact());
   tell(EntryKey::kReplication, encode(gossiped_), now);
+  // Offsets can wait for flow control. But the others replace a primary that is not complete.
+  if (gossiped_.complete != before.complete) gossip_.flush_own(EntryKey::kReplication, now);
 }
 
 void Membership::tell_clock(TimeMs now) {
@@ -461,6 +464,14 @@ Status Membership::replicate(const NodeId& primary, TimeMs now) {
 
 Status Membership::fail_over(FailoverMode mode, TimeMs now) {
   if (options_.place.is_witness) return Status::invalid_argument("a witness has no data to serve");
+  // A new primary stores its state several times before it commits, and it would hand back afterwards.
+  const bool is_too_slow = role_.primary && 2 * replication_.sync_ms >= node_timeout_ms();
+  if (mode == FailoverMode::kDefault && is_too_slow) {
+    ready_.store = true;  // so that the next attempt has a new measurement
+    return Status::io_error("the last sync of this node's disk took " +
+                            std::to_string(replication_.sync_ms) +
+                            " ms, which is too slow for a primary: try again, or use another replica");
+  }
   const Status started = election_.start_manual(mode, now);
   // Nobody may be left who would answer a node that has only begun to listen.
   if (started.ok() && mode == FailoverMode::kTakeover) {
@@ -636,6 +647,13 @@ bool Membership::lease_withheld(const NodeId& id) const {
   // It serves nothing, and may go on at any moment, when a vote to replace it is on its way.
   const MemberRecordPtr* member = members().find(id);
   return member != nullptr && hollow(**member);
+}
+
+// A replaced voter could give two sides of a partition a majority each. That matters only to a shard
+// that merges, because a strict one has a second primary only by the votes of its own members.
+bool Membership::may_be_replaced(const NodeId& id) const {
+  const auto merges = [this](const NodeId& owner) { return term_of(lineage_of(owner)) == 0; };
+  return election_.is_open(id) && std::ranges::any_of(slots().owners(), merges);
 }
 
 // Its vote must not make a majority with that of a primary which it may have helped to replace.

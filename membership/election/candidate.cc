@@ -24,7 +24,10 @@ bool Candidate::eligible() const {
   if (options_.replica_validity_factor == 0 || view_.shard_confirms()) return true;
   // Most members are in reach, and the best of them stands first. They may all have restarted, or never
   // have heard from this primary, so that no age is known.
-  if (view_.shard_elects()) return true;
+  const bool has_age = own.data_age_ms != UINT64_MAX;
+  if (view_.shard_elects() || (!has_age && view_.has_shard_majority())) return true;
+  // The limit makes a shard wait for its primary's newer data. This primary has said not to wait.
+  if (view_.is_hollow(view_.primary_of(ownership_.self()))) return true;
   const uint64_t timeout = options_.node_timeout_ms;
   // The node timeout passes before anybody knows that the primary failed: it doesn't count.
   const uint64_t age = own.data_age_ms > timeout ? own.data_age_ms - timeout : own.data_age_ms;

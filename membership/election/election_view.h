@@ -41,11 +41,12 @@ struct OwnReplication {
   LineageId lineage;  // of the last byte
   uint64_t offset = 0;
   bool complete = false;     // has finished a first sync
-  uint64_t data_age_ms = 0;  // since the last word from the primary
+  uint64_t data_age_ms = 0;  // since the last word from the primary; UINT64_MAX: there was none
   LineageId next_lineage{};  // of the next byte: a primary that hasn't written yet has begun it
   HlcStamp clock = 0;        // of its store
   uint64_t term = 0;         // LogMark::term
   bool owes = false;         // its rows aren't those of its log (LogPosition::owed)
+  uint64_t sync_ms = 0;      // that the last sync of its disk took
 };
 
 /// Of two replicas, the one with the lower numbers stands first.
@@ -63,12 +64,16 @@ class ElectionView {
   virtual NodeId primary_of(const NodeId& node) const = 0;
   /// FAIL, or no member any more.
   virtual bool failed(const NodeId& node) const = 0;
+  /// The node is a primary that runs, and asks to be replaced.
+  virtual bool is_hollow(const NodeId&) const { return false; }
   virtual bool is_member(const NodeId&) const { return true; }
   /// Others have withheld their leases from this node for a node timeout, though it is with the
   /// majority: they may have replaced it.
   virtual bool doubted() const = 0;
   /// The primaries can't replace this node's silent primary, and the members of its shard can.
   virtual bool shard_elects() const { return false; }
+  /// A majority of the members of this node's shard is in reach.
+  virtual bool has_shard_majority() const { return false; }
   /// The shard is strict: a replica that the primaries have elected needs its members' votes too.
   virtual bool shard_confirms() const { return false; }
   /// False if the members of a strict shard would refuse this replica for the state of its rows.

@@ -87,20 +87,19 @@ NodeId find_replaced_member(const Membership& membership, const DeclaredShape& s
   const ShardGroup& group = membership.group();
   const Leadership& leadership = group.leadership();
   const size_t shard_size = size_t{shape.replicas} + 1;
-  if (!leadership.has_commits || group.known().nodes.size() <= shard_size) return {};
+  // A shard that becomes strict commits nothing until all its nodes follow, which an old id never does.
+  const bool awaits_all = leadership.mode == Consistency::kSwitching && leadership.term != 0;
+  if (!(leadership.has_commits || awaits_all) || group.known().nodes.size() <= shard_size)
+    return {};
   std::vector<MemberView> complete = living_members(membership);
   std::erase_if(complete, [&](const MemberView& member) {
     return member.role.shard != membership.shard() || !member.replication.complete;
   });
   if (complete.size() < shard_size) return {};
   for (const KnownShard::Node& node : group.known().nodes) {
-    const std::optional<MemberView> lost = membership.member(node.id);
-    if (!lost || lost->liveness != Liveness::kFailed) continue;
-    for (const MemberView& other : living_members(membership)) {
-      const bool has_seed = lost->place.seed != 0 && other.place.seed == lost->place.seed;
-      const bool has_address = other.address.host == lost->address.host &&
-                               other.address.bus_port == lost->address.bus_port;
-      if (has_seed || has_address) return node.id;
+    if (membership.liveness(node.id) != Liveness::kFailed) continue;
+    for (const NodeId& other : group.known().others_in_seat_of(node.id)) {
+      if (std::ranges::count(complete, other, &MemberView::id) != 0) return node.id;
     }
   }
   return {};

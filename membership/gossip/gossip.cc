@@ -85,6 +85,15 @@ bool Gossip::set_own(EntryKey key, std::string_view value, TimeMs now) {
   return true;
 }
 
+void Gossip::flush_own(EntryKey key, TimeMs now) {
+  const auto pending = std::ranges::find(pending_own_, key, &PendingOwn::key);
+  if (pending == pending_own_.end()) return;
+  const std::string value = std::move(pending->value);
+  pending_own_.erase(pending);
+  write_own(key, value, now);
+  update_deadline();
+}
+
 void Gossip::write_pending(TimeMs now) {
   while (!pending_own_.empty() && flow_.take(now)) {
     const PendingOwn own = std::move(pending_own_.front());

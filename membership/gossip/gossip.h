@@ -137,6 +137,8 @@ class Gossip {
   /// Limited keys may wait for flow control (the newest value wins); all others are written at
   /// once.
   bool set_own(EntryKey key, std::string_view value, TimeMs now);
+  /// Writes that entry now if it waits for flow control.
+  void flush_own(EntryKey key, TimeMs now);
 
   /// A member known by its id alone, after a handshake: an exchange with it begins at once. False
   /// when there is no room. True for one that is known already.

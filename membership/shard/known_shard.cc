@@ -35,19 +35,48 @@ std::map<NodeId, ShardCount> count_shards(const MemberList& members, const SlotM
   return shards;
 }
 
-bool shards_must_elect_alone(const MemberList& members, const SlotMap& slots,
+// The own shard has the id `own`, and that config. Of the other shards only the nodes are known.
+bool shards_must_elect_alone(const NodeId& own, const ShardConfig& config,
+                             const MemberList& members, const SlotMap& slots,
                              const std::function<bool(const NodeId&)>& is_silent) {
   const std::vector<NodeId> owners = slots.owners();
   const auto silent_owners = static_cast<size_t>(std::ranges::count_if(owners, is_silent));
   if (2 * silent_owners < owners.size()) return false;
   size_t able = owners.size() - silent_owners;
   for (const auto& [shard, count] : count_shards(members, slots, is_silent)) {
-    if (count.owner && is_silent(count.owner) && 2 * count.in_reach > count.nodes) ++able;
+    // A node that is no member, such as the old id of one, takes no part in the election.
+    const bool has_members = shard == own && config.has_majority([&](const NodeId& node) {
+      return members.find(node) != nullptr && !is_silent(node);
+    });
+    const bool has_majority = has_members || 2 * count.in_reach > count.nodes;
+    if (count.owner && is_silent(count.owner) && has_majority) ++able;
   }
   return 2 * able > owners.size();
 }
 
+Seat seat_of(const MemberRecord& member) {
+  const auto address = fact_or_default<AddressFact>(member.value(EntryKey::kAddress));
+  return {fact_or_default<PlaceFact>(member.value(EntryKey::kPlace)).seed, address.host,
+          address.bus_port};
+}
+
 }  // namespace
+
+bool Seat::is_shared_with(const Seat& other) const {
+  // The seed goes first, because a member that has moved may have the address of one that is down.
+  if (seed != 0 && other.seed != 0) return seed == other.seed;
+  return !host.empty() && host == other.host && bus_port == other.bus_port;
+}
+
+std::vector<NodeId> KnownShard::others_in_seat_of(const NodeId& node) const {
+  std::vector<NodeId> others;
+  const Node* const seated = find(node);
+  if (seated == nullptr) return others;
+  for (const Node& other : nodes) {
+    if (other.id != node && other.seat.is_shared_with(seated->seat)) others.push_back(other.id);
+  }
+  return others;
+}
 
 const KnownShard::Node* KnownShard::find(const NodeId& node) const {
   const auto at = std::ranges::lower_bound(nodes, node, {}, &Node::id);
@@ -94,7 +123,7 @@ KnownShard known_shard(const NodeId& self, const RoleFact& role, const ShardConf
   KnownShard shard{role.shard, role.primary};
   for (const MemberRecordPtr& member : members) {
     if (member->id == self) {
-      shard.nodes.push_back({self, role.primary});
+      shard.nodes.push_back({.id = self, .primary = role.primary, .seat = seat_of(*member)});
       continue;
     }
     const auto other = decode_fact<RoleFact>(member->value(EntryKey::kRole));
@@ -106,13 +135,17 @@ KnownShard known_shard(const NodeId& self, const RoleFact& role, const ShardConf
     }
     const auto place = fact_or_default<PlaceFact>(member->value(EntryKey::kPlace));
     shard.nodes.push_back({member->id, other->primary, presence != Presence::kInReach,
-                           presence == Presence::kHollow, place.is_witness});
+                           presence == Presence::kHollow, place.is_witness, seat_of(*member)});
   }
   const auto is_silent = [&](const NodeId& node) {
     return presence_of(node) != Presence::kInReach;
   };
+  if (!role.primary || !is_silent(role.primary)) return shard;
+  // The other primaries may be alive, and still out of this node's reach. A strict shard needs their votes
+  // only as proof that its primary is gone, and a hollow primary says that itself.
+  const bool has_resigned = is_strict && presence_of(role.primary) == Presence::kHollow;
   shard.must_elect_alone =
-      role.primary && is_silent(role.primary) && shards_must_elect_alone(members, slots, is_silent);
+      has_resigned || shards_must_elect_alone(role.shard, config, members, slots, is_silent);
   return shard;
 }
 

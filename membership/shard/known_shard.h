@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <string>
 #include <vector>
 
 #include "membership/base/facts.h"
@@ -16,6 +17,18 @@
 
 namespace syntropy {
 
+/// Where the others look for a node. A member that comes back with an empty folder has a new id, and the
+/// seat of its old one.
+struct Seat {
+  uint64_t seed = 0;  // PlaceFact::seed
+  std::string host = {};
+  uint16_t bus_port = 0;
+
+  /// False if either seat is not known yet.
+  bool is_shared_with(const Seat& other) const;
+  bool operator==(const Seat&) const = default;
+};
+
 struct KnownShard {
   struct Node {
     NodeId id;
@@ -23,6 +36,7 @@ struct KnownShard {
     bool silent = false;     // it is suspected or FAIL, or it is a primary that has lost its data
     bool is_hollow = false;  // it is silent only because it has lost its data
     bool is_witness = false;
+    Seat seat = {};
     bool operator==(const Node&) const = default;
   };
 
@@ -31,11 +45,14 @@ struct KnownShard {
   std::vector<Node> nodes = {};  // ascending by id, with this node, whether they are up or down
   bool reads_terms = true;       // all of them read FormatLevel::kTerms
   /// The primary is silent, and too few primaries are left to elect its successor. But most shards
-  /// have their primary or most of their nodes in reach, so a successor could serve.
+  /// have their primary or most of their nodes in reach, so a successor could serve. Or the
+  /// shard is strict, and its primary is hollow.
   bool must_elect_alone = false;
 
   /// Null if the node was forgotten, or has gone to another shard.
   const Node* find(const NodeId& node) const;
+  /// The other nodes that have the seat of that node, ascending. Mostly there are none.
+  std::vector<NodeId> others_in_seat_of(const NodeId& node) const;
 
   bool operator==(const KnownShard&) const = default;
 };

@@ -206,8 +206,8 @@ bool ShardGroup::may_be_elected() const {
          state_.config.has_all([this](const NodeId& n) { return may_answer(n) || has_left(n); });
 }
 
-bool ShardGroup::can_elect_alone() const {
-  return known_.must_elect_alone && known_.reads_terms &&
+bool ShardGroup::has_majority_in_reach() const {
+  return known_.reads_terms &&
          state_.config.has_majority([this](const NodeId& node) { return may_answer(node); });
 }
 
@@ -465,10 +465,12 @@ std::vector<NodeId> ShardGroup::next_members() const {
   std::erase_if(members, [this](const NodeId& node) { return has_left(node); });
   for (const KnownShard::Node& node : known_.nodes) {
     const bool joins = node.id == self_ || has_caught_up(node.id);
-    if (joins && members.size() < kMaxShardMembers &&
-        !std::ranges::binary_search(present, node.id)) {
-      members.push_back(node.id);
+    if (!joins || std::ranges::binary_search(present, node.id)) continue;
+    // Beside the new id, an old one would raise the majority and never be part of it.
+    for (const NodeId& old_id : known_.others_in_seat_of(node.id)) {
+      if (!follows(old_id) && std::erase(members, old_id) != 0) break;
     }
+    if (members.size() < kMaxShardMembers) members.push_back(node.id);
   }
   std::ranges::sort(members);
   return members;

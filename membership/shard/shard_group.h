@@ -10,8 +10,9 @@
 //   3. A replica hands over what only it has before it follows. So once half of the members follow
 //      in this term, the leader has every write that a majority has ever acknowledged.
 //   4. The leader adds the replicas that have caught up, and removes the members that have left the
-//      shard. It takes each step of a change only when a majority has stored the present config, and
-//      holds the log as it was when that config took effect.
+//      shard. A replica that joins takes the place of an absent member with the same Seat. The leader
+//      takes each step of a change only when a majority has stored the present config, and holds the
+//      log as it was when that config took effect.
 //
 // The config is not in the log (Schultz, Zhou, Dardik, Tripakis, "Design and Analysis of a Logless
 // Dynamic Reconfiguration Protocol", OPODIS 2021). tests/model has a model of these steps.
@@ -162,8 +163,10 @@ class ShardGroup {
   const ShardSlots* committed_slots() const;
   /// Whether the members could elect this replica, as far as its own log tells.
   bool may_be_elected() const;
+  /// Of the stored config. False without terms.
+  bool has_majority_in_reach() const;
   /// Whether seek() is this replica's way to its primary's place, and enough members are in reach.
-  bool can_elect_alone() const;
+  bool can_elect_alone() const { return known_.must_elect_alone && has_majority_in_reach(); }
 
  private:
   /// campaign() leads to kCandidate, enough promises to kLeader, and resign() back.

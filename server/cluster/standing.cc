@@ -13,20 +13,12 @@ constexpr TimeMs kGraceInNodeTimeouts = 2;
 constexpr size_t kMaxWatchedByAll = DetectorConfig().observers + 1;  // members
 constexpr TimeMs kReviewMs = 20;  // a busy node has an alarm each millisecond
 
-// The member whose place this node has taken with an empty disk. No node: none counts.
-NodeId find_old_id(const Membership& membership, const ShardConfig& config) {
-  const MemberView own = *membership.member(membership.self());
-  for (const NodeId& node : config.nodes()) {
-    const std::optional<MemberView> other = membership.member(node);
-    if (!other || node == own.id) continue;
-    // The seed goes first, because a member that has moved may have the address of one that is down.
-    const bool is_replaced = own.place.seed != 0 && other->place.seed != 0
-                                 ? own.place.seed == other->place.seed
-                                 : own.address.host == other->address.host &&
-                                       own.address.bus_port == other->address.bus_port;
-    if (is_replaced) return node;
-  }
-  return {};
+// The member whose seat this node has taken with an empty disk. No node: there is none, or it is
+// forgotten. The failure detector counts that member even when the shard's config doesn't.
+NodeId find_old_id(const Membership& membership) {
+  const std::vector<NodeId> others =
+      membership.group().known().others_in_seat_of(membership.self());
+  return others.empty() ? NodeId() : others.front();
 }
 
 // A primary knows which members follow it. A replica knows only which are silent.
@@ -101,7 +93,7 @@ bool StandingWatch::review(const Membership& membership, const OwnReplication& o
   standing->config = config;
   standing->is_recovering = group.state().recovering;
   if (own.complete) standing->log = LogMark{own.term, own.offset, !own.owes};
-  standing->old_id = find_old_id(membership, config);
+  standing->old_id = find_old_id(membership);
   standing->vote = review_vote(membership, standing->old_id);
   if (standing->vote == ShardStanding::VoteState::kCounts && !holds(caught_up_at_))
     standing->vote = ShardStanding::VoteState::kBehind;

@@ -47,6 +47,30 @@ TEST_F(MajorityTest, MembersElectAfterARestartThoughTheyHaveNotHeardFromTheirPri
   EXPECT_EQ(set_nx(admits(node(1)) ? node(1) : node(2), key_), Reply::kPresent);
 }
 
+TEST_F(MajorityTest, ARestartedReplicaReplacesAPrimaryThatHasLostItsData) {
+  form(3, 4);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  run(3000);
+  node(3).kill();
+  node(0).kill();
+  node(0).empty_disk();
+  node(0).start();
+  node(3).start();
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, 5 * settings_.node_timeout));
+  EXPECT_TRUE(has_row(node(3), key_));
+}
+
+TEST_F(MajorityTest, AMajorityOfRestartedReplicasReplacesItsPrimary) {
+  form(3, 9);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  for (const size_t index : {0U, 3U, 6U}) node(index).kill();
+  node(3).start();
+  node(6).start();
+  ASSERT_TRUE(
+      run_until([&] { return admits(node(3)) || admits(node(6)); }, 5 * settings_.node_timeout));
+  EXPECT_EQ(get(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
+}
+
 TEST_F(MajorityTest, LockIsNotGivenAgainByAReplicaThatLacksIt) {
   form(3, 7);
   cut(0, 6);

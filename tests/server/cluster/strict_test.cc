@@ -50,6 +50,32 @@ TEST_F(StrictTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
   EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
 }
 
+TEST_F(StrictTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPrimary) {
+  form_shards(3);
+  for (const size_t replica : {3, 6}) {
+    for (const size_t primary : {0, 1, 2}) cut(replica, primary);
+  }
+  const auto has_heir = [&] {
+    return !node(3).membership().primary() || !node(6).membership().primary();
+  };
+  EXPECT_TRUE(run_until(has_heir, 5 * settings_.node_timeout));
+}
+
+TEST_F(StrictTest, VoteForACandidateThatIsCutOffHoldsUpNoOtherElection) {
+  form_shards(3);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  cut(3, 0);
+  cut(3, 6);
+  ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kForce, node(3).now()).ok());
+  node(3).cluster().obey_membership();
+  run(50);
+  cut_off(3);
+  node(2).kill();
+  const auto has_heir = [&] { return node(5).serves(16383) || node(8).serves(16383); };
+  ASSERT_TRUE(run_until([&] { return has_heir() && admits(node(0)); }, 5 * settings_.node_timeout));
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kPresent);
+}
+
 TEST_F(StrictTest, ReplicaThatLacksACommittedWriteIsNotElected) {
   form_shards(3);
   cut(0, 6);
