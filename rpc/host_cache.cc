@@ -61,6 +61,21 @@ void HostCache::on_answer(const std::string& name, const ResolvedHost& answer, T
   for (const Waiter& waiter : waiters) waiter.done(result);
 }
 
+bool HostCache::lacks_answer() const {
+  return std::ranges::any_of(
+      names_, [](const auto& at) { return at.second.is_kept && at.second.addresses.empty(); });
+}
+
+void HostCache::note_origin(const std::string& name, const std::string& ip, TimeMs now) {
+  const auto found = names_.find(name);
+  if (found == names_.end() || ip.empty() || is_host_name(ip)) return;
+  Name& entry = found->second;
+  if (!entry.is_kept || !entry.addresses.empty()) return;
+  entry.addresses = {ip};
+  for (Waiter& waiter : entry.waiters) waiter.until = std::min(waiter.until, now + kStaleAfterMs);
+  next_deadline_ = 0;
+}
+
 void HostCache::tick(TimeMs now) {
   if (now < next_deadline_) return;
   next_deadline_ = UINT64_MAX;

@@ -6,6 +6,7 @@
 //      has failed or was late, the dial doesn't wait at all.
 //   3. Only the names given to keep() have a last good answer. These are also looked up in the
 //      background, because a node may never have dialed the peer that it needs after a failover.
+//   4. A kept name that has had no answer yet takes the address from which its node's messages come.
 //
 // An old answer may lead to another node. The handshake finds that out, as it does for an IP address.
 //
@@ -50,6 +51,10 @@ class HostCache {
   /// Replaces the set of kept names. IP addresses among `hosts` are ignored.
   void keep(const std::set<std::string>& hosts);
   void on_answer(const std::string& name, const ResolvedHost& answer, TimeMs now);
+  /// Whether a kept name has no last good answer.
+  bool lacks_answer() const;
+  /// The node of that name has connected from `ip`. Does nothing if the name has a last good answer.
+  void note_origin(const std::string& name, const std::string& ip, TimeMs now);
   void tick(TimeMs now);
   /// UINT64_MAX: there is nothing to wait for.
   TimeMs next_deadline() const { return next_deadline_; }

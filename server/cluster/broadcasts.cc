@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "membership/base/announced_formats.h"
+#include "rpc/codec.h"
 
 namespace syntropy {
 
@@ -11,6 +12,17 @@ Peer locate_member(const Membership& membership, const NodeId& node) {
   if (member == nullptr) return {node, {}};
   auto address = fact_or_default<AddressFact>((*member)->value(EntryKey::kAddress));
   return {node, {std::move(address.host), address.bus_port}};
+}
+
+void send_ready(const Membership& membership, Transport& transport, const MembershipReady& ready) {
+  for (const MembershipSend& send : ready.sends) {
+    transport.send(locate_member(membership, send.to),
+                   static_cast<uint8_t>(message_type(send.message)), encode_message(send.message));
+  }
+  for (const MeetSend& meet : ready.meets) {
+    transport.send({NodeId(), {meet.host, meet.bus_port}}, static_cast<uint8_t>(MessageType::kMeet),
+                   encode_message(meet.message));
+  }
 }
 
 void send_publication(const Membership& membership, Transport& transport,

@@ -1,4 +1,4 @@
-// Broadcasts: the messages that the bus carries for other services: Pub/Sub, users and sites.
+// Broadcasts: the messages that the bus carries for membership, and for Pub/Sub, users and sites.
 // A node that can't be reached misses them.
 //
 // Thread safety: the cluster's loop.
@@ -19,6 +19,8 @@ namespace syntropy {
 /// Where the bus finds that node. The address is empty if the node has told none.
 Peer locate_member(const Membership& membership, const NodeId& node);
 
+/// Sends the messages and the meets of `ready`.
+void send_ready(const Membership& membership, Transport& transport, const MembershipReady& ready);
 /// Sends an encoded Publication to all other nodes, or to those of this shard.
 void send_publication(const Membership& membership, Transport& transport,
                       const std::string& payload, bool to_shard);

@@ -167,6 +167,7 @@ Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_vie
   if (membership_->yields_to_twin())
     return Status::unavailable("another process has this node's id");
   relay_.note_message(from.id);
+  hosts_.note_origin(*membership_, from);
   if (type == kPublicationType || type == kUsersType || type == kSitesType)
     return options_.listeners.receive(*membership_, transport_, from.id, type, payload);
   refresh(now());
@@ -302,8 +303,8 @@ void ClusterNode::on_alarm(TimeMs now) {
   seeding_.tick(now);
   duplicates_.tick(now);
   set_aside_.look();
-  disk_watch_.tick(*membership_, work_.disk_activity(), keyspace_.engine().health(), paused_,
-                   node_timeout_ms(), now);
+  disk_watch_.tick(*membership_, work_.disk_activity(), keyspace_.engine().health(),
+                   {paused_, relay_.has_links()}, node_timeout_ms(), now);
   if (now >= pause_log_at_) stop_log();
   if (quorum_.tick(now)) routing_due_ = true;
   if (fence_.take_due(now)) {
@@ -343,6 +344,7 @@ void ClusterNode::refresh(TimeMs now) {
   }
   OwnReplication own = replication_.own(now);
   own.complete = own.complete && joining_ == StateStore::Keep::kLog;
+  own.sync_ms = work_.disk_activity().last_sync_ms;
   membership_->set_replication(own, now);
   const bool has_copy = own.complete && !own.owes && !options_.membership.place.is_witness;
   if (std::exchange(has_copy_, has_copy) != has_copy) routing_due_ = true;
@@ -363,6 +365,8 @@ void ClusterNode::obey_membership() {
     }
   }
   if (unstored_) replication_.expect_config(membership_->group().leadership().config);
+  if (unstored_ && quorum_.lose_lease(membership_->self(), at + options_.write_acks_timeout_ms))
+    routing_due_ = true;
   if (!membership_->primary()) lead_if_due(at);
   const bool has_settled = membership_->has_settled_slots();
   if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
@@ -417,7 +421,7 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
                     stored.message());
     }
   }
-  if (!unstored_ && !membership_->yields_to_twin()) send(ready);
+  if (!unstored_ && !membership_->yields_to_twin()) send_ready(*membership_, transport_, ready);
   duplicates_.on_ready(*membership_, ready, at);
   log_membership(ready, *membership_, gate().routing().get());
   if (ready.routing_changed || !ready.moves.empty()) routing_due_ = true;
@@ -458,17 +462,6 @@ bool ClusterNode::obey_group(TimeMs at) {
   const bool is_shown = replication_.leading() || decided.config.empty();
   if (!is_shown || !quorum_.set(decided, at + options_.write_acks_timeout_ms)) return false;
   return routing_due_ = true;
-}
-
-void ClusterNode::send(const MembershipReady& ready) {
-  for (const MembershipSend& send : ready.sends) {
-    transport_.send(locate(send.to), static_cast<uint8_t>(message_type(send.message)),
-                    encode_message(send.message));
-  }
-  for (const MeetSend& meet : ready.meets) {
-    transport_.send({NodeId(), {meet.host, meet.bus_port}},
-                    static_cast<uint8_t>(MessageType::kMeet), encode_message(meet.message));
-  }
 }
 
 Status ClusterNode::store() {

@@ -171,7 +171,6 @@ class ClusterNode final : public Cluster, private TransportHandler {
   bool obey_group(TimeMs at);
   void lead_if_due(TimeMs at);
   void wake_mover();
-  void send(const MembershipReady& ready);
   StateStore::Keep what_to_keep(const MembershipReady& ready) const;
   void change_role(const NodeId& primary);
   void on_settled();

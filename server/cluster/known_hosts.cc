@@ -25,11 +25,20 @@ void KnownHosts::tend(const std::function<std::set<std::string>()>& hosts) {
   if (cache == nullptr || transport_.now() < tend_at_) return;
   tend_at_ = transport_.now() + kTendMs;
   cache->keep(hosts());
+  lacks_answer_ = cache->lacks_answer();
   const std::vector<std::string> stale = cache->stale_names();
   if (!std::exchange(is_stale_, !stale.empty()) && is_stale_)
     spdlog::warn("DNS gives no address for {}, so its last good answer is used", stale.front());
   std::string record = cache->record();
   if (record != stored_ && !is_storing_ && engine_.health().ok()) store(std::move(record));
+}
+
+void KnownHosts::note_origin(const Membership& membership, const Remote& from) {
+  const MemberRecordPtr* const member =
+      lacks_answer_ ? membership.members().find(from.id) : nullptr;
+  if (member == nullptr) return;
+  const auto address = fact_or_default<AddressFact>((*member)->value(EntryKey::kAddress));
+  transport_.host_cache()->note_origin(address.host, from.address.host, transport_.now());
 }
 
 void KnownHosts::resolve(const std::string& host, Resolver::Done done) {

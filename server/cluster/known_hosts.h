@@ -27,6 +27,8 @@ class KnownHosts {
   /// Call it often. `hosts` gives those that this node may have to dial. The transport's alarm must be
   /// set afterwards.
   void tend(const std::function<std::set<std::string>()>& hosts);
+  /// A message has come from that peer. The transport's alarm must be set afterwards.
+  void note_origin(const Membership& membership, const Remote& from);
   /// Any thread. As Cluster::resolve(). The transport's alarm must be set afterwards.
   void resolve(const std::string& host, Resolver::Done done);
 
@@ -39,7 +41,8 @@ class KnownHosts {
   const std::string key_;
   std::string stored_;  // the record as it is on disk
   bool is_storing_ = false;
-  bool is_stale_ = false;  // as the log has said last
+  bool is_stale_ = false;      // as the log has said last
+  bool lacks_answer_ = false;  // HostCache::lacks_answer() at the last tend()
   TimeMs tend_at_ = 0;
 };
 

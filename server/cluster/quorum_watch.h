@@ -34,6 +34,14 @@ class QuorumWatch {
     }
     return true;
   }
+  /// This node, `self`, can't store its state. That leaves a strict primary without a lease. As set().
+  bool lose_lease(const NodeId& self, TimeMs until) {
+    if (leadership_.mode != Consistency::kStrict) return false;
+    Leadership leaseless = leadership_;
+    leaseless.has_commits = leaseless.has_majority = leaseless.has_all = false;
+    leaseless.missing = {self};
+    return set(leaseless, until);
+  }
   /// Returns whether quorum() has changed.
   bool tick(TimeMs now) {
     if (now < awaited_until_) return false;

@@ -74,6 +74,18 @@ TEST_F(HostCacheTest, LastGoodAnswerStandsInForAFailure) {
   EXPECT_TRUE(cache_.stale_names().empty());
 }
 
+TEST_F(HostCacheTest, OriginOfANodeStandsInUntilItsNameHasAnAnswer) {
+  cache_.keep({"a"});
+  resolve("a");
+  ASSERT_TRUE(cache_.lacks_answer());
+  cache_.note_origin("a", "10.0.0.9", now_);
+  pass(HostCache::kStaleAfterMs);
+  EXPECT_EQ(dialed(), Ips{"10.0.0.9"});
+  answer("a", Ips{"10.0.0.1"});
+  cache_.note_origin("a", "10.0.0.9", now_);
+  EXPECT_EQ(cache_.record(), "a 10.0.0.1\n");
+}
+
 TEST_F(HostCacheTest, OnlyTheFirstDialWaitsForALookupThatHangs) {
   learn("a", "10.0.0.1");
   resolve("a");

@@ -178,6 +178,7 @@ void SimNode::on_disk_call(MemorySegments::Call call) {
   if (!transport_->is_on_loop() || process_->is_blocked()) return;
   const bool is_sync = call == MemorySegments::Call::kSync;
   if (is_frozen() || (is_sync && disk_hang_ != DiskHang::kNone)) return process_->block();
+  if (is_sync) work_->note_sync(sync_delay_ms_);
   if (!is_sync || sync_delay_ms_ == 0) return;
   process_->block();
   process_->meanwhile_in(sync_delay_ms_, [this] {

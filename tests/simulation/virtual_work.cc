@@ -91,7 +91,7 @@ DiskActivity VirtualWork::disk_activity() const {
 
 void VirtualWork::sync() {
   if (hang_ != DiskHang::kNone) return hung_.push_back([this] { sync(); });
-  ended_ = {.syncs = ended_.syncs + 1, .last_sync_ms = process_.network().now() - sync_began_};
+  note_sync(process_.network().now() - sync_began_);
   syncing_ = false;
   const Status synced = lie_ ? Status() : engine_.sync();
   for (const auto& done : std::exchange(waiting_, {})) done(synced);

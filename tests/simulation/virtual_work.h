@@ -37,6 +37,8 @@ class VirtualWork final : public StoreWork {
   DiskActivity disk_activity() const override;
   /// Each sync that begins from now on takes so much longer.
   void set_sync_delay(TimeMs delay) { sync_delay_ = delay; }
+  /// The cluster's loop has synced by itself, which took so long.
+  void note_sync(TimeMs took_ms) { ended_ = {.syncs = ended_.syncs + 1, .last_sync_ms = took_ms}; }
   /// What has waited goes on with kNone.
   void set_hang(DiskHang hang);
 

@@ -16,6 +16,10 @@ bool is_slow(const DiskActivity& disk) {
   return std::max(disk.waiting_ms, disk.last_sync_ms) >= DiskWatch::kSlowMs;
 }
 
+bool is_held_down(std::optional<TimeMs> since, TimeMs node_timeout_ms, TimeMs now) {
+  return since && now < *since + DiskWatch::kHoldDownTimeouts * node_timeout_ms;
+}
+
 // The primaries of three or more shards elect a successor in a shard that merges.
 bool needs_own_majority(const Membership& membership) {
   return membership.group().is_strict() || membership.slots().owner_count() <= 2;
@@ -99,18 +103,14 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
   return false;
 }
 
-bool DiskWatch::is_held_down(TimeMs node_timeout_ms, TimeMs now) const {
-  return unfit_at_ && now < *unfit_at_ + kHoldDownTimeouts * node_timeout_ms;
-}
-
 bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
                                TimeMs node_timeout_ms, TimeMs now) {
   const ShardGroup& group = membership.group();
   const bool wants_lease =
       group.is_strict() && !membership.primary() && !membership.is_unfit() && !hands_over;
   // The successor may be out of reach as well, so the hold-down keeps the two from taking turns.
-  const bool is_unobserved =
-      wants_lease && is_out_of_direct_reach(membership, now) && !is_held_down(node_timeout_ms, now);
+  const bool is_unobserved = wants_lease && is_out_of_direct_reach(membership, now) &&
+                             !is_held_down(unfit_at_, node_timeout_ms, now);
   // Members that still copy give no lease either. They need this primary, and a new term ends their copies.
   const bool lacks_lease =
       wants_lease && (group.lease_until() <= now || is_unobserved) &&
@@ -120,12 +120,12 @@ bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
 }
 
 void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,
-                     bool hands_over, TimeMs node_timeout_ms, TimeMs now) {
+                     Duties duties, TimeMs node_timeout_ms, TimeMs now) {
   measure(disk, now);
   failing_since_ = health.ok() ? std::nullopt : std::optional(failing_since_.value_or(now));
   const bool is_hung = disk.waiting_ms >= node_timeout_ms;
   const bool is_slower = is_outpaced(membership, disk, node_timeout_ms, now);
-  const bool is_outvoted = lacks_majority(membership, hands_over, node_timeout_ms, now);
+  const bool is_outvoted = lacks_majority(membership, duties.hands_over, node_timeout_ms, now);
   const bool is_watching = probe_ || (is_slow(disk) && !membership.primary());
   look_at_ = is_watching ? now + kDiskLookMs : UINT64_MAX;
 
@@ -134,14 +134,18 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
     if (!is_hung && now >= *unfit_at_ + 2 * node_timeout_ms) membership.set_unfit(false, now);
     return;
   }
-  const bool is_held = is_held_down(node_timeout_ms, now);
+  const bool is_held = is_held_down(slow_at_, node_timeout_ms, now);
   const bool has_failed =
       failing_since_ && now >= *failing_since_ + std::min(kFailingDiskWaitMs, 2 * node_timeout_ms);
   const bool is_worse = has_failed || (is_slower && (is_hung || !is_held));
-  const bool is_unfit = is_outvoted || disk.waiting_ms >= 2 * node_timeout_ms ||
-                        (is_worse && best_successor(membership, replication_.progress()));
-  if (!is_unfit || !can_be_replaced(membership)) return;
+  const bool is_stuck = disk.waiting_ms >= 2 * node_timeout_ms;
+  const bool is_unfit =
+      is_outvoted || is_stuck || (is_worse && best_successor(membership, replication_.progress()));
+  // Only the loop still runs for sure, so a member learns in no other way that its clients wait in vain.
+  const bool holds_up_members = is_stuck && duties.has_relay_links && !membership.primary();
+  if (!is_unfit || !(holds_up_members || can_be_replaced(membership))) return;
   unfit_at_ = now;
+  if (is_slower && !is_hung) slow_at_ = now;
   behind_ms_ = 0;
   membership.set_unfit(true, now);
 }

@@ -16,7 +16,8 @@
 // It needs two leases to serve: that of its shard, and that of its observers in the whole cluster.
 //
 // Invariants
-//   1. A primary becomes unfit only while the other nodes could replace it without its vote.
+//   1. A primary becomes unfit only while the other nodes could replace it without its vote, or while its
+//      hung disk would hold up the clients of other members for good.
 //   2. A disk that is merely slow makes a node unfit at most once in kHoldDownTimeouts node timeouts.
 //
 // Thread safety: the cluster's loop. No clock, no I/O.
@@ -41,9 +42,13 @@ class DiskWatch {
   /// `replication` is stopped before this goes.
   explicit DiskWatch(ReplicationDriver& replication) : replication_(replication) {}
 
-  /// At each alarm of the loop. `health` is the engine's. A primary that `hands_over` in a manual failover
-  /// has given up its lease.
-  void tick(Membership& membership, const DiskActivity& disk, const Status& health, bool hands_over,
+  struct Duties {
+    bool hands_over = false;  // in a manual failover, for which the primary has given up its lease
+    bool has_relay_links = false;  // other members pass their clients on to it
+  };
+
+  /// At each alarm of the loop. `health` is the engine's.
+  void tick(Membership& membership, const DiskActivity& disk, const Status& health, Duties duties,
             TimeMs node_timeout_ms, TimeMs now);
   /// UINT64_MAX: the loop's other alarms are enough.
   TimeMs next_deadline() const { return look_at_; }
@@ -56,7 +61,6 @@ class DiskWatch {
   };
 
   void measure(const DiskActivity& disk, TimeMs now);
-  bool is_held_down(TimeMs node_timeout_ms, TimeMs now) const;
   bool lacks_majority(const Membership& membership, bool hands_over, TimeMs node_timeout_ms,
                       TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
@@ -71,6 +75,7 @@ class DiskWatch {
   std::optional<TimeMs> failing_since_;
   std::optional<TimeMs> leaseless_since_;
   std::optional<TimeMs> unfit_at_;  // when the node became unfit last
+  std::optional<TimeMs> slow_at_;   // when it did so last for a disk that was merely slow
 };
 
 }  // namespace syntropy

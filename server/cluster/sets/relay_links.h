@@ -51,6 +51,7 @@ class RelayLinks {
   std::set<StreamId> guests() const;
   /// The open link to this node's primary, as of the last review(). 0: there is none.
   StreamId upstream() const { return upstream_; }
+  bool has_links() const { return !links_.empty(); }
   /// False in a replica set while there is no upstream().
   bool can_relay() const { return !events_.received || upstream_ != 0; }
   /// After each event of the loop. Returns whether upstream() has changed.

@@ -1,20 +1,32 @@
 // A strict set whose disks lose synced writes, hang, or are slow.
 #include "server/cluster/replication/hand_over/known_commit.h"
+#include "server/cluster/replication/term_lineage.h"
 #include "tests/server/cluster/quorum_scene.h"
 
 namespace syntropy::testing {
 namespace {
 
+// Gives a node relay links, and no clients.
+struct IdleFrontend final : SimNode::Frontend {
+  RelayLinks::Events relay_events() override {
+    return {.received = [](auto&&...) {}, .closed = [](auto) {}, .watch = [](auto&&...) {}};
+  }
+  void begin_life() override {}
+  void begin_stop() override {}
+  void end_life() override {}
+};
+
 class FaultyDisk : public QuorumScene {
  protected:
   // Node 0 becomes the primary, and node 1 is its first choice.
-  void form_set() {
+  void form_set(SimNode::Frontend* frontend = nullptr) {
     settings_.strict = true;
     settings_.places[0].priority = 1;
     settings_.places[1].priority = 2;
     settings_.declare({"shop", 1, 2}, 3);
     for (size_t i = 0; i < 3; ++i) {
       nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, i + 1, watch_));
+      node(i).set_frontend(frontend);
       node(i).disk().kill();
       node(i).disk().options().buffer_bytes = 1 << 20;  // so that the log keeps the last commits
       node(i).start();
@@ -176,6 +188,21 @@ TEST_F(FaultyDisk, APrimaryKeepsItsTermWhileTwoSalvagedMembersCopy) {
   EXPECT_EQ(node(0).membership().group().state().promised, term);
 }
 
+TEST(LostData, WaitsForNoReplicaOfAnEarlierTerm) {
+  SeededRandom random(1);
+  const auto of_term = [&](Term term) {
+    return make_lineage(LineageId::random(random), term, 0, 0);
+  };
+  const auto goes_on = [&](Term term_of_replica) {
+    LostData lost(1, 0);
+    lost.begin(0, 1000, 0);
+    const ReplicaView replica{NodeId::random(random), of_term(term_of_replica), 1, true};
+    return lost.should_end(false, {replica}, {.lineage = of_term(5), .term = 5}, 2000, 1000);
+  };
+  EXPECT_TRUE(goes_on(4));
+  EXPECT_FALSE(goes_on(6));
+}
+
 TEST_F(FaultyDisk, AWriteThatWasNeverCommittedIsNotSetAside) {
   form_set();
   acknowledge_keys();
@@ -197,6 +224,32 @@ TEST_F(FaultyDisk, APrimaryWhoseSyncHangsIsReplaced) {
   EXPECT_NE(primary(), &node(0));
 }
 
+TEST_F(FaultyDisk, NoMemberPassesClientsToAHungPrimaryThatHasNoSuccessor) {
+  static IdleFrontend frontend;  // outlives the nodes
+  settings_.places[2].is_witness = true;
+  form_set(&frontend);
+  const auto relays = [&] { return node(2).cluster().gate().routing()->relay_link != 0; };
+  node(1).kill();
+  run(2 * settings_.node_timeout);
+  ASSERT_TRUE(relays());
+  node(0).hang_disk(DiskHang::kSyncs);
+  write_for(3 * settings_.node_timeout);
+  EXPECT_FALSE(relays());
+  node(0).hang_disk(DiskHang::kNone);
+  EXPECT_TRUE(run_until([&] { return relays() && admits(node(0)); }, kFailoverMs));
+}
+
+TEST_F(FaultyDisk, ReadsDoNotWaitForGoodAtAPrimaryThatCannotStoreItsState) {
+  form_set();
+  node(0).disk().log().set_full(true);
+  node(2).kill();
+  forget(0, 2);
+  run(SimNode::kWriteAcksTimeoutMs + 100);
+  const Quorum quorum = node(0).cluster().gate().routing()->quorum;
+  EXPECT_EQ(quorum.state_for(WriteAcks::kOne, /*writes=*/false, /*has_lease=*/false),
+            Quorum::State::kMissing);
+}
+
 TEST_F(FaultyDisk, AFailoverToAReplicaWhoseSyncHangsEndsInTime) {
   form_set();
   node(1).hang_disk(DiskHang::kSyncs);
@@ -206,12 +259,43 @@ TEST_F(FaultyDisk, AFailoverToAReplicaWhoseSyncHangsEndsInTime) {
   EXPECT_GT(write_for(100), 0U);
 }
 
+TEST_F(FaultyDisk, AReplicaRefusesAFailoverWhileItsDiskIsSlow) {
+  form_set();
+  const auto fail_over = [&] {
+    Status begun = node(1).membership().fail_over(FailoverMode::kDefault, node(1).now());
+    node(1).cluster().obey_membership();
+    run(2 * settings_.node_timeout);
+    return begun;
+  };
+  node(1).set_sync_delay(3 * settings_.node_timeout / 4);
+  write_for(settings_.node_timeout);
+  run(2 * settings_.node_timeout);
+  EXPECT_TRUE(fail_over().is(StatusCode::kIoError));
+  EXPECT_TRUE(admits(node(0)));
+  node(1).set_sync_delay(0);
+  EXPECT_TRUE(fail_over().ok() || fail_over().ok()) << "a refusal measures the disk anew";
+  EXPECT_TRUE(admits(node(1)));
+}
+
 TEST_F(FaultyDisk, ASlowPrimaryHandsOverToQuickReplicas) {
   form_set();
   node(0).set_sync_delay(settings_.node_timeout / 2);
   write_for(3 * settings_.node_timeout);
   EXPECT_GT(write_for(1000), 10U);
   EXPECT_NE(primary(), &node(0));
+}
+
+TEST_F(FaultyDisk, ASlowPrimaryHandsOverThoughItHasJustSteppedAsideForAnotherCause) {
+  form_set();
+  node(0).hang_disk(DiskHang::kSyncs);
+  write_for(3 * settings_.node_timeout);
+  node(0).hang_disk(DiskHang::kNone);
+  run(3 * settings_.node_timeout);
+  ASSERT_TRUE(primary()->cluster().hand_over({.to = node(0).id()}).ok());
+  ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
+  node(0).set_sync_delay(settings_.node_timeout / 2);
+  write_for(4 * settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
 }
 
 TEST_F(FaultyDisk, ThePrimaryStaysIfAllDisksAreSlow) {
@@ -241,6 +325,47 @@ TEST_F(FaultyDisk, PrimaryAndWitnessGoOnWhileOnlyTheLinkToTheReplicaIsCut) {
   run(kFailoverMs);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   EXPECT_TRUE(has_durable(node(1), key_)) << "the replica is in sync again";
+}
+
+TEST_F(FaultyDisk, AMemberWithAnEmptyFolderJoinsInThePlaceOfItsOldId) {
+  form_set();
+  node(2).kill();
+  node(2).new_disk();
+  node(2).start();
+  const ShardConfig& config = node(0).membership().group().state().config;
+  ASSERT_TRUE(run_until([&] { return config.contains(node(2).id()); }, kFailoverMs));
+  EXPECT_EQ(config.members.size(), 3U);
+  node(2).kill();
+  write_for(settings_.node_timeout);
+  EXPECT_GT(write_for(100), 0U);
+}
+
+TEST_F(FaultyDisk, AMemberWithAnEmptyFolderElectsBeforeItsOldIdIsForgotten) {
+  form_set();
+  node(2).kill();
+  node(2).new_disk();
+  node(2).start();
+  const auto has_joined = [&](size_t at) {
+    const ShardConfig& config = node(at).membership().group().state().config;
+    return config.contains(node(2).id()) && !config.is_joint();
+  };
+  ASSERT_TRUE(run_until([&] { return has_joined(1) && has_joined(2); }, kFailoverMs));
+  ASSERT_EQ(node(1).membership().members().size(), 4U);
+  node(0).kill();
+  write_for(3 * settings_.node_timeout);
+  EXPECT_GT(write_for(100), 0U);
+}
+
+TEST_F(FaultyDisk, APrimaryAndWitnessDoNotWaitForAFormerPrimaryThatStops) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  ASSERT_TRUE(node(0).cluster().hand_over({}).ok());
+  ASSERT_TRUE(run_until([&] { return admits(node(1)); }, kFailoverMs));
+  write_for(50);
+  node(0).kill();
+  const TimeMs stopped_at = network_.now();
+  ASSERT_EQ(set_nx(node(1), key_), Reply::kAbsent);
+  EXPECT_LT(network_.now() - stopped_at, WitnessFeed::kGraceMs / 2);
 }
 
 }  // namespace

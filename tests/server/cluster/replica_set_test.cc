@@ -59,6 +59,18 @@ TEST_F(SeededNodes, ANodeWithANewDiskTakesThePlaceOfItsFormerSelf) {
   EXPECT_TRUE(has_row(node(0), key_));
 }
 
+TEST_F(SeededNodes, ASetBecomesStrictThoughAMemberHasJustLostItsDisk) {
+  settings_.places[0].priority = 1;
+  declare({"shop", 1, 2}, 3);
+  start_all();
+  node(2).kill();
+  settings_.strict = true;
+  node(0).configure();
+  node(1).configure();
+  lose_disk(2);
+  EXPECT_TRUE(run_until([&] { return node(0).membership().group().is_strict(); }, kFailoverMs));
+}
+
 TEST_F(SeededNodes, ANewNodeMeetsAgainWhenTheMembersHaveLostTheNewsOfIt) {
   form_set();
   std::unique_ptr<MemoryDisk> copies[] = {node(0).copy_disk(), node(1).copy_disk()};
@@ -369,6 +381,19 @@ TEST_F(NamedNodes, ASetRestartsAndFailsOverWhileDnsHangs) {
   const auto has_leader = [&] { return admits(node(1)) || admits(node(2)); };
   ASSERT_TRUE(run_until(has_leader, 5 * settings_.node_timeout));
   EXPECT_EQ(set_nx(*await_heir(1, 2), key_), Reply::kPresent);
+}
+
+TEST_F(NamedNodes, AMemberWithoutStoredAnswersFollowsWhileDnsHangs) {
+  form_set();
+  dns_.set_state(MemoryDns::State::kHangs);
+  ASSERT_TRUE(testing::erase(node(1).engine(), meta_key("cluster/hosts")).ok());
+  ASSERT_TRUE(node(1).engine().sync().ok());
+  node(1).kill();
+  node(2).kill();
+  node(1).start();
+  run(3 * settings_.node_timeout);
+  ASSERT_NE(await_heir(0, 1), nullptr);
+  EXPECT_EQ(set_nx(*await_heir(0, 1), key_), Reply::kAbsent);
 }
 
 // What `syntropy cluster recover` asks of the survivor that it has chosen.
