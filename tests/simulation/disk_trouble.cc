@@ -222,6 +222,9 @@ bool DiskTrouble::lose_writes_of(SimNode& node, Loss loss) {
   const bool brings_rows_back = change_disk(node, loss) && is_of_other_shard;
   world_.figures().lost_with_disks +=
       world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));
+  std::vector<MemoryDisk*> disks;
+  for (const auto& any : world_.nodes()) disks.push_back(&any->disk());
+  world_.ledger().note_unsynced(held, disks);
   world_.ledger().disk_changed(node.index(), node.engine());
   if (brings_rows_back) world_.ledger().brought_back(node.engine());
   // After a power cut, a log that is cut short can look like one that was never synced.

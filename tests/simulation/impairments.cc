@@ -1,6 +1,7 @@
 #include "tests/simulation/impairments.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace syntropy::testing {
 namespace {
@@ -12,6 +13,15 @@ bool is_in_step(SimNode& node) {
     return group.leadership().has_majority || !group.known().reads_terms;
   return node.cluster().replication().primary.state == ReplicationStatus::Link::State::kConnected &&
          !node.log().position().owed;
+}
+
+// Whether half or more of the members are silent in the view of the group's node.
+bool is_half_silent(const ShardGroup& group, const std::vector<NodeId>& members) {
+  const auto silent = std::ranges::count_if(members, [&group](const NodeId& id) {
+    const KnownShard::Node* const known = group.known().find(id);
+    return known == nullptr || known->silent;
+  });
+  return 2 * static_cast<size_t>(silent) >= members.size();
 }
 
 }  // namespace
@@ -39,19 +49,8 @@ void Impairments::forget(const SimNode& node) {
   count_losses(member.shard);
 }
 
-bool Impairments::is_half_silent(SimNode& node) {
-  const ShardGroup& group = node.membership().group();
-  const std::vector<NodeId>& members = group.state().config.members;
-  const auto silent = std::ranges::count_if(members, [&group](const NodeId& id) {
-    const KnownShard::Node* const known = group.known().find(id);
-    return known == nullptr || known->silent;
-  });
-  return 2 * static_cast<size_t>(silent) >= members.size();
-}
-
-void Impairments::take_over(SimNode& node, bool was_half_silent) {
-  if (was_half_silent) raise(Excuse::kAll);
-  of(node).takes_over = true;
+void Impairments::take_over(SimNode& node, std::vector<NodeId> members) {
+  of(node).taken_from = std::move(members);
   look_at_takeover(node);
 }
 
@@ -63,18 +62,33 @@ Term Impairments::highest_term(const NodeId& shard) const {
   return highest;
 }
 
+// Whether the shard has changed its members since it has forgotten that node.
+bool Impairments::is_dropped(const SimNode& forgotten, const NodeId& shard) const {
+  return std::ranges::any_of(nodes_, [&](const auto& node) {
+    if (!node->up() || node->membership().shard() != shard) return false;
+    const ShardConfig& config = node->membership().group().state().config;
+    return !config.empty() && !config.contains(forgotten.id());
+  });
+}
+
 void Impairments::count_losses(const NodeId& shard) {
   size_t members = 0;
   size_t forgotten = 0;
+  size_t dropped = 0;
   size_t lost = 0;
-  for (const Member& member : members_) {
+  for (const auto& node : nodes_) {
+    const Member& member = of(*node);
     if (member.shard != shard) continue;
     ++members;
     forgotten += member.is_forgotten;
-    lost += member.has_lost_writes;
+    if (member.is_forgotten && is_dropped(*node, shard)) {
+      ++dropped;
+    } else {
+      lost += member.has_lost_writes || member.is_forgotten;
+    }
   }
   if (2 * forgotten >= members) raise(Excuse::kAll);
-  if (2 * lost <= members - forgotten) return;
+  if (2 * lost <= members - dropped) return;
   has_lost_most_disks_ = true;
   raise(Excuse::kSetAside);
 }
@@ -82,8 +96,8 @@ void Impairments::count_losses(const NodeId& shard) {
 void Impairments::look_at_takeover(SimNode& node) {
   Member& member = of(node);
   const ShardGroup& group = node.membership().group();
-  if (member.is_forgotten || is_half_silent(node)) raise(Excuse::kAll);
-  if (node.membership().primary() || group.leadership().has_majority) member.takes_over = false;
+  if (member.is_forgotten || is_half_silent(group, member.taken_from)) raise(Excuse::kAll);
+  if (node.membership().primary() || group.leadership().has_majority) member.taken_from.clear();
 }
 
 void Impairments::note_caught_up(SimNode& node) {
@@ -102,14 +116,16 @@ void Impairments::look(const std::function<bool(const SimNode&)>& is_outsider) {
     if (!node->up()) continue;
     Member& member = of(*node);
     member.promised = std::max(member.promised, node->membership().group().state().promised);
-    if (member.takes_over) look_at_takeover(*node);
+    if (!member.taken_from.empty()) look_at_takeover(*node);
   }
   for (const auto& node : nodes_) {
     if (!node->running()) continue;
     Member& member = of(*node);
     // A node that goes to another shard is no sound member there until it has caught up.
     if (member.shard != node->membership().shard()) member.is_catching_up = true;
-    if (member.is_catching_up && !is_outsider(*node) && is_in_step(*node)) note_caught_up(*node);
+    if (!member.is_catching_up || is_outsider(*node) || !is_in_step(*node)) continue;
+    // The node's own config may be from before it was forgotten.
+    if (!is_dropped(*node, member.shard)) note_caught_up(*node);
   }
 }
 

@@ -3,6 +3,7 @@
 //
 //   what has happened                                             excuse
 //   more than half of a shard's members have lost writes at once  kSetAside
+//   (a forgotten one counts until the config has dropped it)
 //   a member had an older disk while its shard elected            kSetAside
 //   half or more of the members are forgotten at once             kAll
 //   TAKEOVER at a forgotten node, or with half of them silent     kAll
@@ -46,10 +47,8 @@ class Impairments {
   /// Another node has forgotten this running or stopped one.
   void forget(const SimNode& node);
   /// The running node was sent CLUSTER FAILOVER TAKEOVER.
-  /// The command may drop the silent members at once, so `was_half_silent` is from before it.
-  void take_over(SimNode& node, bool was_half_silent);
-  /// Whether half or more of its shard's members are silent in the node's view.
-  static bool is_half_silent(SimNode& node);
+  /// The command drops silent members from the config, so `members` are those of before it.
+  void take_over(SimNode& node, std::vector<NodeId> members);
 
   /// Every few milliseconds. `is_outsider`: some node has forgotten that one, and not met it again.
   void look(const std::function<bool(const SimNode&)>& is_outsider);
@@ -69,11 +68,13 @@ class Impairments {
     bool is_forgotten = false;
     /// Its disk is older. The highest term of its shard when it got that disk.
     std::optional<Term> older_since;
-    bool takes_over = false;  // until it leads with a majority, or follows
+    /// The members at its TAKEOVER. Empty again when it leads with a majority, or follows.
+    std::vector<NodeId> taken_from = {};
   };
 
   Member& of(const SimNode& node);
   Term highest_term(const NodeId& shard) const;
+  bool is_dropped(const SimNode& forgotten, const NodeId& shard) const;
   void count_losses(const NodeId& shard);
   void look_at_takeover(SimNode& node);
   void note_caught_up(SimNode& node);

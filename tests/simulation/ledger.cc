@@ -6,6 +6,7 @@
 
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/kinds.h"
 #include "storage/row/local_records.h"
 #include "storage/row/part.h"
 #include "storage/row/row.h"
@@ -151,6 +152,7 @@ std::string Ledger::add(Write write, WriterId writer, Engine& engine, Number* nu
   if (!value) return "a row isn't there after its commit: " + write.key;
   const Result<RowView> row = decode_row(*value);
   if (!row.ok()) return "a row is ill-formed: " + write.key;
+  write.row = *value;
   write.version = row->version;
   if (write.kind == Write::Kind::kIncrement) write.entry = entry_of(*row, writer);
   *number = writes_.size();
@@ -257,8 +259,7 @@ void Ledger::note_purges(size_t node, Engine& engine,
 // Whether the store has no such row, and has purged one that was deleted later.
 bool Ledger::superseded(const Write& write, Engine& engine) const {
   const auto at = erased_.find(write.row_key);
-  return at != erased_.end() &&
-         std::ranges::any_of(at->second.numbers, [&](const Number number) {
+  return at != erased_.end() && std::ranges::any_of(at->second.numbers, [&](const Number number) {
            const Write& erased = writes_[number];
            return deletes(erased, write) && knows_purge(engine, erased);
          });
@@ -337,6 +338,13 @@ size_t Ledger::lose_since(const std::vector<Number>& held, Engine& engine,
   return give_up(held, all);
 }
 
+void Ledger::note_unsynced(const std::vector<Number>& held, const std::vector<MemoryDisk*>& disks) {
+  for (const Number number : held) {
+    const auto has_synced = [&](MemoryDisk* disk) { return has(*disk, number, /*durable=*/true); };
+    if (std::ranges::none_of(disks, has_synced)) writes_[number].is_unsynced = true;
+  }
+}
+
 size_t Ledger::give_up(const std::vector<Number>& held, const std::vector<Engine*>& others) {
   size_t lost = 0;
   for (const Number number : held) {
@@ -345,7 +353,7 @@ size_t Ledger::give_up(const std::vector<Number>& held, const std::vector<Engine
                                   [&](Engine* other) { return has_write(*other, write); });
     if (write.gone || kept) continue;
     lose(write);
-    ++lost;
+    lost += !write.is_unsynced;
   }
   return lost;
 }
@@ -418,7 +426,10 @@ std::string Ledger::check_row(const std::string& row_key, Engine& engine,
   if (known && back && !brought_back_.contains({row_key, row->version}))
     return "what was purged is back" + state_of(row_key, engine);
   if (!known) {
-    return is_shielded(*row, numbers) ? "" : "a row that nobody wrote: " + writes_[numbers.front()].key;
+    const bool is_written_anew = is_shielded(*row, numbers) || is_restamped(*value, numbers);
+    return is_written_anew ? ""
+                           : "a row that nobody wrote: " + writes_[numbers.front()].key +
+                                 state_of(row_key, engine);
   }
   if (!sums_are_right(*row, numbers)) {
     return "a counter has a sum that it never had: " + writes_[numbers.front()].key;
@@ -441,6 +452,21 @@ bool Ledger::is_shielded(const RowView& row, const std::vector<Number>& numbers)
          });
 }
 
+// Whether the row is that of a write with a new version. A move gives it one, even a move that breaks off,
+// if the target shard was flushed after that write. An element may get one after any flush, with the row
+// of its collection. A flush of the write's own shard must have ended the row.
+bool Ledger::is_restamped(const std::string& row, const std::vector<Number>& numbers) const {
+  const Version version = decode_row(row)->version;
+  HlcStamp last_flush = 0;
+  for (const auto& [key, stamp] : flushed_) last_flush = std::max(last_flush, stamp);
+  return last_flush != 0 && std::ranges::any_of(numbers, [&](Number number) {
+           const Write& write = writes_[number];
+           const Result<RowView> written = decode_row(write.row);
+           if (!written.ok() || write.flushed || renew_row(*written, version) != row) return false;
+           return whole_key(write) != write.key || write.version.stamp <= last_flush;
+         });
+}
+
 // Each writer's sum is what it was after one of that writer's increments.
 bool Ledger::sums_are_right(const RowView& row, const std::vector<Number>& numbers) const {
   if (row.kind != RowKind::kCounter) return true;
@@ -450,8 +476,8 @@ bool Ledger::sums_are_right(const RowView& row, const std::vector<Number>& numbe
     return std::any_of(numbers.begin(), numbers.end(), [&](Number number) {
       const Write& write = writes_[number];
       // Counters that have both begun from nothing add up under the greater version.
-      const bool is_added = row.version.writer == 0 && write.version < row.version &&
-                            entry.stamp > row.version.stamp;
+      const bool is_added =
+          row.version.writer == 0 && write.version < row.version && entry.stamp > row.version.stamp;
       return (write.version == row.version || is_added) && write.entry == entry;
     });
   });

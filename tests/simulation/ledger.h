@@ -45,7 +45,8 @@ struct Write {
   Kind kind = Kind::kPut;
   std::string key;
   std::string row_key;
-  Version version;         // of the row after it
+  std::string row;         // after it, encoded; empty: it has left none
+  Version version;         // of that row
   CounterEntry entry;      // of an increment: its writer's in the counter after it
   size_t node = 0;         // that executed it
   TimeMs began = 0;        // when that node's life began
@@ -58,6 +59,8 @@ struct Write {
   bool acknowledged = false;
   TimeMs acknowledged_at = 0;
   bool lost = false;  // with the last store that had it
+  bool is_unsynced =
+      false;          // a disk has lost its last synced copy, so a power cut may take the rest
   bool gone = false;  // purged
   bool rowless =
       false;  // a deletion that left no row: there was nothing to delete, or all was flushed
@@ -65,7 +68,7 @@ struct Write {
   /// What its shard had purged already, if its node had lost a disk and was cut off. A write up to
   /// this stamp may be set aside.
   HlcStamp lost_watermark = 0;
-  bool flushed = false;      // a flush has killed it
+  bool flushed = false;  // a flush has killed it
 };
 
 class Ledger {
@@ -87,9 +90,13 @@ class Ledger {
   /// What `engine` has of the required writes; for lose_since().
   std::vector<Number> held(Engine& engine) const;
   /// Something has happened to the store. Those required writes that were on it, aren't any more,
-  /// and aren't on any of `others`, are required no longer. Returns how many.
+  /// and aren't on any of `others`, are required no longer. Returns how many, without those of
+  /// note_unsynced().
   size_t lose_since(const std::vector<Number>& held, Engine& engine,
                     const std::vector<Engine*>& others);
+
+  /// A disk that had `held` was damaged or replaced. `disks` are all that there are now.
+  void note_unsynced(const std::vector<Number>& held, const std::vector<MemoryDisk*>& disks);
 
   /// The node that has `held` is no member any more. Returns how many of these `others` don't have.
   size_t give_up(const std::vector<Number>& held, const std::vector<Engine*>& others);
@@ -138,6 +145,7 @@ class Ledger {
   std::string check_row(const std::string& row_key, Engine& engine,
                         const std::vector<Number>& numbers, bool is_set_aside) const;
   bool is_shielded(const RowView& row, const std::vector<Number>& numbers) const;
+  bool is_restamped(const std::string& row, const std::vector<Number>& numbers) const;
   bool sums_are_right(const RowView& row, const std::vector<Number>& numbers) const;
   std::string check_order(const RowView& row, const std::vector<Number>& numbers) const;
   void note(Number number);

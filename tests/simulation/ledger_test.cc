@@ -37,6 +37,37 @@ std::string verdict_on_missing_write(Write write, HlcStamp watermark,
   return ledger.check([&owner](const std::string&) { return &owner; }, set_aside);
 }
 
+/// The verdict on a write of "v", if the owner has `value` in a later version, and another shard was
+/// flushed at that stamp.
+std::string verdict_on_later_version(std::string_view value, HlcStamp flushed) {
+  std::string row_key;
+  encode_row_key(0, "k", {}, &row_key);
+  MemoryEngine store;
+  const auto put_row = [&](Version version, std::string_view payload) {
+    std::string row;
+    encode_row({RowKind::kString, version, 0, payload}, &row);
+    EXPECT_TRUE(put(store, row_key, row).ok());
+  };
+  put_row(kWriteVersion, "v");
+  Ledger ledger;
+  Ledger::Number number = 0;
+  Write write;
+  write.key = "k";
+  EXPECT_EQ(ledger.add(write, kWriteVersion.writer, store, &number), "");
+  put_row({2 * kWriteVersion.stamp, 2}, value);
+  write.key = "of another shard";
+  write.kind = Write::Kind::kErase;
+  (void)ledger.add_rowless(write, {flushed, UINT64_MAX});
+  return ledger.check([&store](const std::string&) { return &store; }, {});
+}
+
+TEST(Ledger, OnlyAMoveToAFlushedShardGivesTheSameValueANewVersion) {
+  const auto is_unknown = ::testing::HasSubstr("a row that nobody wrote");
+  EXPECT_EQ(verdict_on_later_version("v", kWriteVersion.stamp), "");
+  EXPECT_THAT(verdict_on_later_version("v", kWriteVersion.stamp - 1), is_unknown);
+  EXPECT_THAT(verdict_on_later_version("other", kWriteVersion.stamp), is_unknown);
+}
+
 Write of_outsider() {
   Write write;
   write.as_outsider = true;

@@ -116,7 +116,7 @@ bool LivenessCheck::is_sound(SimNode& node) {
   return node.up() && !node.process().is_halted() && node.disk_hang() == DiskHang::kNone &&
          node.sync_delay_ms() <= kQuickSyncMs && !node.disk().log().is_full() &&
          node.engine().health().ok() && !world_.impairments().is_impaired(node) &&
-         node.formats() >= FormatLevel::kTerms;
+         !world_.is_forgotten(node) && node.formats() >= FormatLevel::kTerms;
 }
 
 bool LivenessCheck::is_connected(const SimNode& from, const SimNode& to) {

@@ -1,8 +1,8 @@
 // LivenessCheck: while a majority of a shard's members is sound and connected, a write commits within five
 // node timeouts, whatever else is in progress.
 //
-//   sound       the process runs, its disk works and is quick, and it has caught up after a loss
-//               (impairments.h)
+//   sound       the process runs, its disk works and is quick, no node has forgotten it, and it has caught
+//               up after a loss (impairments.h)
 //   connected   each two of them reach each other both ways, quickly and without lost messages; while DNS
 //               is down, only nodes that have kept their addresses and their disks do
 //

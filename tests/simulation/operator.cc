@@ -50,7 +50,9 @@ void Operator::give_up_lost_writes() {
   if (mark.history.empty()) return;
   for (const auto& node : world_.nodes()) {
     if (node->is_witness() || !node->running()) continue;
-    if (node->log().position().contains({mark.history.back().id, mark.offset})) return;
+    // A salvaged node keeps its position, and may lack any row.
+    const LogPosition position = node->log().position();
+    if (!position.owed && position.contains({mark.history.back().id, mark.offset})) return;
   }
   world_.trace("the disk of the witness is emptied");
   witness.kill();
@@ -74,14 +76,14 @@ void Operator::fail_over() {
   // It may not know of a slot that its primary was just given, and would leave it there: two
   // primaries of one shard, of which neither hands anything over.
   if (mode == FailoverMode::kTakeover && !set_slots_.empty()) return;
-  const bool was_half_silent = Impairments::is_half_silent(node);
+  const std::vector<NodeId> members = node.membership().group().state().config.members;
   const Status begun = node.membership().fail_over(mode, node.now());
   if (!begun.ok()) return;
   world_.trace("failover to " + node.name() + ", mode " + std::to_string(static_cast<int>(mode)));
   if (mode != FailoverMode::kDefault) world_.past().forced = true;
   if (mode == FailoverMode::kTakeover) {
     world_.past().took_over = true;
-    world_.impairments().take_over(node, was_half_silent);
+    world_.impairments().take_over(node, members);
   }
   node.cluster().obey_membership();
 }

@@ -120,6 +120,12 @@ std::string World::describe(SimNode& node, bool all) {
   }
   if (!all) return text;
   const auto told = membership.member(node.id());
+  const ShardState& shard = membership.group().state();
+  text += ", members";
+  for (const NodeId& id : shard.config.nodes()) text += " " + id.hex().substr(0, 4);
+  if (shard.config.is_joint()) text += " (joint)";
+  if (shard.recovering && !mix_.strict) text += ", recovering";
+  if (!told->replication.complete) text += ", incomplete";
   return text + ", knows " + std::to_string(membership.members().size()) + ", told '" +
          told->claim.slots.text() + "' in " + std::to_string(told->claim.epoch) + ", current " +
          std::to_string(own.current_epoch) + ", log " + std::to_string(position.offset) + ", " +
