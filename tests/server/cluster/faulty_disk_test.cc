@@ -293,7 +293,7 @@ TEST_F(FaultyDisk, ASlowPrimaryHandsOverThoughItHasJustSteppedAsideForAnotherCau
   run(3 * settings_.node_timeout);
   ASSERT_TRUE(primary()->cluster().hand_over({.to = node(0).id()}).ok());
   ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
-  node(0).set_sync_delay(settings_.node_timeout / 2);
+  node(0).set_sync_delay(DiskWatch::kSlowMs + 50);
   write_for(4 * settings_.node_timeout);
   EXPECT_GT(write_for(1000), 10U);
 }

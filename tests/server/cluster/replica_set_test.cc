@@ -491,6 +491,7 @@ TEST_F(Readiness, TheNextDiskMayBeEmptiedOnceAMemberIsReady) {
     lose_disk(index);
     ASSERT_TRUE(await_ready(index));
     EXPECT_FALSE(node(index).membership().group().state().config.contains(old_id));
+    EXPECT_FALSE(node(index).membership().member(old_id)) << "the failure detector counts it";
     EXPECT_FALSE(node(index).membership().group().state().recovering);
     EXPECT_TRUE(has_row(node(index), key_));
   }

@@ -237,6 +237,7 @@ TEST_F(SetAsideTest, ReplicaThatIsPromotedWithCopiedTransactionsStillGetsTheRows
   ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kTakeover, node(3).now()).ok());
   heal(3);
   ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kLongMs));
+  EXPECT_FALSE(node(3).log().position().contains(owed));
   rejoin();
   EXPECT_TRUE(has_row(node(3), "{b}missed"));
 }

@@ -64,15 +64,21 @@ TEST_F(StrictTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPri
 TEST_F(StrictTest, VoteForACandidateThatIsCutOffHoldsUpNoOtherElection) {
   form_shards(3);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  // Other nodes know a strict shard by the lineage of its last write.
+  ASSERT_EQ(set_nx(node(1), keys_in({{6000, 7000}}, 1).front()), Reply::kAbsent);
+  ASSERT_EQ(set_nx(node(2), keys_in({{12'000, 13'000}}, 1).front()), Reply::kAbsent);
+  run(5000);
   cut(3, 0);
   cut(3, 6);
   ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kForce, node(3).now()).ok());
   node(3).cluster().obey_membership();
-  run(50);
+  ASSERT_TRUE(run_until([&] { return node(1).membership().epochs().voted_for == node(3).id(); },
+                        kFailoverMs));
   cut_off(3);
-  node(2).kill();
+  cut_off(2);
   const auto has_heir = [&] { return node(5).serves(16383) || node(8).serves(16383); };
   ASSERT_TRUE(run_until([&] { return has_heir() && admits(node(0)); }, 5 * settings_.node_timeout));
+  EXPECT_FALSE(node(1).membership().primary()) << "the voter has lost its place";
   EXPECT_EQ(set_nx(node(0), key_), Reply::kPresent);
 }
 
