@@ -132,14 +132,17 @@ void SiteService::tend() {
   if (!lock || is_stopped_ || now_ms < retry_at_ms_ || running != links()) return;
   stop_links();
   if (!list) return;
-  Result<SiteBus> bus = open_site_bus(*server_.config.current(), server_.port, *list,
-                                      server_.keyspace.site(), random_);
+  // First the store, because a node that has lost its options has lost its port for sites too.
+  const Status fits = check_store();
+  Result<SiteBus> bus = fits.ok() ? open_site_bus(*server_.config.current(), server_.port, *list,
+                                                  server_.keyspace.site(), random_)
+                                  : fits;
   const Status started = bus.ok() ? start_links(std::move(*bus), list->self) : bus.status();
   if (!started.ok()) retry_at_ms_ = now_ms + kRetryMs;
   note_error(started);
 }
 
-Status SiteService::start_links(SiteBus bus, SiteId site) {
+Status SiteService::check_store() const {
   if (server_.trees == nullptr)
     return Status::invalid_argument("a site needs its trees to catch up: set 'merkle-trees yes'");
   // A member that speaks for its whole site would let the peers purge what the other members lack.
@@ -149,6 +152,10 @@ Status SiteService::start_links(SiteBus bus, SiteId site) {
         "this store belongs to a cluster or a replica set, and can't speak for its site alone: "
         "start it with its options");
   }
+  return {};
+}
+
+Status SiteService::start_links(SiteBus bus, SiteId site) {
   auto links = std::make_shared<Links>(std::move(bus), *store_, server_, site);
   if (Status started = links->node.start(); !started.ok()) return started;
   spdlog::info("sites: links have started{}",
@@ -191,8 +198,7 @@ Status SiteService::reload_certificates(const Config& config) const {
 
 Status SiteService::check_linkable() const {
   if (is_stopped_) return Status::unavailable("this node is shutting down");
-  if (server_.trees == nullptr)
-    return Status::invalid_argument("a site needs its trees to catch up: set 'merkle-trees yes'");
+  if (const Status fits = check_store(); !fits.ok()) return fits;
   if (server_.follower != nullptr && server_.follower->mode() != Follower::Mode::kNone)
     return Status::invalid_argument("this node follows a redis-server: send REPLICAOF NO ONE");
   if (store_ == &lone_store_) return {};

@@ -72,6 +72,8 @@ class SiteService final : public Sites {
   Status check_linkable() const;
   Result<SiteBus> open_bus(SiteList* list);
   Status link(SiteList list, const std::function<Status(const SiteList&)>& store);
+  /// Whether this node, with its options, may run links for its store.
+  Status check_store() const;
   Status start_links(SiteBus bus, SiteId site);
   void stop_links();
   Result<std::string> save_and_empty();
