@@ -14,7 +14,7 @@ namespace syntropy {
 
 /// Type of its frame, beside those of rpc/codec.h. Part of the wire format.
 inline constexpr uint8_t kPublicationType = 48;
-/// The same for messages about users, whose form is in server/services/access/access_control.h.
+/// The same for messages about users and options, of server/cluster/settings/settings_exchange.h.
 inline constexpr uint8_t kUsersType = 49;
 /// Of membership/formation/declaration.h, and of witness.h and succession.h in server/cluster.
 inline constexpr uint8_t kDeclarationType = 50;

@@ -5,6 +5,13 @@ syntropy_library(
   LINK syntropy_membership syntropy_storage_base fmt::fmt)
 syntropy_lump(syntropy_routing 8)
 
+# The settings that nodes share. Services use them without the rest of the cluster.
+syntropy_library(
+  syntropy_settings
+  SOURCES settings/setting_table.cc settings/settings_exchange.cc settings/shared_settings.cc
+  LINK syntropy_rpc syntropy_keyspace fmt::fmt)
+syntropy_lump(syntropy_settings 4)
+
 # A node's part in a cluster.
 syntropy_library(
   syntropy_cluster
@@ -33,11 +40,13 @@ syntropy_library(
           sets/relay_links.cc
           sets/seeding.cc
           sets/succession.cc
+          settings/settings_driver.cc
           shard_peers.cc
   LINK syntropy_membership
        syntropy_moves
        syntropy_routing
        syntropy_rpc
+       syntropy_settings
        syntropy_keyspace
        syntropy_trees
        spdlog::spdlog

@@ -35,17 +35,17 @@ void send_publication(const Membership& membership, Transport& transport,
   }
 }
 
-void send_to_members(const Membership& membership, Transport& transport, uint8_t type,
-                     const std::string& message, std::optional<uint64_t> turn) {
+void send_about_sites(const Membership& membership, Transport& transport,
+                      const std::string& message, std::optional<uint64_t> turn) {
   if (membership.yields_to_twin()) return;
   std::vector<NodeId> others;
   for (const MemberRecordPtr& member : membership.members()) {
-    const bool reads = type != kSitesType || formats_read_by(*member) >= FormatLevel::kSites;
+    const bool reads = formats_read_by(*member) >= FormatLevel::kSites;
     if (reads && member->id != membership.self()) others.push_back(member->id);
   }
   if (turn && !others.empty()) others = {others[*turn % others.size()]};
   for (const NodeId& other : others)
-    transport.send(locate_member(membership, other), type, message);
+    transport.send(locate_member(membership, other), kSitesType, message);
 }
 
 Status BroadcastListeners::receive(const Membership& membership, Transport& transport,
@@ -57,10 +57,8 @@ Status BroadcastListeners::receive(const Membership& membership, Transport& tran
     if (publication.ok() && published && is_member) published(*publication);
     return publication.status();
   }
-  const bool is_of_sites = type == kSitesType;
-  if (!is_member || (is_of_sites ? !receive_sites : !hear_users)) return {};
-  Result<std::vector<std::string>> answers =
-      is_of_sites ? receive_sites(from, payload) : hear_users(payload);
+  if (!is_member || !receive_sites) return {};
+  Result<std::vector<std::string>> answers = receive_sites(from, payload);
   if (!answers.ok()) return answers.status();
   for (std::string& answer : *answers)
     transport.send(locate_member(membership, from), type, std::move(answer));

@@ -1,4 +1,4 @@
-// Broadcasts: the messages that the bus carries for membership, and for Pub/Sub, users and sites.
+// Broadcasts: the messages that the bus carries for membership, and for Pub/Sub and sites.
 // A node that can't be reached misses them.
 //
 // Thread safety: the cluster's loop.
@@ -24,20 +24,17 @@ void send_ready(const Membership& membership, Transport& transport, const Member
 /// Sends an encoded Publication to all other nodes, or to those of this shard.
 void send_publication(const Membership& membership, Transport& transport,
                       const std::string& payload, bool to_shard);
-/// Sends a message of kUsersType or kSitesType to all other nodes that read it, or to the one whose
-/// `turn` it is.
-void send_to_members(const Membership& membership, Transport& transport, uint8_t type,
-                     const std::string& message, std::optional<uint64_t> turn);
+/// Sends a message of kSitesType to all other nodes that read it, or to the one whose `turn` it is.
+void send_about_sites(const Membership& membership, Transport& transport,
+                      const std::string& message, std::optional<uint64_t> turn);
 
 struct BroadcastListeners {
   /// Something was published at another node. May be empty.
   std::function<void(const Publication&)> published;
-  /// Another node has sent a message about users. Returns the answers. May be empty.
-  std::function<Result<std::vector<std::string>>(std::string_view)> hear_users;
-  /// The same for a message about sites.
+  /// Another node has sent a message about sites. Returns the answers. May be empty.
   std::function<Result<std::vector<std::string>>(const NodeId&, std::string_view)> receive_sites;
 
-  /// Takes a message of kPublicationType, kUsersType or kSitesType. kCorruption: it is ill-formed.
+  /// Takes a message of kPublicationType or kSitesType. kCorruption: it is ill-formed.
   Status receive(const Membership& membership, Transport& transport, const NodeId& from,
                  uint8_t type, std::string_view payload) const;
 };

@@ -168,7 +168,7 @@ Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_vie
     return Status::unavailable("another process has this node's id");
   relay_.note_message(from.id);
   hosts_.note_origin(*membership_, from);
-  if (type == kPublicationType || type == kUsersType || type == kSitesType)
+  if (type == kPublicationType || type == kSitesType)
     return options_.listeners.receive(*membership_, transport_, from.id, type, payload);
   refresh(now());
   const Status taken = take_message(from, type, payload);
@@ -178,6 +178,7 @@ Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_vie
 
 Status ClusterNode::take_message(const Remote& from, uint8_t type, std::string_view payload) {
   if (type == kDeclarationType) return unstored_ ? Status() : seeding_.on_message(from, payload);
+  if (type == kUsersType) return settings_.on_message(*membership_, from.id, payload);
   if (type == kSuccessionType) return succession_.on_message(*membership_, from.id, payload);
   if (type == kWitnessMarkType || type == kWitnessAckType)
     return replication_.on_witness_message(from.id, type, payload);
@@ -327,7 +328,7 @@ void ClusterNode::on_alarm(TimeMs now) {
 void ClusterNode::rearm() {
   TimeMs at = std::min(membership_->next_deadline(), replication_.next_deadline());
   at = std::min({at, pause_log_at_, fence_.next_deadline(), mover_.next_deadline(),
-                 duplicates_.next_deadline(), quorum_.next_deadline()});
+                 duplicates_.next_deadline(), quorum_.next_deadline(), settings_.next_deadline()});
   at = std::min({at, seeding_.formation().next_deadline(), disk_watch_.next_deadline()});
   if (unstored_) at = std::min(at, store_retry_at_);
   transport_.set_alarm(at);
@@ -371,9 +372,12 @@ void ClusterNode::obey_membership() {
   const bool has_settled = membership_->has_settled_slots();
   if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
   if (relay_.review(*membership_, node_timeout_ms())) routing_due_ = true;
+  if (settings_.review(*membership_, options_.formation.shape.is_set(), node_timeout_ms()))
+    routing_due_ = true;
   succession_.review(*membership_, replication_.progress());
   replication_.note_leader_commit(membership_->group().leader_commit(), at);
-  gate().set_lease_until(lease_end(unstored_ ? 0 : membership_->group().lease_until()));
+  const bool has_lease = !unstored_ && settings_.is_current();
+  gate().set_lease_until(lease_end(has_lease ? membership_->group().lease_until() : 0));
   publish();
   publish_lease(at);
   relay_.send_marks(log(), gate(), /*is_shipping=*/false);
@@ -557,8 +561,8 @@ void ClusterNode::publish() {
   const std::shared_ptr<Routing> routing =
       make_routing(*membership_, shown, fence_.held(), fence_.generation(),
                    quorum_.quorum(node_names(*membership_, quorum_.missing())));
-  routing->has_copy = has_copy_;
-  routing->relay_link = relay_.upstream();
+  routing->has_copy = has_copy_ && settings_.is_current();
+  routing->relay_link = settings_.is_current() ? relay_.upstream() : 0;
   routing->serial = gate().routing()->serial + 1;
   gate().publish(routing);
   if (fences) {
@@ -578,7 +582,7 @@ void ClusterNode::publish_lease(TimeMs at) {
   uint64_t until = membership_->serve_until();
   const ClusterHealth health = membership_->health(at);
   health_log_.note(*membership_, health, gate().routing().get(), at, node_timeout_ms());
-  if (health == ClusterHealth::kCutOff || duplicates_.pending()) until = 0;
+  if (health == ClusterHealth::kCutOff || duplicates_.pending() || !settings_.is_current()) until = 0;
   const LeaseEnd end = lease_end(until);
   gate().set_serve_until(end.lease_ms, end.wall_ms);
 }
@@ -767,7 +771,7 @@ void ClusterNode::resume_writes() {
   });
 }
 
-// --- messages that it carries for others: Pub/Sub, users and sites -------------------------------
+// --- messages that it carries for others: Pub/Sub and sites --------------------------------------
 
 bool ClusterNode::publish(std::string channel, std::string message, bool to_shard) {
   std::string payload = encode_publication({std::move(channel), std::move(message), to_shard});
@@ -778,15 +782,9 @@ bool ClusterNode::publish(std::string channel, std::string message, bool to_shar
   return true;
 }
 
-void ClusterNode::tell_users(std::string message, std::optional<uint64_t> turn) {
-  post([this, message = std::move(message), turn] {
-    send_to_members(*membership_, transport_, kUsersType, message, turn);
-  });
-}
-
 void ClusterNode::tell_sites(std::string message, std::optional<uint64_t> turn) {
   post([this, message = std::move(message), turn] {
-    send_to_members(*membership_, transport_, kSitesType, message, turn);
+    send_about_sites(*membership_, transport_, message, turn);
   });
 }
 

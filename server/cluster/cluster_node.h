@@ -13,6 +13,7 @@
 //                                        +--> DuplicateNodeCheck: one process per node
 //                                        +--> SlotMover: slots that come and go
 //                                        +--> Seeding, Succession, DiskWatch, RelayLinks (sets/)
+//                                        +--> SettingsDriver: users and options
 //
 // Invariants
 //   1. Nothing leaves before what membership had to remember is durable. While that can't be
@@ -20,6 +21,7 @@
 //   2. Clients are sent here for writes only once the log is this node's to write: a Routing with
 //      this node as primary is published after ReplicationDriver has settled, and one without it
 //      before the log stops. A strict shard's Routing comes earlier, and its Quorum admits nothing.
+//   3. A member of a replica set serves no data, and passes no client on, until its settings are current.
 //
 // Thread safety: as Cluster says; open(), start() and stop() by the thread that owns the node.
 #pragma once
@@ -49,6 +51,7 @@
 #include "server/cluster/sets/disk_watch.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/cluster/sets/seeding.h"
+#include "server/cluster/settings/settings_driver.h"
 #include "server/cluster/shard_peers.h"
 #include "server/cluster/standing.h"
 #include "server/cluster/state_store.h"
@@ -79,6 +82,7 @@ struct ClusterNodeOptions {
   FormationOptions formation;
   bool prefers_hostnames = false;  // cluster-preferred-endpoint-type
   RelayLinks::Events relay;        // only at the start
+  SharedSettings* settings = nullptr;  // only at the start; it outlives the node
 };
 
 class ClusterNode final : public Cluster, private TransportHandler {
@@ -122,8 +126,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   uint64_t good_replicas(uint64_t max_lag_ms) const override;
   ReplicationStatus replication() const override;
   bool publish(std::string channel, std::string message, bool to_shard) override;
-  /// Any thread. Sends a message about users to all other nodes, or to the one whose `turn` it is.
-  void tell_users(std::string message, std::optional<uint64_t> turn = {});
+  /// On the loop. Call obey_membership() after a change.
+  SettingsDriver& settings() { return settings_; }
   std::vector<LinkInfo> links() const override { return transport_.links(); }
   TransportStats traffic() const override { return transport_.stats(); }
   std::vector<FormationProblem> seed_problems() const override { return seeding_.problems(); }
@@ -209,6 +213,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   Succession succession_{transport_};
   DiskWatch disk_watch_{replication_};
   RelayLinks relay_{transport_, options_.relay, [this] { obey_membership(); }};
+  SettingsDriver settings_{transport_, options_.settings};
   SetAsideWatch set_aside_{keyspace_, work_};
   KnownHosts hosts_{transport_, keyspace_.engine(), work_, "cluster/hosts"};
   DuplicateNodeCheck duplicates_{transport_, options_.address.host, options_.listening};

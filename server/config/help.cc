@@ -52,6 +52,18 @@ std::vector<std::string> default_lines(const Option& option) {
   return lines;
 }
 
+std::string_view scope_name(OptionScope scope) {
+  switch (scope) {
+    case OptionScope::kSet:
+      return "set";
+    case OptionScope::kSetOnceChanged:
+      return "set, once changed";
+    case OptionScope::kNode:
+      break;
+  }
+  return "node";
+}
+
 /// "default 7379, 0..65535, at start only"
 std::string facts(const Option& option) {
   std::string text;
@@ -60,6 +72,8 @@ std::string facts(const Option& option) {
   if (!option.bounds.empty()) text += (text.empty() ? "" : "; ") + option.bounds;
   if (!option.alias.empty()) text += fmt::format("; also named {}", option.alias);
   if (option.changeable) text += "; CONFIG SET";
+  if (option.scope != OptionScope::kNode)
+    text += fmt::format("{}scope: {}", text.empty() ? "" : "; ", scope_name(option.scope));
   return text;
 }
 
@@ -87,8 +101,8 @@ std::string markdown_row(const Option& option) {
   for (const std::string& line : default_lines(option)) {
     defaults += fmt::format("{}`{}`", defaults.empty() ? "" : "<br>", markdown_code(line));
   }
-  return fmt::format("| {} | {} | {} | {} | {} |\n", name, value, defaults,
-                     option.changeable ? "yes" : "no", markdown_prose(option.help));
+  return fmt::format("| {} | {} | {} | {} | {} | {} |\n", name, value, defaults,
+                     option.changeable ? "yes" : "no", scope_name(option.scope), markdown_prose(option.help));
 }
 
 /// The names of a group's options, one after the other.
@@ -120,7 +134,8 @@ std::string help_text() {
       "  --help, -h      this text\n"
       "  --version, -v   the version\n\n"
       "Sizes take units: k = 1000, kb = 1024, m, mb, g, gb.\n"
-      "Options marked CONFIG SET can be changed while the server runs.\n\n"
+      "Options marked CONFIG SET can be changed while the server runs.\n"
+      "An option with the scope 'set' has one value at all members of a replica set.\n\n"
       "  syntropyd --port 7400 --dir /var/lib/syntropy --appendfsync always\n";
   for (OptionGroup group : option_groups()) {
     text += fmt::format("\n{}:\n", group_title(group));
@@ -149,7 +164,7 @@ std::string options_markdown() {
           fmt::format("{}\n\n{}", kWithoutEffect, wrap(names_in(group, "`", "`"), "", kHelpWidth));
       continue;
     }
-    text += "| option | value | default | CONFIG SET | meaning |\n|---|---|---|---|---|\n";
+    text += "| option | value | default | CONFIG SET | scope | meaning |\n|---|---|---|---|---|---|\n";
     for (const Option& option : all_options()) {
       if (option.group == group) text += markdown_row(option);
     }

@@ -81,7 +81,13 @@ Option percentiles_option(std::string_view name);
 /// Collects the options of one group after the other.
 class TableBuilder {
  public:
-  enum Flags : unsigned { kAtStart = 0, kChangeable = 1, kSensitive = 2 };
+  enum Flags : unsigned {
+    kAtStart = 0,
+    kChangeable = 1,
+    kSensitive = 2,
+    kOfSet = 4,  // OptionScope::kSet
+    kOfSetOnceChanged = 8,
+  };
 
   void begin(OptionGroup group) { group_ = group; }
   Option& add(std::string_view name, unsigned flags, std::string_view help, Option option) {
@@ -90,6 +96,8 @@ class TableBuilder {
     option.help = help;
     option.changeable = (flags & kChangeable) != 0;
     option.sensitive = (flags & kSensitive) != 0;
+    if ((flags & kOfSet) != 0) option.scope = OptionScope::kSet;
+    if ((flags & kOfSetOnceChanged) != 0) option.scope = OptionScope::kSetOnceChanged;
     return options_.emplace_back(std::move(option));
   }
   std::vector<Option> take() { return std::move(options_); }

@@ -27,6 +27,8 @@ constexpr std::uint64_t kMaxBytes = std::numeric_limits<std::int64_t>::max();
 constexpr auto kAtStart = TableBuilder::kAtStart;
 constexpr auto kChangeable = TableBuilder::kChangeable;
 constexpr auto kSensitive = TableBuilder::kSensitive;
+constexpr auto kOfSet = TableBuilder::kOfSet;
+constexpr auto kOfSetOnceChanged = TableBuilder::kOfSetOnceChanged;
 
 template <class Enum>
 constexpr int number(Enum value) {
@@ -62,7 +64,7 @@ void add_network(TableBuilder& table) {
       "tcp-keepalive", kChangeable,
       "Idle time before TCP keepalive probes are sent; 0 disables them.",
       integer_option(SYNTROPY_FIELD(std::int64_t, network.tcp_keepalive_s), "seconds", 0, kMaxInt));
-  table.add("protected-mode", kChangeable,
+  table.add("protected-mode", kChangeable | kOfSetOnceChanged,
             "If no password is set, refuse clients from other machines.",
             bool_option(SYNTROPY_FIELD(bool, network.protected_mode)));
 }
@@ -71,15 +73,15 @@ void add_security(TableBuilder& table) {
   table.begin(OptionGroup::kSecurity);
   const SecretFields password{SYNTROPY_FIELD(std::string, security.require_pass),
                               SYNTROPY_FIELD(std::string, security.require_pass_file)};
-  table.add("requirepass", kChangeable | kSensitive,
+  table.add("requirepass", kChangeable | kSensitive | kOfSet,
             "Password that clients must give with AUTH or HELLO; none when empty.",
             secret_option(password, "<password>"));
   table.add("requirepass-file", kAtStart, "File that holds the password, in place of requirepass.",
             secret_file_option(password));
-  table.add("rename-command", kAtStart,
+  table.add("rename-command", kAtStart | kOfSet,
             "Renames a command; the name \"\" removes it. May be repeated.",
             rename_command_option());
-  table.add("enable-debug-command", kAtStart,
+  table.add("enable-debug-command", kAtStart | kOfSet,
             "Who may use DEBUG: nobody, everybody, or clients on this machine.",
             enum_option(SYNTROPY_FIELD(int, security.enable_debug_command),
                         {{"no", number(DebugCommand::kNo)},
@@ -90,28 +92,28 @@ void add_security(TableBuilder& table) {
 
 void add_clients(TableBuilder& table) {
   table.begin(OptionGroup::kClients);
-  table.add("maxclients", kChangeable, "Maximum number of connected clients.",
+  table.add("maxclients", kChangeable | kOfSetOnceChanged, "Maximum number of connected clients.",
             integer_option(SYNTROPY_FIELD(std::int64_t, clients.max_clients), "clients", 1,
                            std::numeric_limits<std::uint32_t>::max()));
-  table.add("timeout", kChangeable, "Idle time after which a client is closed; 0 disables it.",
+  table.add("timeout", kChangeable | kOfSet, "Idle time after which a client is closed; 0 disables it.",
             integer_option(SYNTROPY_FIELD(std::int64_t, clients.timeout_s), "seconds", 0, kMaxInt));
-  table.add("authentication-timeout", kChangeable,
+  table.add("authentication-timeout", kChangeable | kOfSet,
             "Time a client has to authenticate; 0 is no limit. If 90% of maxclients are in use, it "
             "is ten seconds.",
             integer_option(SYNTROPY_FIELD(std::int64_t, clients.authentication_timeout_s),
                            "seconds", 0, kMaxInt));
   table.add(
-      "proto-max-bulk-len", kChangeable, "Maximum size of an argument or value.",
+      "proto-max-bulk-len", kChangeable | kOfSet, "Maximum size of an argument or value.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, clients.proto_max_bulk_len), kMiB, kMaxBytes));
   table.add(
-      "client-query-buffer-limit", kChangeable,
+      "client-query-buffer-limit", kChangeable | kOfSet,
       "A client whose unexecuted input exceeds this is closed.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, clients.query_buffer_limit), kMiB, kMaxBytes));
-  table.add("client-output-buffer-limit", kChangeable,
+  table.add("client-output-buffer-limit", kChangeable | kOfSet,
             "Per class (normal, replica, pubsub): a client whose unread replies exceed <hard>, or "
             "<soft> for <seconds>, is closed. 0 is no limit. May be repeated.",
             output_limits_option());
-  table.add("maxmemory-clients", kChangeable,
+  table.add("maxmemory-clients", kChangeable | kOfSetOnceChanged,
             "Limit on all client buffers together, in bytes or percent of available memory. The "
             "largest clients are closed first. 0 is no limit.",
             memory_limit_option(SYNTROPY_FIELD(MemoryLimit, clients.max_memory)));
@@ -159,15 +161,15 @@ void add_general(TableBuilder& table) {
 }
 
 void add_compatibility(TableBuilder& table) {
-  table.add("redis-compatibility", kAtStart,
+  table.add("redis-compatibility", kAtStart | kOfSet,
             "The Redis version that the node reports, and whose forms of replies it gives.",
             enum_option(SYNTROPY_FIELD(int, general.dialect),
                         {{"7.4", number(Dialect::kRedis74)}, {"7.0", number(Dialect::kRedis70)}}));
-  table.add("stream-idmp-duration", kChangeable,
+  table.add("stream-idmp-duration", kChangeable | kOfSet,
             "How long a stream remembers a message of XADD with IDMP, unless XCFGSET has set that.",
             integer_option(SYNTROPY_FIELD(std::int64_t, general.stream_idmp_duration_s), "seconds",
                            1, 86400));
-  table.add("stream-idmp-maxsize", kChangeable,
+  table.add("stream-idmp-maxsize", kChangeable | kOfSet,
             "How many such messages a stream remembers of each producer.",
             integer_option(SYNTROPY_FIELD(std::int64_t, general.stream_idmp_max_size), "messages",
                            1, 10000));
@@ -178,15 +180,15 @@ void add_scripts(TableBuilder& table) {
   Option threshold = integer_option(SYNTROPY_FIELD(std::int64_t, scripts.busy_reply_threshold_ms),
                                     "milliseconds", 0, INT64_MAX);
   threshold.alias = "lua-time-limit";
-  table.add("busy-reply-threshold", kChangeable,
+  table.add("busy-reply-threshold", kChangeable | kOfSet,
             "When a script has run this long, other clients get BUSY; with 0 they wait.",
             std::move(threshold));
   table.add(
-      "script-memory-limit", kChangeable,
+      "script-memory-limit", kChangeable | kOfSet,
       "Memory limit for a script's interpreter, and for its writes. A script over it is rolled "
       "back.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.memory_limit), 8 * kMiB, kMaxBytes));
-  table.add("script-cache-size", kChangeable,
+  table.add("script-cache-size", kChangeable | kOfSet,
             "Size of the script cache for EVALSHA. Scripts from SCRIPT LOAD are never evicted.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.cache_size), kMiB, kMaxBytes));
 }
@@ -219,7 +221,7 @@ void add_durability(TableBuilder& table) {
   table.begin(OptionGroup::kDurability);
   table.add("dir", kAtStart, "Data directory; created if missing.",
             string_option(SYNTROPY_FIELD(std::string, storage.dir), "<path>"));
-  table.add("appendfsync", kChangeable,
+  table.add("appendfsync", kChangeable | kOfSet,
             "When writes are synced to disk: before the reply, once a second, or when the system "
             "decides.",
             enum_option(SYNTROPY_FIELD(int, storage.append_fsync),
@@ -264,7 +266,7 @@ Field<int> bottommost_compression_field() {
 void add_memory(TableBuilder& table) {
   using OptionalSize = std::optional<std::uint64_t>;
   table.begin(OptionGroup::kStorage);
-  table.add("maxmemory", kChangeable,
+  table.add("maxmemory", kChangeable | kOfSetOnceChanged,
             "Memory for the caches and write buffers, in bytes or percent of available memory; at "
             "least 32mb. 0 is half of available memory. Limits the data on disk only if "
             "maxmemory-policy evicts.",
@@ -294,22 +296,22 @@ void add_eviction(TableBuilder& table) {
   Option policy = enum_option(SYNTROPY_FIELD(int, eviction.policy), std::move(policies));
   policy.argument = "<policy>";
   table.add(
-      "maxmemory-policy", kChangeable,
+      "maxmemory-policy", kChangeable | kOfSet,
       "Which keys are deleted when the stored data exceed their limit: noeviction, allkeys-lru, "
       "allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random or volatile-ttl.",
       std::move(policy));
-  table.add("max-stored-bytes", kChangeable,
+  table.add("max-stored-bytes", kChangeable | kOfSet,
             "Limit on the stored data, before compression. 0 is maxmemory if that is set and "
             "maxmemory-policy evicts, and no limit otherwise.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, eviction.max_stored_bytes), 0, kMaxBytes));
-  table.add("maxmemory-samples", kChangeable,
+  table.add("maxmemory-samples", kChangeable | kOfSet,
             "Number of keys sampled per eviction; values above 64 count as 64.",
             integer_option(SYNTROPY_FIELD(std::int64_t, eviction.samples), "keys", 1, kMaxInt));
   table.add(
-      "lfu-log-factor", kChangeable,
+      "lfu-log-factor", kChangeable | kOfSet,
       "How slowly the frequency of a key rises under an LFU policy; 0 counts every use.",
       integer_option(SYNTROPY_FIELD(std::int64_t, eviction.lfu_log_factor), "factor", 0, kMaxInt));
-  table.add("lfu-decay-time", kChangeable,
+  table.add("lfu-decay-time", kChangeable | kOfSet,
             "Idle time in which the frequency of a key falls by one; 0 is never.",
             integer_option(SYNTROPY_FIELD(std::int64_t, eviction.lfu_decay_minutes), "minutes", 0,
                            kMaxInt));
@@ -379,26 +381,26 @@ void add_command_logs(TableBuilder& table) {
   Option slower = integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_log_slower_than_us),
                                  "microseconds", -1, kMaxInt64);
   slower.alias = "commandlog-execution-slower-than";
-  table.add("slowlog-log-slower-than", kChangeable,
+  table.add("slowlog-log-slower-than", kChangeable | kOfSet,
             "Slower commands are recorded in SLOWLOG; 0 records all, -1 none.", std::move(slower));
   Option length = integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_max_len), "entries",
                                  0, kMaxInt64);
   length.alias = "commandlog-slow-execution-max-len";
-  table.add("slowlog-max-len", kChangeable, "Maximum number of SLOWLOG entries.",
+  table.add("slowlog-max-len", kChangeable | kOfSet, "Maximum number of SLOWLOG entries.",
             std::move(length));
-  table.add("commandlog-request-larger-than", kChangeable,
+  table.add("commandlog-request-larger-than", kChangeable | kOfSet,
             "Larger requests are recorded in COMMANDLOG; 0 records all, -1 none.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_request_bytes), "bytes", -1,
                            kMaxInt64));
-  table.add("commandlog-large-request-max-len", kChangeable,
+  table.add("commandlog-large-request-max-len", kChangeable | kOfSet,
             "Maximum number of large requests in COMMANDLOG.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_request_max_len), "entries",
                            0, kMaxInt64));
-  table.add("commandlog-reply-larger-than", kChangeable,
+  table.add("commandlog-reply-larger-than", kChangeable | kOfSet,
             "Commands with larger replies are recorded in COMMANDLOG; 0 records all, -1 none.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_reply_bytes), "bytes", -1,
                            kMaxInt64));
-  table.add("commandlog-large-reply-max-len", kChangeable,
+  table.add("commandlog-large-reply-max-len", kChangeable | kOfSet,
             "Maximum number of commands with large replies in COMMANDLOG.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_reply_max_len), "entries", 0,
                            kMaxInt64));
@@ -415,28 +417,28 @@ void add_monitoring(TableBuilder& table) {
   table.add("dashboard-bind", kAtStart,
             "Address of the dashboard. If it is not a loopback address, tls-cert-file is required.",
             string_option(SYNTROPY_FIELD(std::string, monitor.dashboard_bind), "<address>"));
-  table.add("dashboard-read-only", kChangeable, "Refuse all actions on the dashboard.",
+  table.add("dashboard-read-only", kChangeable | kOfSetOnceChanged, "Refuse all actions on the dashboard.",
             bool_option(SYNTROPY_FIELD(bool, monitor.dashboard_read_only)));
   table.add("backup-max-age", kChangeable,
             "Once a backup was taken, it is a problem if the last one is older; 0 is off.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.backup_max_age_s), "seconds", 0,
                            kMaxInt));
   add_command_logs(table);
-  table.add("latency-monitor-threshold", kChangeable,
+  table.add("latency-monitor-threshold", kChangeable | kOfSet,
             "Events that take at least this long are recorded in LATENCY; 0 is off.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.latency_monitor_threshold_ms),
                            "milliseconds", 0, kMaxInt64));
-  table.add("latency-tracking", kChangeable,
+  table.add("latency-tracking", kChangeable | kOfSet,
             "Measure the distribution of each command's time, for INFO and LATENCY HISTOGRAM.",
             bool_option(SYNTROPY_FIELD(bool, monitor.latency_tracking)));
-  table.add("latency-tracking-info-percentiles", kChangeable,
+  table.add("latency-tracking-info-percentiles", kChangeable | kOfSet,
             "Percentiles that INFO latencystats shows.",
             percentiles_option("latency-tracking-info-percentiles"));
   table.add(
-      "notify-keyspace-events", kChangeable,
+      "notify-keyspace-events", kChangeable | kOfSet,
       "Keyspace events to publish: K or E for the channels, then event classes, as in KEA or Ex.",
       keyspace_events_option());
-  table.add("tracking-table-max-keys", kChangeable,
+  table.add("tracking-table-max-keys", kChangeable | kOfSet,
             "Maximum number of keys that CLIENT TRACKING remembers; 0 is no limit.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.tracking_table_max_keys), "keys", 0,
                            kMaxInt64));

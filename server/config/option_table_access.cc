@@ -25,10 +25,11 @@ void add_user_options(TableBuilder& table) {
   table.add("aclfile", TableBuilder::kAtStart,
             "File of users, for ACL LOAD and ACL SAVE. Use it instead of 'user' lines.",
             string_option(SYNTROPY_FIELD(std::string, security.acl_file), "<path>"));
-  table.add("acllog-max-len", TableBuilder::kChangeable, "Maximum number of entries in ACL LOG.",
+  table.add("acllog-max-len", TableBuilder::kChangeable | TableBuilder::kOfSet,
+            "Maximum number of entries in ACL LOG.",
             integer_option(SYNTROPY_FIELD(std::int64_t, security.acl_log_max_len), "entries", 0,
                            INT64_MAX));
-  table.add("acl-pubsub-default", TableBuilder::kChangeable,
+  table.add("acl-pubsub-default", TableBuilder::kChangeable | TableBuilder::kOfSet,
             "Whether a new user may use all channels or none.",
             enum_option(SYNTROPY_FIELD(int, security.acl_all_channels),
                         {{"allchannels", 1}, {"resetchannels", 0}}));

@@ -15,6 +15,8 @@ namespace {
 constexpr auto kAtStart = TableBuilder::kAtStart;
 constexpr auto kChangeable = TableBuilder::kChangeable;
 constexpr auto kSensitive = TableBuilder::kSensitive;
+constexpr auto kOfSet = TableBuilder::kOfSet;
+constexpr auto kOfSetOnceChanged = TableBuilder::kOfSetOnceChanged;
 
 constexpr std::int64_t kMaxInt = std::numeric_limits<int>::max();
 constexpr std::uint64_t kMaxBytes = std::numeric_limits<std::int64_t>::max();
@@ -82,13 +84,13 @@ void add_replication(TableBuilder& table) {
             integer_option(SYNTROPY_FIELD(std::int64_t, replication.anti_entropy_row_rate), "rows",
                            0, kMaxInt));
   Option& replicas =
-      table.add("min-replicas-to-write", kChangeable,
+      table.add("min-replicas-to-write", kChangeable | kOfSet,
                 "A primary with fewer healthy replicas refuses writes; 0 disables the check.",
                 integer_option(SYNTROPY_FIELD(std::int64_t, replication.min_replicas_to_write),
                                "replicas", 0, kMaxInt));
   replicas.alias = "min-slaves-to-write";
   Option& lag =
-      table.add("min-replicas-max-lag", kChangeable,
+      table.add("min-replicas-max-lag", kChangeable | kOfSet,
                 "A replica is healthy if it was heard from within this time; 0 disables "
                 "min-replicas-to-write.",
                 integer_option(SYNTROPY_FIELD(std::int64_t, replication.min_replicas_max_lag_s),
@@ -186,7 +188,7 @@ void add_bus(TableBuilder& table) {
   table.add("proxy-port", kAtStart,
             "Additional client port that always forwards requests; 0 disables it.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.proxy_port), "port", 0, 65535));
-  table.add("sentinel-master-name", kChangeable,
+  table.add("sentinel-master-name", kChangeable | kOfSet,
             "Name under which Sentinel clients find the primary of the lowest slot. If set, a "
             "replaced primary closes its client connections, so that clients look it up again.",
             string_option(SYNTROPY_FIELD(std::string, cluster.sentinel_master_name), "<name>"));
@@ -200,7 +202,7 @@ void add_bus(TableBuilder& table) {
             string_option(SYNTROPY_FIELD(std::string, cluster.announce_hostname), "<name>",
                           check_announced_hostname));
   table.add(
-      "cluster-preferred-endpoint-type", kChangeable,
+      "cluster-preferred-endpoint-type", kChangeable | kOfSet,
       "Whether redirects name a node by its address, or by its cluster-announce-hostname.",
       enum_option(SYNTROPY_FIELD(int, cluster.prefers_hostnames), {{"ip", 0}, {"hostname", 1}}));
   table.add("cluster-announce-port", kChangeable,
@@ -213,7 +215,7 @@ void add_bus(TableBuilder& table) {
 }
 
 void add_failover(TableBuilder& table) {
-  table.add("cluster-node-timeout", kChangeable,
+  table.add("cluster-node-timeout", kChangeable | kOfSetOnceChanged,
             "A node that is unreachable this long is considered failed. A primary that is cut off "
             "this long stops serving.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.node_timeout_ms), "milliseconds",
@@ -221,7 +223,7 @@ void add_failover(TableBuilder& table) {
   table.add("cluster-require-full-coverage", kChangeable,
             "If any slot has no healthy owner, serve no slots.",
             bool_option(SYNTROPY_FIELD(bool, cluster.require_full_coverage)));
-  table.add("cluster-allow-reads-when-down", kChangeable,
+  table.add("cluster-allow-reads-when-down", kChangeable | kOfSet,
             "Serve possibly stale reads of this node's slots while the cluster is down.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_reads_when_down)));
   table.add("cluster-slot-stats-enabled", kChangeable,
@@ -237,7 +239,7 @@ void add_failover(TableBuilder& table) {
             "moving slots. Rows written during a move are not throttled.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.slot_migration_percent), "percent",
                            1, 100));
-  table.add("cluster-allow-pubsubshard-when-down", kChangeable,
+  table.add("cluster-allow-pubsubshard-when-down", kChangeable | kOfSet,
             "Serve shard channels even while the cluster is down.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_pubsubshard_when_down)));
   Option& validity =
@@ -255,11 +257,11 @@ void add_failover(TableBuilder& table) {
             "A primary that loses its last slot becomes a replica of the new owner. A spare "
             "replica moves to a primary that has none.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_replica_migration)));
-  table.add("cluster-consistency", kChangeable,
+  table.add("cluster-consistency", kChangeable | kOfSet,
             "After a failover, merge what only the old primary has. Or be strict: every reply is "
             "linearizable, and a shard needs three nodes.",
             enum_option(SYNTROPY_FIELD(int, cluster.strict), {{"merge", 0}, {"strict", 1}}));
-  table.add("cluster-write-acks", kChangeable,
+  table.add("cluster-write-acks", kChangeable | kOfSet,
             "How many nodes of a shard must hold a write before the reply: this one, a majority, "
             "a majority with a second zone, or all. CLIENT WRITE-ACKS "
             "overrides it for a connection.",
@@ -268,7 +270,7 @@ void add_failover(TableBuilder& table) {
                          {"majority", static_cast<int>(WriteAcks::kMajority)},
                          {"zones", static_cast<int>(WriteAcks::kZones)},
                          {"all", static_cast<int>(WriteAcks::kAll)}}));
-  table.add("cluster-write-acks-timeout", kChangeable,
+  table.add("cluster-write-acks-timeout", kChangeable | kOfSet,
             "If too few nodes acknowledge a write within this time, the reply is an error.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.write_acks_timeout_ms),
                            "milliseconds", 1, kMaxInt));

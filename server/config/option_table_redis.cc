@@ -238,6 +238,8 @@ void add_without_effect(TableBuilder& table, const WithoutEffect& row) {
   Option& added = table.add(row.name, row.flags, "Has no effect here.", std::move(option));
   added.alias = row.alias;
   added.many_arguments = many;
+  // Clients read it back.
+  if (added.changeable) added.scope = OptionScope::kSetOnceChanged;
 }
 
 /// Pairs of seconds and changes. In files and flags each line adds to those before it.
@@ -276,7 +278,8 @@ Option save_option() {
 void add_redis_options(TableBuilder& table) {
   add_fixed(table);
   table.begin(OptionGroup::kWithoutEffect);
-  table.add("save", kChangeable, "Has no effect here.", save_option());
+  table.add("save", kChangeable | TableBuilder::kOfSetOnceChanged, "Has no effect here.",
+            save_option());
   for (const WithoutEffect& row : kWithoutEffect) add_without_effect(table, row);
 }
 

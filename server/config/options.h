@@ -40,12 +40,23 @@ enum class OptionGroup : unsigned char {
 std::span<const OptionGroup> option_groups();
 std::string_view group_title(OptionGroup group);
 
+/// Where an option holds in a replica set (docs/replica-set.md).
+enum class OptionScope : unsigned char {
+  kNode,  // each member has its own value
+  /// It changes what a client may do or sees, so all members have one value. If CONFIG SET can't change
+  /// it, a member only reports that its value differs.
+  kSet,
+  /// The same after CONFIG SET. Until then each member goes by its files, because its machine may differ.
+  kSetOnceChanged,
+};
+
 struct Option {
   using Arguments = std::vector<std::string>;
 
   std::string name;
   std::string alias;  // a second name with the same meaning; empty = none
   OptionGroup group = OptionGroup::kGeneral;
+  OptionScope scope = OptionScope::kNode;
   std::string argument;  // what to write after the name, for --help: "<bytes>", "yes|no"
   std::string bounds;    // "0..65535"; empty when `argument` says all
   std::string help;      // one line

@@ -9,6 +9,7 @@
 #include "server/services/follower.h"
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
+#include "server/services/settings/settings_keeper.h"
 #include "server/services/stats/traffic.h"
 #include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
@@ -58,8 +59,13 @@ std::shared_ptr<KeyWatch> make_key_watch(Keyspace& keyspace, PubSub& pubsub,
 
 std::shared_ptr<Scripting> make_scripting() { return std::make_shared<Scripting>(); }
 
-std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock) {
-  return std::make_shared<AccessControl>(config, clock);
+std::shared_ptr<AccessControl> make_access_control(ConfigStore& config) {
+  return std::make_shared<AccessControl>(config);
+}
+
+std::shared_ptr<SettingsKeeper> make_settings_keeper(ConfigStore& config, AccessControl& access,
+                                                     ClientRegistry& clients, Clock& clock) {
+  return std::make_shared<SettingsKeeper>(config, access, clients, clock);
 }
 
 std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock) {

@@ -38,6 +38,7 @@ class KeyWatch;
 class Keyspace;
 class LatencyMonitor;
 struct Scripting;
+class SettingsKeeper;
 class Sites;
 class SlowLog;
 class Snapshots;
@@ -89,7 +90,10 @@ std::shared_ptr<DiskReserve> make_disk_reserve();
 std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock);
 
 /// See server/services/access/access_control.h.
-std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock);
+std::shared_ptr<AccessControl> make_access_control(ConfigStore& config);
+/// See server/services/settings/settings_keeper.h.
+std::shared_ptr<SettingsKeeper> make_settings_keeper(ConfigStore& config, AccessControl& access,
+                                                     ClientRegistry& clients, Clock& clock);
 /// See server/services/health/health_board.h.
 std::shared_ptr<HealthBoard> make_health_board();
 /// See server/services/stats/traffic.h.
@@ -139,7 +143,9 @@ struct ServerContext {
   /// Never null.
   std::shared_ptr<Scripting> scripting = make_scripting();
   /// Never null.
-  std::shared_ptr<AccessControl> access = make_access_control(config, clock);
+  std::shared_ptr<AccessControl> access = make_access_control(config);
+  /// Never null.
+  std::shared_ptr<SettingsKeeper> settings = make_settings_keeper(config, *access, clients, clock);
   /// Never null.
   std::shared_ptr<TlsContexts> tls = std::make_shared<TlsContexts>();
   /// Reads the files of TLS again. On an error the old certificates stay in use.

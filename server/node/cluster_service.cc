@@ -3,7 +3,9 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
+#include <future>
 #include <string>
 #include <utility>
 
@@ -258,7 +260,7 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
     rerouted(membership, routing, name);
   };
   if (config.cluster.is_set()) options.relay = parts_.relay;
-  options.listeners.hear_users = parts_.hear_users;
+  options.settings = &parts_.settings;
   options.listeners.receive_sites = parts_.receive_sites;
   return options;
 }
@@ -359,8 +361,26 @@ Status ClusterService::reload_certificates(const Config& config) {
   return transport_->reload_tls(bus_certificates(config));
 }
 
+void ClusterService::review_settings() {
+  if (started_) node_->post([&node = *node_] { node.obey_membership(); });
+}
+
+SettingsOutcome ClusterService::await_settings(SettingsGoal goal, uint64_t node_timeout_ms) {
+  if (!started_) return SettingsOutcome::kNoMajority;
+  const auto promise = std::make_shared<std::promise<SettingsOutcome>>();
+  std::future<SettingsOutcome> outcome = promise->get_future();
+  node_->post([&node = *node_, goal, promise] {
+    node.settings().await(goal, [promise](SettingsOutcome found) { promise->set_value(found); });
+    node.obey_membership();
+  });
+  // The loop may hang with its disk.
+  const bool has_ended =
+      outcome.wait_for(std::chrono::milliseconds(2 * node_timeout_ms)) == std::future_status::ready;
+  return has_ended ? outcome.get() : SettingsOutcome::kNoMajority;
+}
+
 void ClusterService::stop() {
-  if (std::exchange(started_, false)) node_->stop();
+  if (started_.exchange(false)) node_->stop();
   if (work_) work_->stop();
 }
 

@@ -6,6 +6,7 @@
 // Thread safety: by the thread that owns the server; cluster() gives what is safe for any thread.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -35,7 +36,7 @@ class ClusterService {
     PubSub& pubsub;
     ClientRegistry& clients;
     RelayLinks::Events relay;
-    decltype(BroadcastListeners::hear_users) hear_users;
+    SharedSettings& settings;
     decltype(BroadcastListeners::receive_sites) receive_sites;
   };
 
@@ -64,10 +65,10 @@ class ClusterService {
   Result<std::string> secret(const Config& config, std::optional<std::string_view> next);
   /// For new links of the bus.
   Status reload_certificates(const Config& config);
-  /// As in ClusterNode. Before start(), nothing is sent.
-  void tell_users(std::string message, std::optional<uint64_t> turn = {}) {
-    if (started_) node_->tell_users(std::move(message), turn);
-  }
+  /// Any thread. The state of the settings has changed.
+  void review_settings();
+  /// Any thread but the cluster's loop. Blocks for about `node_timeout_ms` at most.
+  SettingsOutcome await_settings(SettingsGoal goal, uint64_t node_timeout_ms);
 
   /// After start().
   Cluster& cluster() { return *node_; }
@@ -84,7 +85,7 @@ class ClusterService {
   StateStore::Stored identity_;
   uint16_t client_port_ = 0;
   std::vector<std::string> listening_;  // ClusterNodeOptions
-  bool started_ = false;
+  std::atomic<bool> started_{false};
   // On the loop.
   PrimaryWatch primaries_;
   bool was_primary_ = false;

@@ -23,6 +23,7 @@
 #include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/scripts/scripting.h"
+#include "server/services/settings/settings_keeper.h"
 #include "server/services/stats/traffic.h"
 #include "server/services/upkeep/background_pace.h"
 #include "server/services/upkeep/evictor.h"
@@ -170,7 +171,7 @@ Result<std::unique_ptr<Server>> Server::open(const Config& config, const std::st
   if (!settled.cluster.has_peers()) server->check_lone_site();
   if (const Status guarded = server->open_access(); !guarded.ok()) return guarded;
   if (settled.cluster.has_peers()) {
-    Result<std::unique_ptr<ClusterService>> cluster = server->open_cluster(settled);
+    Result<std::unique_ptr<ClusterService>> cluster = server->open_cluster(*server->config_.current());
     if (!cluster.ok()) return cluster.status();
     server->cluster_ = std::move(*cluster);
   }
@@ -368,12 +369,12 @@ Result<std::unique_ptr<ClusterService>> Server::open_cluster(const Config& confi
   }
   return ClusterService::open(config,
                               {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
-                               threads_->relay_events(),
-                               [this](std::string_view message) { return hear_users(message); },
+                               threads_->relay_events(), context_->settings->table(),
                                std::bind_front(&SiteService::receive, sites_.get())});
 }
 
 Status Server::start_cluster(const Config& config) {
+  if (!settings_thread_) settings_thread_ = std::make_unique<asio::thread_pool>(1);
   const Status started = cluster_->start(config, port());
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
@@ -404,13 +405,11 @@ Status Server::become_member(const Config& config) {
       return Status::invalid_argument("this node follows a redis-server: send REPLICAOF NO ONE");
     cluster_ = std::move(*cluster);
     Status started = start_cluster(config);
-    if (!started.ok()) cluster_.reset();
+    started.ok() ? context_->settings->share(config) : cluster_.reset();
     return started;
   });
   if (!done.ok()) return done;
   spdlog::warn("this node is now a member of the replica set '{}'", config.cluster.replica_set);
-  if (const Status shared = context_->access->share(user_broadcast()); !shared.ok())
-    spdlog::error("the users of this node don't reach the other members: {}", shared.message());
   return done;
 }
 
@@ -551,6 +550,7 @@ void Server::stop() {
                    std::chrono::seconds(config_.current()->general.shutdown_timeout_s));
   }
   if (context_) context_->scripting->gate.shut_down();
+  if (settings_thread_) settings_thread_->join();
   if (sites_) sites_->stop();  // first, because a worker may wait for a comparison
   if (workers_) workers_->stop();
   if (mender_) mender_->stop();
@@ -560,7 +560,7 @@ void Server::stop() {
   if (context_) context_->follower = nullptr;
   follower_.reset();
   if (cluster_) cluster_->stop();
-  compare_users();  // stores what was heard last
+  if (context_) context_->settings->store_last();
   if (snapshots_) snapshots_->wait();
   if (durability_ && config_.current()->storage.append_fsync != FsyncPolicy::kNever) {
     ended_ = durability_->sync_now();
@@ -600,6 +600,7 @@ void Server::on_timer() {
     spdlog::warn("this member is no longer the primary, so it stops following the redis-server");
     (void)follower_->stop();
   }
+  tend_settings();
   sites_->tend();
   tend_disk();
   expire();
@@ -619,7 +620,6 @@ void Server::on_timer() {
   warm_cache();
   mender_->tend();
   feed_->tend();
-  compare_users();
   watch_certificates();
   health_watch_->tend();
   end_taking_back();

@@ -15,6 +15,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <boost/asio/thread_pool.hpp>
 #include <functional>
 #include <memory>
 #include <string>
@@ -93,12 +94,11 @@ class Server {
 
   // server_access.cc
   Status open_access();
-  std::function<void(std::string)> user_broadcast();
   Status apply_access(const Config& previous, const Config& next);
   Status move_listener(const Config& previous, const Config& next);
   Status use_certificates(const Config& config);
-  Result<std::vector<std::string>> hear_users(std::string_view message);
-  void compare_users();
+  /// Any thread.
+  void tend_settings();
   void watch_certificates();
 
   void await_signal();
@@ -149,6 +149,8 @@ class Server {
   std::unique_ptr<Listener> listener_;
   std::unique_ptr<SiteService> sites_;
   std::unique_ptr<ClusterService> cluster_;
+  /// With peers. A disk that hangs in the write of the settings holds up nothing else.
+  std::unique_ptr<boost::asio::thread_pool> settings_thread_;
   std::unique_ptr<ProxyPool> proxy_;         // null unless in a cluster
   std::unique_ptr<RedisFollower> follower_;  // null in a cluster
 
@@ -156,6 +158,7 @@ class Server {
   DescriptorShares descriptors_;
   std::atomic<uint64_t> stall_until_us_{0};
   std::atomic<bool> expiring_{false};  // a worker is draining the expiry index
+  std::atomic<bool> are_settings_due_{false};
   std::atomic<bool> sweeping_{false};
   std::atomic<bool> warming_{false};
   std::atomic<bool> applying_spools_{false};

@@ -1,11 +1,13 @@
 // Server (server.h): who gets in, and where: users, certificates and ports.
 #include <spdlog/spdlog.h>
 
+#include <boost/asio/post.hpp>
+
 #include "server/commands/table.h"
 #include "server/execution/access_checks.h"
 #include "server/node/certificates.h"
 #include "server/node/server.h"
-#include "storage/base/random.h"
+#include "server/services/settings/settings_keeper.h"
 
 namespace syntropy {
 
@@ -13,15 +15,16 @@ Status Server::open_access() {
   const auto config = config_.current();
   context_->reload_certificates = [this] { return use_certificates(*config_.current()); };
   certificate_files_ = certificate_files_state(*config);
-  const Status opened = context_->access->open(
-      command_catalog(), config->cluster.has_peers() ? user_broadcast() : nullptr);
+  Status opened = context_->access->open(command_catalog());
+  if (!opened.ok()) return opened;
+  context_->settings->table().set_listener([this] {
+    if (cluster_) cluster_->review_settings();
+    tend_settings();
+  });
+  opened = context_->settings->open([this](SettingsGoal goal) {
+    return cluster_->await_settings(goal, config_.current()->cluster.node_timeout_ms);
+  });
   return opened.ok() ? use_certificates(*config) : opened;
-}
-
-std::function<void(std::string)> Server::user_broadcast() {
-  return [this](std::string message) {
-    if (cluster_) cluster_->tell_users(std::move(message));
-  };
 }
 
 Status Server::use_certificates(const Config& config) {
@@ -79,16 +82,15 @@ Status Server::move_listener(const Config& previous, const Config& next) {
   return Status();
 }
 
-Result<std::vector<std::string>> Server::hear_users(std::string_view message) {
-  const uint64_t generation = context_->access->generation();
-  Result<std::vector<std::string>> answers = context_->access->hear(message);
-  if (context_->access->generation() != generation) close_revoked_clients(*context_);
-  return answers;
-}
-
-void Server::compare_users() {
-  std::string probe = cluster_ ? context_->access->probe() : "";
-  if (!probe.empty()) cluster_->tell_users(std::move(probe), system_seed());
+void Server::tend_settings() {
+  if (!settings_thread_ || stopping_ || !context_->settings->is_due()) return;
+  if (are_settings_due_.exchange(true)) return;
+  boost::asio::post(*settings_thread_, [this] {
+    are_settings_due_ = false;
+    const uint64_t generation = context_->access->generation();
+    context_->settings->tend();
+    if (context_->access->generation() != generation) close_revoked_clients(*context_);
+  });
 }
 
 }  // namespace syntropy

@@ -22,6 +22,7 @@
 #include "server/node/certificates.h"
 #include "server/node/cluster_service.h"
 #include "server/services/access/user_files.h"
+#include "server/services/settings/settings_file.h"
 #include "server/system/descriptor.h"
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "storage/engine/unwritten_engine.h"
@@ -219,7 +220,7 @@ StartCheck check_start(const Config& config) {
   note(read_users(config, command_catalog()).status());
   note(load_certificates(config.tls).status());
   if (config.cluster.has_peers()) {
-    note(check_user_changes(config.storage.dir));
+    note(load_settings(config.storage.dir).status());
     note(ClusterService::check_options(config));
   }
   if (note(check_folders(config))) {

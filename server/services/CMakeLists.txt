@@ -20,6 +20,9 @@ syntropy_library(
     scripts/script_attempt.cc
     scripts/script_cache.cc
     scripts/script_gate.cc
+    settings/setting_rules.cc
+    settings/settings_file.cc
+    settings/settings_keeper.cc
     stats/slowlog.cc
     upkeep/snapshots.cc
     stats/stats.cc
@@ -32,7 +35,7 @@ syntropy_library(
     upkeep/disk_keeper.cc
     upkeep/disk_reserve.cc
   LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
-       spdlog::spdlog syntropy_health
+       spdlog::spdlog syntropy_health syntropy_settings
   PRECOMPILED precompiled_logging)
 set_property(
   SOURCE version.cc

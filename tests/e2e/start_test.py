@@ -77,7 +77,7 @@ class CheckConfig(StartCase):
         self.assert_both_refuse("none.crt", *self.cluster(), "--cluster-tls-cert-file", "none.crt",
                                 "--cluster-tls-key-file", one.key,
                                 "--cluster-tls-ca-cert-file", one.cert)
-        for name in ("cluster-secret", "user-changes"):
+        for name in ("cluster-secret", "user-changes", "settings"):
             (self.data / name).write_text("two\nlines\n")
             self.assert_both_refuse(name, *self.cluster())
             (self.data / name).unlink()

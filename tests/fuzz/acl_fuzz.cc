@@ -2,14 +2,15 @@
 #include <cassert>
 #include <sstream>
 
+#include "server/cluster/settings/setting_table.h"
 #include "server/services/access/user.h"
-#include "server/services/access/user_changes.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace syntropy;
   const std::string input(reinterpret_cast<const char*>(data), size);
-  if (const auto changes = UserChanges::parse(input); changes.ok())
-    assert(UserChanges::parse(changes->text())->by_name == changes->by_name);
+  for (const auto& table : {SettingTable::parse_user_lines(input), SettingTable::decode(input)}) {
+    if (table.ok()) assert(*SettingTable::decode(table->encode()) == *table);
+  }
   const CommandCatalog catalog{
       {{"get", "@read"}, {"set", "@write"}, {"config", "@slow"}, {"config|get", "@admin"}}};
   User user("ann");

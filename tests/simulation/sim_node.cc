@@ -83,6 +83,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   options.resume_clients = [this] { clients_wait_until_ = 0; };
   if (tenant_ != nullptr) options.listeners.receive_sites = std::bind_front(&Tenant::receive_sites, tenant_);
   if (frontend_ != nullptr) options.relay = frontend_->relay_events();
+  if (shared_settings_) options.settings = &shared_settings_->table();
   SlotExportOptions& moves = options.mover.exports;
   moves.stream = session.stream;
   moves.few_rows = 3;
@@ -226,11 +227,32 @@ Status SimNode::start_cluster(const StateStore::Stored& identity) {
   if (settings_.jobs_take_spool_steps)
     work_->charge_for_spools(keyspace_->spools(), settings_.spool_step_ms);
   disk_->log().watch(std::bind_front(&SimNode::on_disk_call, this));
+  if (settings_.formation.shape.is_set()) share_settings();
   cluster_ = std::make_unique<ClusterNode>(
       ClusterNode::Parts{*transport_, *keyspace_, *trees_, *work_, clock_, random_},
       cluster_options(), identity);
   const Status listening = transport_->listen({host_, kBusPort});
   return listening.ok() ? cluster_->start() : listening;
+}
+
+void SimNode::share_settings() {
+  const auto disk = [this] {
+    using Disk = SimSettingsKeeper::Disk;
+    if (disk_hang_ != DiskHang::kNone) return Disk::kHung;
+    return engine().health().ok() ? Disk::kSound : Disk::kFailing;
+  };
+  shared_settings_ = std::make_unique<SimSettingsKeeper>(*process_, stored_settings_, disk, [this] {
+    cluster_->post([this] { cluster_->obey_membership(); });
+  });
+  change_setting();
+}
+
+// So members return, and are elected, with changes that they have missed.
+void SimNode::change_setting() {
+  process_->in((5 + index_) * settings_.node_timeout, [this] {
+    shared_settings_->change("option of " + name(), network_.now());
+    change_setting();
+  });
 }
 
 // As the server's workers do.
@@ -272,6 +294,7 @@ void SimNode::end() {
   if (ended && tenant_ != nullptr) tenant_->end_life();
   work_.reset();
   cluster_.reset();
+  shared_settings_.reset();
   transport_.reset();
   if (ended && frontend_ != nullptr) frontend_->end_life();
   trees_.reset();

@@ -19,6 +19,7 @@
 #include "storage/keyspace/tick.h"
 #include "tests/simulation/faulty_transport.h"
 #include "tests/simulation/process.h"
+#include "tests/simulation/sim_settings_keeper.h"
 #include "tests/simulation/virtual_work.h"
 #include "tests/support/memory_disk.h"
 #include "tests/support/memory_dns.h"
@@ -158,7 +159,10 @@ class SimNode {
   /// While down: nothing is left but who the node is.
   void empty_disk();
   /// While down: nothing is left, so it comes back as another node.
-  void new_disk() { disk_ = std::make_unique<MemoryDisk>(disk_random_.next(), &purge_); }
+  void new_disk() {
+    disk_ = std::make_unique<MemoryDisk>(disk_random_.next(), &purge_);
+    stored_settings_ = {};
+  }
   /// While down: a file is lost that held the rows of these slots, and the store is salvaged. What
   /// `older` (null: nothing) has of them comes back, and of the node's own records if `own_too`.
   void lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* older, bool own_too);
@@ -182,6 +186,8 @@ class SimNode {
   ClusterNode& cluster() { return *cluster_; }
   const ClusterNode& cluster() const { return *cluster_; }
   Membership& membership() { return cluster_->membership(); }
+  /// Of a member of a replica set.
+  SimSettingsKeeper& shared_settings() { return *shared_settings_; }
   Process& process() { return *process_; }
   VirtualWork& work() { return *work_; }
   SimClock& clock() { return clock_; }
@@ -203,6 +209,8 @@ class SimNode {
   Status open_keyspace();
   void on_disk_call(MemorySegments::Call call);
   void finish_salvage(Status done);
+  void share_settings();
+  void change_setting();
   void expire();
   void apply_spools();
   void end();
@@ -221,6 +229,7 @@ class SimNode {
   PurgePolicy purge_;
   SeededRandom disk_random_;  // so that the disk moves no other draw
   std::unique_ptr<MemoryDisk> disk_;
+  SettingTable stored_settings_;
   TimeMs sync_delay_ms_ = 0;
   DiskHang disk_hang_ = DiskHang::kNone;
   bool is_at_reserve_ = false;
@@ -234,6 +243,7 @@ class SimNode {
   std::unique_ptr<RowTrees> trees_;
   std::unique_ptr<FaultyTransport> transport_;
   std::unique_ptr<VirtualWork> work_;
+  std::unique_ptr<SimSettingsKeeper> shared_settings_;
   std::unique_ptr<ClusterNode> cluster_;
 };
 

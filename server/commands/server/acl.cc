@@ -15,14 +15,14 @@
 #include "server/execution/context.h"
 #include "server/execution/key_positions.h"
 #include "server/services/access/user_files.h"
+#include "server/services/settings/settings_keeper.h"
 
 namespace syntropy {
 namespace {
 
 void reply_acl_change(Call& call, const Status& changed) {
-  if (!changed.ok()) return call.reply.error(error_text(changed));
   close_revoked_clients(call.server, &call.client);
-  call.reply.ok();
+  reply_ok_or_error(call, error_text(changed));
 }
 
 // The words of `categories` may begin with '@'.
@@ -47,10 +47,15 @@ void acl_cat_command(Call& call) {
 }
 
 void acl_deluser_command(Call& call) {
-  const Result<size_t> deleted = call.server.access->delete_users(call.args.subspan(2));
-  if (!deleted.ok()) return reply_acl_change(call, deleted.status());
+  size_t deleted = 0;
+  const Status changed = call.server.settings->change_users([&] {
+    Result<Users> planned = call.server.access->plan_delete_users(call.args.subspan(2));
+    if (planned.ok()) deleted = planned->size();
+    return planned;
+  });
+  if (!changed.ok()) return reply_acl_change(call, changed);
   close_revoked_clients(call.server, &call.client);
-  call.reply.integer(static_cast<int64_t>(*deleted));
+  call.reply.integer(static_cast<int64_t>(deleted));
 }
 
 std::string_view reason_name(Denial::Reason reason) {
@@ -163,10 +168,13 @@ void acl_log_command(Call& call) {
 }
 
 void acl_setuser_command(Call& call) {
-  reply_acl_change(call, call.server.access->set_user(call.args[2], call.args.subspan(3)));
+  const auto plan = [&] {
+    return call.server.access->plan_set_user(call.args[2], call.args.subspan(3));
+  };
+  reply_acl_change(call, call.server.settings->change_users(plan));
 }
-void acl_load_command(Call& call) { reply_acl_change(call, call.server.access->load_file()); }
-void acl_save_command(Call& call) { reply_acl_change(call, call.server.access->save_file()); }
+void acl_load_command(Call& call) { reply_acl_change(call, call.server.settings->load_users()); }
+void acl_save_command(Call& call) { reply_acl_change(call, call.server.settings->save_users()); }
 void acl_whoami_command(Call& call) { call.reply.bulk(call.client.shared.copy_user()); }
 
 constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
@@ -178,11 +186,20 @@ constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
                 changes ? kToAllNodes : "");
 }
 
+// With peers, a change waits for the disk, and in a replica set for other members.
+constexpr CommandSpec changing_users(CommandSpec spec) {
+  spec.flags |= kWorker;
+  spec.is_light = [](std::span<const std::string_view> /*args*/, const Client& /*client*/,
+                     const ServerContext& server) { return server.cluster == nullptr; };
+  return spec;
+}
+
 constexpr CommandSpec kAclSubcommands[] = {
     acl_spec("cat", -2, kNoScript, acl_cat_command, "[categoryname]",
              "Lists the categories of commands, or the commands in one."),
-    acl_spec("deluser", -3, kAdmin | kNoScript, acl_deluser_command, "username [username ...]",
-             "Deletes users and closes their connections."),
+    changing_users(acl_spec("deluser", -3, kAdmin | kNoScript, acl_deluser_command,
+                            "username [username ...]",
+                            "Deletes users and closes their connections.")),
     acl_spec("dryrun", -4, kAdmin | kNoScript, acl_dryrun_command,
              "username command [arg [arg ...]]", "Tells whether a user may run a command."),
     acl_spec("genpass", -2, kNoScript, acl_genpass_command, "[bits]",
@@ -192,13 +209,14 @@ constexpr CommandSpec kAclSubcommands[] = {
     acl_spec("help", 2, 0, help_command, "", "Lists the subcommands."),
     acl_spec("list", 2, kAdmin | kNoScript, acl_list_command, "",
              "Lists the users with their rules."),
-    acl_spec("load", 2, kAdmin | kNoScript, acl_load_command, "",
-             "Replaces the users with those in aclfile."),
+    changing_users(acl_spec("load", 2, kAdmin | kNoScript, acl_load_command, "",
+                            "Replaces the users with those in aclfile.")),
     acl_spec("log", -2, kAdmin | kNoScript, acl_log_command, "[count|RESET]",
              "Lists the latest denials and wrong passwords."),
-    acl_spec("save", 2, kAdmin | kNoScript, acl_save_command, "", "Writes the users to aclfile."),
-    acl_spec("setuser", -3, kAdmin | kNoScript, acl_setuser_command, "username [rule [rule ...]]",
-             "Creates a user, or adds rules to one."),
+    changing_users(acl_spec("save", 2, kAdmin | kNoScript, acl_save_command, "",
+                            "Writes the users to aclfile.")),
+    changing_users(acl_spec("setuser", -3, kAdmin | kNoScript, acl_setuser_command,
+                            "username [rule [rule ...]]", "Creates a user, or adds rules to one.")),
     acl_spec("users", 2, kAdmin | kNoScript, acl_users_command, "",
              "Lists the names of the users."),
     acl_spec("whoami", 2, kNoScript, acl_whoami_command, "", "Names the user of this connection."),

@@ -13,6 +13,7 @@
 #include "server/execution/command.h"
 #include "server/execution/context.h"
 #include "server/services/access/access_control.h"
+#include "server/services/settings/settings_keeper.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/text.h"
@@ -53,7 +54,7 @@ void config_set_command(Call& call) {
   for (size_t i = 2; i < call.argc(); i += 2) {
     pairs.emplace_back(call.args[i], call.args[i + 1]);
   }
-  const Status set = call.server.config.set(pairs);
+  const Status set = call.server.settings->set_options(pairs);
   // The same path may hold a new certificate.
   const bool reloads = set.ok() && call.server.reload_certificates &&
                        std::ranges::any_of(pairs, [](const auto& pair) {
@@ -62,15 +63,15 @@ void config_set_command(Call& call) {
   reply_ok_or_error(call, error_text(reloads ? call.server.reload_certificates() : set));
 }
 
-// To become a member of a replica set, the node holds all I/O threads.
+// To become a member of a replica set, the node holds all I/O threads. A member waits for the others.
 bool set_is_light(std::span<const std::string_view> args, const Client& /*client*/,
-                  const ServerContext& /*server*/) {
-  return std::ranges::none_of(
+                  const ServerContext& server) {
+  return !server.settings->is_shared(args) && std::ranges::none_of(
       args, [](std::string_view arg) { return equals_ignoring_case(arg, "replica-set"); });
 }
 
 void config_rewrite_command(Call& call) {
-  reply_ok_or_error(call, error_text(call.server.access->rewrite_config()));
+  reply_ok_or_error(call, error_text(call.server.settings->rewrite_config()));
 }
 
 void config_resetstat_command(Call& call) {

@@ -8,10 +8,12 @@
 #include "server/cluster/good_replicas.h"
 #include "server/cluster/standing.h"
 #include "server/config/config_store.h"
+#include "server/config/load.h"
 #include "server/services/clients/client.h"
 #include "server/services/follower.h"
 #include "server/services/health/health_board.h"
 #include "server/services/health/site_problems.h"
+#include "server/services/settings/settings_keeper.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
@@ -226,6 +228,8 @@ HealthFacts health_facts(const ServerContext& server) {
     facts.certificate_life_s = at_s - static_cast<int64_t>(server.clock.wall_ms() / 1000);
   if (const Sites* const sites = server.sites) add_site_facts(server, *sites, &facts);
   if (server.cluster == nullptr) return facts;
+  for (const std::string& key : server.settings->differing_keys())
+    facts.differing_settings.push_back(shown(key));
   if (const auto routing = server.cluster->gate().routing())
     add_cluster_facts(server, *routing, &facts);
   return facts;

@@ -44,6 +44,7 @@ class User {
   bool allows_channel(std::string_view name, bool is_pattern) const;
   bool allows_everything() const { return allows_everything_; }
   bool needs_no_password() const { return needs_no_password_; }
+  bool is_on() const { return is_on_; }
   bool is_open() const { return is_on_ && needs_no_password_; }
 
   const std::string& name() const { return name_; }

@@ -11,9 +11,6 @@ namespace syntropy {
 /// The result has "default". An error names the file and the line, or the user.
 Result<Users> read_users(const Config& config, const CommandCatalog& catalog);
 
-/// Whether a node of a cluster can read what it has stored in `dir` about changed users.
-Status check_user_changes(const std::string& dir);
-
 /// "user name rules", as in ACL LIST and `aclfile`.
 std::string user_line(const User& user);
 

@@ -1,10 +1,12 @@
 #include "server/services/health/problems.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "storage/base/slot.h"
@@ -285,6 +287,16 @@ void ProblemFinder::check_access() {
     add_own(Severity::kCritical, "not-formed",
             facts_.is_set ? "has not joined its replica set yet" : "has not joined its cluster yet",
             "Start all seeds with the same options. The first time, each of them must answer.");
+  }
+  if (!facts_.differing_settings.empty()) {
+    constexpr size_t kMaxNamed = 10;
+    const std::span all(facts_.differing_settings);
+    add_own(Severity::kWarning, "settings-differ",
+            fmt::format("differs from its set in {}{}",
+                        fmt::join(all.first(std::min(all.size(), kMaxNamed)), ", "),
+                        all.size() > kMaxNamed ? " and more" : ""),
+            "Give all members the same files and flags, or decide with CONFIG SET or ACL. The "
+            "values of the set hold, as far as this member can take them while it runs.");
   }
   const int64_t life_s = facts_.certificate_life_s.value_or(kCertificateWarningS);
   if (life_s >= kCertificateWarningS) return;

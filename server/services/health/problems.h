@@ -88,7 +88,8 @@ struct HealthFacts {
   bool covered = true;  // Routing::covered
   std::vector<HealthProblem> of_seeds;
   std::vector<HealthProblem> of_sites;
-  std::optional<int64_t> certificate_life_s;  // until the first one expires; negative: it has
+  std::optional<int64_t> certificate_life_s;    // until the first one expires; negative: it has
+  std::vector<std::string> differing_settings;  // from those of its set, as "user ann"
   // Only in a replica set or a strict shard (server/cluster/standing.h).
   std::string unreached_primary;  // address of its primary, if it can't reach that; or empty
   std::string uncounted;  // why it doesn't count in the majority, as "is ..."; empty: it counts

@@ -37,6 +37,23 @@ class SeededNodes : public QuorumScene {
   bool owns_slots(size_t index) { return !node(index).membership().epochs().slots.empty(); }
 };
 
+TEST_F(SeededNodes, AMemberServesOnlyOnceItHasAppliedTheSettingsThatItMissed) {
+  form_set();
+  node(0).kill();
+  ASSERT_NE(await_heir(1, 2), nullptr);
+  node(1).shared_settings().change("option missed", network_.now());
+  run(1000);
+  node(0).start();
+  const auto serves = [&] {
+    const std::shared_ptr<const Routing> routing = node(0).cluster().gate().routing();
+    return routing->has_copy || node(0).may_serve();
+  };
+  ASSERT_TRUE(run_until(serves, kFailoverMs));
+  SharedSettings& settings = node(0).shared_settings().table();
+  EXPECT_NE(settings.snapshot().first.find("option missed"), nullptr);
+  EXPECT_TRUE(settings.state().is_applied);
+}
+
 TEST_F(SeededNodes, NodesThatLostTheirDisksFoundNoSecondSet) {
   form_set();
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);

@@ -126,15 +126,14 @@ TEST_F(AclFile, RequirepassClosesADefaultUserThatTheFileLeavesOpen) {
 TEST_F(AclFile, LoadDropsWhoIsNotInItAndSaveWritesWhereLoadReads) {
   write("user ann on >pw\nuser bob on >pw\n");
   ConfigStore store(config_);
-  testing::ManualClock clock;
-  AccessControl access(store, clock);
-  ASSERT_TRUE(access.open(command_catalog(), nullptr).ok());
+  AccessControl access(store);
+  ASSERT_TRUE(access.open(command_catalog()).ok());
   write("user ann on >pw\n");
   const uint64_t generation = access.generation();
-  ASSERT_TRUE(access.load_file().ok());
+  access.install(*access.plan_load());
   EXPECT_EQ(access.find("bob"), nullptr);
   EXPECT_GT(access.generation(), generation);
-  ASSERT_TRUE(access.set_user("ann", split_words("off")).ok());
+  access.install(*access.plan_set_user("ann", split_words("off")));
   ASSERT_TRUE(access.save_file().ok());
   std::ifstream file(dir_.path() + "/acl-test-users");
   std::string line;

@@ -1,7 +1,7 @@
 syntropy_test(
   services_tests
   SOURCES
-    access_control_test.cc
+    settings_test.cc
     client_test.cc
     context_test.cc
     descriptors_test.cc

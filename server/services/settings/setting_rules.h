@@ -1,0 +1,59 @@
+// The rules that decide between a SettingTable and the files of a node. "Files" includes flags.
+//
+//   1. The first primary of a replica set *founds* the table with its files. The files of other members
+//      then count for nothing, and a member reports where its own differ.
+//   2. A later change wins, whether a command has made it or an *edit*: a difference between a node's
+//      files at this start and at its last one.
+//   3. No file removes a password. If the table has a user from a file that needs none, a member whose
+//      files protect that user replaces it.
+//
+// A cluster has no founding: each node goes by its own files, and by the changes.
+//
+// Thread safety: pure functions.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/cluster/settings/setting_table.h"
+#include "server/config/options.h"
+#include "server/services/access/user.h"
+
+namespace syntropy {
+
+/// Setting::value by key. A user that is absent doesn't exist.
+using SettingValues = std::map<std::string, std::string, std::less<>>;
+
+std::string user_key(std::string_view name);
+std::string option_key(const Option& option);
+/// Null if the key names a user, or an option that this version doesn't share.
+const Option* option_of_key(std::string_view key);
+
+/// A null user has an empty value.
+SettingValues values_of(const Users& users);
+/// Of each option whose scope isn't the node.
+SettingValues values_of(const Config& config);
+/// The SHA-256 of each value, which shows an edit and keeps no password.
+SettingValues digests_of(const SettingValues& values);
+
+/// The settings that hold at a node of this kind. In a founded set they name all users.
+SettingTable settings_in_force(SettingTable table, bool is_set);
+
+/// Rule 1.
+SettingTable founding_settings(const SettingValues& files);
+/// Rule 2: the changes that the edits make. `last_digests` is digests_of() the files at the last start.
+SettingTable edited_settings(const SettingTable& in_force, const SettingValues& last_digests,
+                             const SettingValues& files, uint64_t now_ms);
+/// Rule 3: the changes that keep this node's passwords.
+SettingTable kept_passwords(const SettingTable& in_force, const SettingValues& files,
+                            uint64_t now_ms);
+/// The keys in which the node's files differ from the files that have won.
+std::vector<std::string> overruled_keys(const SettingTable& in_force, const SettingValues& files);
+
+/// Whether some login that the user accepted before is refused now. Null: there is no such user.
+bool has_lost_login(const User* before, const User* now);
+
+}  // namespace syntropy

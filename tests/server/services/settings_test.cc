@@ -1,0 +1,372 @@
+// The users and options of several nodes, whose messages are lost and whose processes restart. Each node
+// runs the server's own keeper and exchange, in virtual time.
+#include <gtest/gtest.h>
+
+#include <array>
+#include <deque>
+#include <fstream>
+
+#include "server/services/access/user_files.h"
+#include "server/services/clients/client.h"
+#include "server/services/settings/settings_keeper.h"
+#include "storage/base/random.h"
+#include "tests/support/manual_clock.h"
+#include "tests/support/soak.h"
+#include "tests/support/temp_dir.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr size_t kNodes = 3;
+constexpr uint64_t kTimeoutMs = 2000;
+
+struct SettingsProcess {
+  SettingsProcess(const Config& files, Clock& clock)
+      : config(files), keeper(config, access, clients, clock) {}
+
+  ConfigStore config;
+  AccessControl access{config};
+  ClientRegistry clients;
+  SettingsKeeper keeper;
+  SettingsExchange exchange{keeper.table()};
+};
+
+struct SettingsNode {
+  NodeId id;
+  TempDir dir;
+  ManualClock clock{100'000};
+  Config files;
+  std::optional<SettingsProcess> process;
+  bool is_cut = false;
+};
+
+class SharedSettingsTest : public ::testing::Test {
+ protected:
+  struct Letter {
+    size_t from;
+    NodeId to;
+    std::string message;
+  };
+
+  SharedSettingsTest() {
+    for (SettingsNode& node : nodes_) {
+      node.id = NodeId::random(random_);
+      node.files.storage.dir = node.dir / ".";
+      node.files.cluster.replica_set = "shop";
+      node.files.cluster.strict = true;
+    }
+  }
+
+  SettingsProcess& at(size_t index) { return *nodes_.at(index).process; }
+  Config& files(size_t index) { return nodes_.at(index).files; }
+
+  void start(size_t index) {
+    SettingsNode& node = nodes_.at(index);
+    node.clock.advance_ms(1);
+    node.process.emplace(node.files, node.clock);
+    ASSERT_TRUE(at(index).access.open({}).ok());
+    const Status opened = at(index).keeper.open([this, index](SettingsGoal goal) {
+      std::optional<SettingsOutcome> outcome;
+      at(index).exchange.await(goal, [&outcome](SettingsOutcome found) { outcome = found; });
+      while (!outcome) step();
+      return *outcome;
+    });
+    ASSERT_TRUE(opened.ok()) << opened.message();
+  }
+
+  void start_all() {
+    for (size_t index = 0; index < kNodes; ++index) start(index);
+    settle();
+  }
+
+  void use_a_cluster() {
+    for (SettingsNode& node : nodes_) {
+      node.files.cluster.replica_set.clear();
+      node.files.cluster.enabled = true;
+    }
+  }
+
+  // 50 ms, in which each message that is under way arrives or is lost.
+  void step() {
+    now_ms_ += 50;
+    for (const Letter& letter : std::exchange(letters_, {})) {
+      for (SettingsNode& node : nodes_) {
+        const bool is_lost = node.is_cut || nodes_.at(letter.from).is_cut ||
+                             (loses_one_in_ != 0 && random_.one_in(loses_one_in_));
+        if (node.id != letter.to || !node.process || is_lost) continue;
+        ASSERT_TRUE(node.process->exchange.step(nodes_.at(letter.from).id, letter.message).ok());
+      }
+    }
+    for (size_t index = 0; index < kNodes; ++index) {
+      if (nodes_.at(index).process) tick(index);
+    }
+  }
+
+  void tick(size_t index) {
+    nodes_.at(index).clock.advance_ms(50);
+    SettingsExchange::View view{.is_set = files(index).cluster.is_set(),
+                                .leads = index == primary_,
+                                .primary = index == primary_ ? NodeId() : nodes_.at(primary_).id,
+                                .reaches_primary = index != primary_ && !nodes_.at(index).is_cut,
+                                .timeout_ms = kTimeoutMs};
+    for (const SettingsNode& other : nodes_) {
+      if (other.id != nodes_.at(index).id) view.others.push_back({other.id});
+    }
+    at(index).exchange.tick(view, now_ms_);
+    for (auto& [to, message] : at(index).exchange.take_sends())
+      letters_.push_back({index, to, std::move(message)});
+    at(index).keeper.tend();
+  }
+
+  void settle() {
+    for (int steps = 0; steps < 100; ++steps) step();
+  }
+
+  Status set_user(size_t index, std::string_view name, std::string_view rules) {
+    return at(index).keeper.change_users(
+        [&] { return at(index).access.plan_set_user(name, split_words(rules)); });
+  }
+  Status delete_user(size_t index, std::string_view name) {
+    return at(index).keeper.change_users(
+        [&] { return at(index).access.plan_delete_users(split_words(name)); });
+  }
+  Status set_option(size_t index, const std::string& name, const std::string& value) {
+    return at(index).keeper.set_options({{name, value}});
+  }
+  std::string option(size_t index, const std::string& name) {
+    return at(index).config.get({name}).front().second;
+  }
+  bool accepts(size_t index, std::string_view name, std::string_view password) {
+    const UserPtr user = at(index).access.find(name);
+    return user && user->accepts(password);
+  }
+  std::string listed(size_t index) {
+    std::string text = option(index, "timeout");
+    for (const auto& [name, user] : at(index).access.users()) text += '\n' + user_line(*user);
+    return text;
+  }
+
+  SeededRandom random_{1};
+  std::array<SettingsNode, kNodes> nodes_;
+  std::deque<Letter> letters_;
+  size_t primary_ = 0;
+  uint64_t loses_one_in_ = 0;
+  uint64_t now_ms_ = 0;
+};
+
+using Keys = std::vector<std::string>;
+
+TEST_F(SharedSettingsTest, APrimaryServesOnlyWithEveryAcknowledgedChange) {
+  nodes_[1].clock.advance_ms(3'600'000);
+  start_all();
+  loses_one_in_ = 10;
+  uint64_t acknowledged = 0;
+  for (uint64_t round = 1; round <= soak_rounds(100); ++round) {
+    const size_t away = random_.below(kNodes);
+    const size_t changer = (away + 1 + random_.below(2)) % kNodes;
+    nodes_.at(away).is_cut = true;
+    if (!set_option(changer, "timeout", std::to_string(round)).ok()) continue;
+    ++acknowledged;
+    // The member that has missed the change is elected, and only the third one can tell it.
+    nodes_.at(changer).process.reset();
+    letters_.clear();
+    if (primary_ == away || random_.one_in(2)) start(away);
+    if (random_.one_in(2)) start(kNodes - away - changer);
+    nodes_.at(away).is_cut = false;
+    primary_ = away;
+    do {
+      step();
+    } while (!at(away).exchange.is_current());
+    ASSERT_EQ(option(away, "timeout"), std::to_string(round));
+    start(changer);
+  }
+  EXPECT_GT(acknowledged, soak_rounds(100) / 2);
+}
+
+TEST_F(SharedSettingsTest, AMemberThatWasCutOffServesOnlyWithWhatItHasMissed) {
+  start_all();
+  nodes_[2].is_cut = true;
+  ASSERT_TRUE(set_option(0, "timeout", "7").ok());
+  letters_.clear();
+  nodes_[2].is_cut = false;
+  do {
+    step();
+  } while (!at(2).exchange.is_current());
+  EXPECT_EQ(option(2, "timeout"), "7");
+}
+
+TEST_F(SharedSettingsTest, AllNodesOfAClusterEndWithTheSameUsers) {
+  use_a_cluster();
+  start_all();
+  for (uint64_t round = 1; round <= soak_rounds(5); ++round) {
+    loses_one_in_ = 2;
+    for (int change = 0; change < 20; ++change) {
+      const size_t index = random_.below(kNodes);
+      const std::string name = std::to_string(random_.below(3));
+      if (random_.one_in(8)) start(index);
+      ASSERT_TRUE((random_.one_in(3)
+                       ? delete_user(index, name)
+                       : set_user(index, name, "resetkeys ~" + std::to_string(change)))
+                      .ok());
+      step();
+    }
+    loses_one_in_ = 0;
+    settle();
+    for (size_t index = 1; index < kNodes; ++index) ASSERT_EQ(listed(index), listed(0)) << round;
+  }
+}
+
+TEST_F(SharedSettingsTest, AnOptionOfAClusterStaysAtItsNode) {
+  use_a_cluster();
+  start_all();
+  ASSERT_TRUE(set_option(0, "requirepass", "mine").ok());
+  settle();
+  EXPECT_FALSE(accepts(0, "default", ""));
+  EXPECT_TRUE(accepts(1, "default", ""));
+}
+
+TEST_F(SharedSettingsTest, AChangeWithoutAMajorityIsNoSuccess) {
+  start_all();
+  nodes_[1].is_cut = true;
+  EXPECT_TRUE(set_option(1, "timeout", "7").is(StatusCode::kUnavailable));
+  nodes_[1].is_cut = false;
+  settle();
+  EXPECT_EQ(option(0, "timeout"), "7");
+}
+
+TEST_F(SharedSettingsTest, TheFilesOfTheFirstPrimaryWinAndOthersSaySo) {
+  files(0).security.require_pass = "first";
+  files(1).security.require_pass = "first";
+  files(1).security.users = {{"extra", "on", ">pw"}};
+  files(1).clients.timeout_s = 9;
+  files(1).clients.max_clients = 99;
+  start_all();
+  for (size_t index = 0; index < kNodes; ++index) {
+    EXPECT_TRUE(accepts(index, "default", "first"));
+    EXPECT_FALSE(accepts(index, "default", "wrong"));
+    EXPECT_FALSE(accepts(index, "extra", "pw"));
+    EXPECT_EQ(option(index, "timeout"), "0");
+  }
+  EXPECT_EQ(option(1, "maxclients"), "99");
+  EXPECT_EQ(at(0).keeper.differing_keys(), Keys());
+  EXPECT_EQ(at(1).keeper.differing_keys(), (Keys{"option timeout", "user extra"}));
+  EXPECT_EQ(at(2).keeper.differing_keys(), (Keys{"option requirepass", "user default"}));
+  ASSERT_TRUE(set_option(2, "requirepass", "first").ok());
+  EXPECT_EQ(at(2).keeper.differing_keys(), Keys());
+}
+
+TEST_F(SharedSettingsTest, APasswordInAnyFileWinsOverNone) {
+  files(2).security.require_pass = "right";
+  for (size_t index = 0; index < kNodes; ++index) start(index);
+  for (int steps = 0; steps < 100; ++steps) {
+    step();
+    ASSERT_FALSE(accepts(2, "default", "wrong"));
+  }
+  EXPECT_TRUE(accepts(0, "default", "right"));
+  EXPECT_FALSE(accepts(0, "default", "wrong"));
+  EXPECT_EQ(at(0).keeper.differing_keys(), (Keys{"option requirepass", "user default"}));
+}
+
+TEST_F(SharedSettingsTest, AnEditChangesAPasswordAndOnlyACommandRemovesIt) {
+  for (SettingsNode& node : nodes_) node.files.security.require_pass = "old";
+  start_all();
+  files(1).security.require_pass.clear();
+  start(1);
+  EXPECT_FALSE(accepts(1, "default", "wrong"));
+  files(2).security.require_pass = "new";
+  start(2);
+  settle();
+  EXPECT_TRUE(accepts(0, "default", "new"));
+  EXPECT_FALSE(accepts(0, "default", "old"));
+  ASSERT_TRUE(set_option(1, "requirepass", "").ok());
+  start_all();
+  EXPECT_TRUE(at(2).access.default_user()->is_open());
+}
+
+TEST_F(SharedSettingsTest, AnOlderRequirepassDoesNotUndoAChangeOfTheUser) {
+  for (SettingsNode& node : nodes_) node.files.security.require_pass = "old";
+  start_all();
+  nodes_[2].is_cut = true;
+  ASSERT_TRUE(set_option(0, "requirepass", "").ok());
+  ASSERT_TRUE(set_user(0, "default", ">later").ok());
+  nodes_[2].is_cut = false;
+  settle();
+  EXPECT_FALSE(accepts(2, "default", "wrong"));
+}
+
+TEST_F(SharedSettingsTest, ADeletionOutlivesTheFileUntilThatIsEdited) {
+  for (SettingsNode& node : nodes_) node.files.security.users = {{"ann", "on", ">old"}};
+  start_all();
+  ASSERT_TRUE(delete_user(0, "ann").ok());
+  start_all();
+  EXPECT_EQ(at(1).access.find("ann"), nullptr);
+  files(1).security.users = {{"ann", "on", ">new"}, {"bob", "on", ">pw"}};
+  start_all();
+  EXPECT_TRUE(accepts(0, "ann", "new"));
+  EXPECT_TRUE(accepts(0, "bob", "pw"));
+}
+
+TEST_F(SharedSettingsTest, AMemberIsNotCurrentWhileAClientHasAPasswordThatItMissed) {
+  for (SettingsNode& node : nodes_) node.files.security.require_pass = "old";
+  start(0);
+  start(1);
+  settle();
+  ASSERT_TRUE(set_option(0, "requirepass", "new").ok());
+  nodes_[2].clock.advance_ms(60'000);
+  start(2);
+  bool is_closing = false;
+  const auto client = std::make_shared<Client>();
+  client->shared.user = "default";
+  client->request_close = [&is_closing] { is_closing = true; };
+  at(2).clients.add(client);
+  settle();
+  EXPECT_TRUE(is_closing);
+  EXPECT_FALSE(at(2).exchange.is_current());
+  at(2).clients.remove(client->id);
+  settle();
+  EXPECT_TRUE(at(2).exchange.is_current());
+}
+
+TEST_F(SharedSettingsTest, ANodeThatWasStandaloneFoundsTheSetWithWhatItHas) {
+  for (SettingsNode& node : nodes_) node.files.security.users = {{"ann", "on"}, {"bob", "on"}};
+  files(0).cluster.replica_set.clear();
+  start(0);
+  ASSERT_TRUE(set_user(0, "cat", "on").ok());
+  ASSERT_TRUE(delete_user(0, "bob").ok());
+  ASSERT_TRUE(set_option(0, "timeout", "7").ok());
+  Config member = *at(0).config.current();
+  member.cluster.replica_set = files(0).cluster.replica_set = "shop";
+  at(0).keeper.share(member);
+  start(1);
+  settle();
+  EXPECT_EQ(listed(1), listed(0));
+  EXPECT_NE(at(1).access.find("cat"), nullptr);
+  EXPECT_EQ(at(1).access.find("bob"), nullptr);
+  EXPECT_EQ(option(1, "timeout"), "7");
+}
+
+TEST_F(SharedSettingsTest, TheFilesOfAnOlderVersionStillCount) {
+  files(0).security.users = {{"ann", "on", ">pw"}};
+  const std::string ann = read_users(files(0), {})->at("ann")->text();
+  std::ofstream(nodes_[0].dir / "user-changes") << "5 ann \n6 bob on nopass\n";
+  std::ofstream(nodes_[0].dir / "users-configured") << "0 ann " << ann << '\n';
+  start_all();
+  EXPECT_EQ(at(1).access.find("ann"), nullptr);
+  EXPECT_TRUE(accepts(1, "bob", ""));
+}
+
+TEST_F(SharedSettingsTest, AnOlderPrimaryGetsChangesOfUsersAndHoldsNobodyUp) {
+  start(1);
+  tick(1);
+  SettingsExchange& exchange = at(1).exchange;
+  ASSERT_TRUE(exchange.step(nodes_[0].id, "!5 ann on nopass +@all -future\n").ok());
+  ASSERT_TRUE(exchange.step(nodes_[0].id, "=digest").ok());
+  EXPECT_EQ(exchange.take_sends().back().second, "!5 ann on nopass +@all -future\n");
+  step();
+  step();
+  EXPECT_TRUE(exchange.is_current());
+  EXPECT_FALSE(accepts(1, "ann", "")) << "a rule of a newer version turns the user off";
+}
+
+}  // namespace
+}  // namespace syntropy::testing
