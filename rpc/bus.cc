@@ -51,6 +51,7 @@ Bus::Bus(const BusOptions& options, Wire& wire)
                          std::min(options.limits.back_off_most_ms, kMaxAnyNodePauseMs), random_) {
   config_.self = options.self;
   config_.key = options.key;
+  config_.next_key = options.next_key;
   config_.keys_of_dialer = options.keys_of_dialer;
   config_.instance = options.instance;
 }
@@ -129,6 +130,43 @@ void Bus::disconnect(const NodeId& id) {
 void Bus::close_all() {
   const Scope scope(*this);
   while (!links_.empty()) drop(*links_.begin()->second);
+}
+
+void Bus::close_all_but(const std::set<NodeId>& nodes, const Status& why) {
+  const Scope scope(*this);
+  std::vector<Link*> others;
+  for (const auto& [id, link] : links_) {
+    if (link->ready() && !nodes.contains(link->remote.id)) others.push_back(link.get());
+  }
+  for (Link* link : others) close(*link, why);
+}
+
+void Bus::set_keys(const ClusterKey& key, const ClusterKey& next_key) {
+  const Scope scope(*this);
+  // A handshake says at its start whether there is a secret, and can't go on if that changes.
+  const bool can_go_on = static_cast<bool>(key) == static_cast<bool>(config_.key);
+  config_.key = key;
+  config_.next_key = next_key;
+  std::vector<Link*> begun;
+  for (const auto& [id, link] : links_) {
+    if (link->handshake && !link->probe) begun.push_back(link.get());
+  }
+  for (Link* link : begun) {
+    if (can_go_on) {
+      link->handshake->set_keys(key, next_key);
+    } else {
+      close(*link, Status::unavailable("the secret has changed"));
+    }
+  }
+}
+
+void Bus::probe(const Peer& to, const ClusterKey& key, std::function<void(const Status&)> done) {
+  assert(key && to.id);
+  if (to.address.host.empty()) return done(Status::unavailable("its address isn't known"));
+  const Scope scope(*this);
+  Link& link = add(true, kProbePurpose, to);
+  link.probe = Link::Probe{key, std::move(done)};
+  begin_dial(link);
 }
 
 void Bus::set_self(const NodeId& id) {
@@ -211,6 +249,7 @@ void Bus::connected(ConnectionId id, const PeerAddress& remote, const std::strin
   link->state = Link::State::kHandshake;
   link->remote = Remote{NodeId(), remote, local_host, true};
   link->handshake = Handshake::initiator(config_, link->target.id, link->purpose, nonce());
+  if (link->probe) link->handshake->set_keys(link->probe->key, {});
   link->outgoing = link->handshake->take_output();
   pump(*link);
 }
@@ -255,6 +294,7 @@ void Bus::handshake_frame(Link& link, const FrameView& frame) {
 }
 
 void Bus::become_ready(Link& link) {
+  if (link.probe) return end_probe(link, Status());
   HandshakeResult result = link.handshake->take_result();
   link.handshake.reset();
   if (link.is_stranger()) --strangers_;

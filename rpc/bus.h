@@ -18,6 +18,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,12 +40,21 @@ struct BusOptions {
   TransportLimits limits;
   /// As in HandshakeConfig.
   std::function<std::vector<ClusterKey>(const NodeId&)> keys_of_dialer = {};
+  ClusterKey next_key = {};  // as good as `key`, while the secret changes
 };
 
 class Bus : public Transport {
  public:
-  /// For new connections. On the loop.
-  void set_key(const ClusterKey& key) { config_.key = key; }
+  /// Purpose of the connections of probe(). No handler takes such a stream.
+  static constexpr uint8_t kProbePurpose = 254;
+
+  /// For all handshakes that are not over. Open connections stay. On the loop.
+  void set_keys(const ClusterKey& key, const ClusterKey& next_key);
+  /// Asks by a handshake whether the node knows `key`. Calls `done` once, within the time limit of a
+  /// handshake, with the reason if the node hasn't proved it. The handler hears nothing. On the loop.
+  void probe(const Peer& to, const ClusterKey& key, std::function<void(const Status&)> done);
+  /// Closes the open connections with all other nodes than these, and tells the handler. On the loop.
+  void close_all_but(const std::set<NodeId>& nodes, const Status& why);
 
   ~Bus() override;
 
@@ -106,6 +116,7 @@ class Bus : public Transport {
   void close(Link& link, const Status& why, Unreachable kind = Unreachable::kNoAnswer);
   /// Tells nobody.
   void drop(Link& link);
+  void end_probe(Link& link, const Status& answer);
   void tell_closed(const Link& link, Link::State was, const Status& why, Unreachable kind);
   void close_idlest(const NodeId* peer, const Link& keep);
   void touch(Link& link);

@@ -78,8 +78,16 @@ void Bus::unregister(Link& link) {
   links_.erase(found);
 }
 
+void Bus::end_probe(Link& link, const Status& answer) {
+  const auto done = std::move(link.probe->done);
+  link.probe.reset();
+  drop(link);
+  done(answer);
+}
+
 void Bus::drop(Link& link) {
   if (link.closed()) return;
+  if (link.probe) return end_probe(link, Status::unavailable("this node closed the connection"));
   const bool is_on_wire =
       link.state != Link::State::kPaused && link.state != Link::State::kResolving;
   if (is_on_wire) wire_.close(link.id);
@@ -89,6 +97,7 @@ void Bus::drop(Link& link) {
 
 void Bus::close(Link& link, const Status& why, Unreachable kind) {
   if (link.closed()) return;
+  if (link.probe) return end_probe(link, why.ok() ? Status::unavailable("closed") : why);
   const Link::State was = link.state;
   drop(link);
   tell_closed(link, was, why, kind);

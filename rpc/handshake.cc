@@ -1,6 +1,7 @@
 #include "rpc/handshake.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "storage/base/coding.h"
 
@@ -22,7 +23,9 @@ constexpr size_t kHelloBytes = 4 + kNonceBytes;
 constexpr size_t kChallengeBytes = 2 + kNonceBytes;
 constexpr size_t kProofBytes = 2 * NodeId::kBytes + sizeof(uint64_t);  // before the mac
 constexpr size_t kWelcomeBytes = NodeId::kBytes + sizeof(uint64_t);    // before the mac
-static_assert(kProofBytes + sizeof(Sha256) == kMaxHandshakePayload);
+static_assert(kProofBytes + 2 * sizeof(Sha256) == kMaxHandshakePayload);
+
+constexpr uint8_t kTwoMacsVersion = 2;  // the first in which a proof may have two
 
 uint8_t byte_at(std::string_view payload, size_t at) { return static_cast<uint8_t>(payload[at]); }
 
@@ -147,22 +150,21 @@ Status Handshake::on_challenge(std::string_view payload) {
   proof.append(config_.self.bytes());
   proof.append(expected_.bytes());
   put_le<uint64_t>(&proof, config_.instance);
-  add_mac(kProofLabel, &proof);
-  put(kProof, proof);
+  std::string macs = mac_of(config_.key, kProofLabel, proof);
+  if (version >= kTwoMacsVersion) macs += mac_of(config_.next_key, kProofLabel, proof);
+  put(kProof, proof + macs);
   state_ = State::kAwaitWelcome;
   return Status();
 }
 
 Status Handshake::on_proof(std::string_view payload) {
-  if (payload.size() != kProofBytes + mac_bytes()) return malformed();
+  const bool has_two_macs =
+      result_.version >= kTwoMacsVersion && payload.size() == kProofBytes + 2 * mac_bytes();
+  if (payload.size() != kProofBytes + mac_bytes() && !has_two_macs) return malformed();
   const std::vector<ClusterKey> keys =
-      config_.keys_of_dialer ? config_.keys_of_dialer(id_at(payload, 0)) : std::vector{config_.key};
-  const auto fits = [&](const ClusterKey& key) {
-    config_.key = key;
-    return mac_is_right(kProofLabel, payload);
-  };
+      config_.keys_of_dialer ? config_.keys_of_dialer(id_at(payload, 0)) : own_keys();
   // Nothing else that it says is looked at before.
-  if (std::ranges::none_of(keys, fits)) return fail(Refusal::kWrongSecret);
+  if (!agree_on_key(keys, kProofLabel, payload, kProofBytes)) return fail(Refusal::kWrongSecret);
   result_.peer = id_at(payload, 0);
   const NodeId wanted = id_at(payload, NodeId::kBytes);
   result_.peer_instance = load_le<uint64_t>(payload.data() + 2 * NodeId::kBytes);
@@ -175,14 +177,14 @@ Status Handshake::on_proof(std::string_view payload) {
   std::string welcome;
   welcome.append(config_.self.bytes());
   put_le<uint64_t>(&welcome, config_.instance);
-  add_mac(kWelcomeLabel, &welcome);
-  put(kWelcome, welcome);
+  put(kWelcome, welcome + mac_of(agreed_key_, kWelcomeLabel, welcome));
   return twin ? meet_twin() : finish(false);
 }
 
 Status Handshake::on_welcome(std::string_view payload) {
   if (payload.size() != kWelcomeBytes + mac_bytes()) return malformed();
-  if (!mac_is_right(kWelcomeLabel, payload)) return fail(Refusal::kWrongSecret);
+  if (!agree_on_key(own_keys(), kWelcomeLabel, payload, kWelcomeBytes))
+    return fail(Refusal::kWrongSecret);
   result_.peer = id_at(payload, 0);
   result_.peer_instance = load_le<uint64_t>(payload.data() + NodeId::kBytes);
   if (!result_.peer) return malformed();
@@ -209,7 +211,7 @@ Status Handshake::meet_twin() {
 Status Handshake::finish(bool dialed) {
   state_ = State::kDone;
   if (!config_.key) return Status();
-  const Sha256 session = hmac_sha256(config_.key.bytes(), {kSessionLabel, transcript_});
+  const Sha256 session = hmac_sha256(agreed_key_.bytes(), {kSessionLabel, transcript_});
   const Sha256 there = hmac_sha256(view(session), {"I to R"});
   const Sha256 back = hmac_sha256(view(session), {"R to I"});
   Result<FrameMac> sends =
@@ -224,6 +226,12 @@ Status Handshake::finish(bool dialed) {
   result_.send = FrameCheck(std::move(*sends));
   result_.receive = FrameCheck(std::move(*receives));
   return Status();
+}
+
+void Handshake::set_keys(const ClusterKey& key, const ClusterKey& next_key) {
+  assert(key || !config_.key);
+  config_.key = key;
+  config_.next_key = next_key;
 }
 
 void Handshake::refuse(Refusal reason) {
@@ -249,17 +257,32 @@ void Handshake::put(uint8_t type, std::string_view payload) {
   transcript_.append(payload);
 }
 
-void Handshake::add_mac(std::string_view label, std::string* payload) const {
-  if (!config_.key) return;
-  payload->append(view(hmac_sha256(config_.key.bytes(), {label, transcript_, *payload})));
+// Empty if the key isn't set.
+std::string Handshake::mac_of(const ClusterKey& key, std::string_view label,
+                              std::string_view covered) const {
+  if (!key) return {};
+  return std::string(view(hmac_sha256(key.bytes(), {label, transcript_, covered})));
 }
 
-bool Handshake::mac_is_right(std::string_view label, std::string_view payload) const {
+// The next key comes first: the peer may drop the other one before the handshake is over.
+std::vector<ClusterKey> Handshake::own_keys() const {
+  if (!config_.next_key) return {config_.key};
+  return {config_.next_key, config_.key};
+}
+
+// Finds the first of `keys` under which a mac behind the payload's `covered_bytes` is right.
+bool Handshake::agree_on_key(const std::vector<ClusterKey>& keys, std::string_view label,
+                             std::string_view payload, size_t covered_bytes) {
   if (!config_.key) return true;
-  const size_t covered = payload.size() - sizeof(Sha256);
-  const Sha256 right =
-      hmac_sha256(config_.key.bytes(), {label, transcript_, payload.substr(0, covered)});
-  return equal_in_constant_time(view(right), payload.substr(covered));
+  for (const ClusterKey& key : keys) {
+    const std::string right = mac_of(key, label, payload.substr(0, covered_bytes));
+    for (size_t at = covered_bytes; at < payload.size(); at += sizeof(Sha256)) {
+      if (!equal_in_constant_time(right, payload.substr(at, sizeof(Sha256)))) continue;
+      agreed_key_ = key;
+      return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace syntropy

@@ -1,10 +1,10 @@
 // Handshake: how two nodes that have just connected find out who the other is, and that it knows
 // the cluster's secret. A state machine without I/O.
 //
-// Four frames (rpc/frame.h, check open), all of fixed size. I dialed, R was dialed.
+// Four frames (rpc/frame.h, check open), each of a fixed size or one of two. I dialed, R was dialed.
 //   I -> R  1 hello     := lowest:u8 | highest:u8 | auth:u8 | purpose:u8 | nonce:32
 //   R -> I  2 challenge := version:u8 | auth:u8 | nonce:32
-//   I -> R  3 proof     := self:20 | expected:20 | instance:u64 | mac
+//   I -> R  3 proof     := self:20 | expected:20 | instance:u64 | mac | [mac]
 //   R -> I  4 welcome   := self:20 | instance:u64 | mac
 //   either  5 refusal   := reason:u8               and the connection is closed
 //   lowest..highest  the format versions that I speaks; `version` is R's choice among them
@@ -15,6 +15,9 @@
 //   instance         drawn at the start of the process, the greater the later that was: tells a
 //                    restart from a reconnect, and one of two processes with the same node id
 //   mac              32 bytes with secret, none without
+//
+// While the secret changes, a node has two keys. From version 2 on, its proof has a mac under each, so
+// a peer that has either key accepts it. R answers under the key that it has accepted.
 //
 // With secret, K being the cluster's key (rpc/crypto.h) and T all payloads so far:
 //   proof.mac   = HMAC-SHA256(K, "syntropy proof 1"   | hello | challenge | proof before mac)
@@ -56,7 +59,7 @@
 namespace syntropy {
 
 /// No handshake frame has a larger payload; the limit for peers that aren't authenticated.
-inline constexpr size_t kMaxHandshakePayload = 80;
+inline constexpr size_t kMaxHandshakePayload = 112;
 
 /// Purpose of a connection that carries messages.
 inline constexpr uint8_t kMessages = 0;
@@ -84,8 +87,9 @@ struct HandshakeConfig {
   NodeId self;
   uint64_t instance = 0;
   ClusterKey key;
+  ClusterKey next_key = {};  // as good as `key`, while the secret changes
   uint8_t lowest_version = 1;
-  uint8_t highest_version = 1;
+  uint8_t highest_version = 2;
   /// If set, it takes the place of `key`, and gives at least one key for the id of the side that dials.
   /// That side uses the first one. The other side accepts any.
   std::function<std::vector<ClusterKey>(const NodeId&)> keys_of_dialer = {};
@@ -112,6 +116,9 @@ class Handshake {
   /// A frame from the peer. Not ok: the handshake has failed, and the connection is to be closed
   /// once take_output() has been sent.
   Status step(const FrameView& frame);
+
+  /// From the next step on, only these keys count. `key` is set if the former one was.
+  void set_keys(const ClusterKey& key, const ClusterKey& next_key);
 
   /// Refuses whatever the peer is, if that is still possible.
   void refuse(Refusal reason);
@@ -151,12 +158,15 @@ class Handshake {
   Status meet_twin();
   Status malformed();
   void put(uint8_t type, std::string_view payload);
-  void add_mac(std::string_view label, std::string* payload) const;
-  bool mac_is_right(std::string_view label, std::string_view payload) const;
+  std::string mac_of(const ClusterKey& key, std::string_view label, std::string_view covered) const;
+  std::vector<ClusterKey> own_keys() const;
+  bool agree_on_key(const std::vector<ClusterKey>& keys, std::string_view label,
+                    std::string_view payload, size_t covered_bytes);
   Status finish(bool dialed);
   size_t mac_bytes() const { return config_.key ? sizeof(Sha256) : 0; }
 
   HandshakeConfig config_;
+  ClusterKey agreed_key_;  // under which the peer has proved itself
   HandshakeNonce nonce_;
   State state_;
   NodeId expected_;

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -93,6 +94,13 @@ struct Link {
   TimeMs used = 0;      // when the last message was sent or received
   uint64_t uses = 0;    // the greater, the later was that
   TimeMs heard = 0;     // when the last message was received
+
+  /// Of a link that only asks whether the peer knows a key (Bus::probe()).
+  struct Probe {
+    ClusterKey key;
+    std::function<void(const Status&)> done;
+  };
+  std::optional<Probe> probe;  // until it has its answer
 
   std::optional<Handshake> handshake;
   FrameParser parser;

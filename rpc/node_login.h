@@ -36,11 +36,14 @@ class NodeLogin {
   static constexpr uint8_t kPurpose = 255;
 
   /// `key` is set: without a secret nobody could be told from a node.
-  explicit NodeLogin(const ClusterKey& key);
+  explicit NodeLogin(const ClusterKey& key, const ClusterKey& next_key = {});
+  /// This one with other keys. A login that has begun with this one can end with the result.
+  NodeLogin with_keys(const ClusterKey& key, const ClusterKey& next_key) const;
 
   struct Step {
     std::string frame;   // for the other; empty: none
     bool known = false;  // the other is a node of the cluster
+    NodeId peer = {};    // if it is known
   };
 
   /// Of the node `self`, which has dialed the node `peer`. The hello is its output.
@@ -57,8 +60,9 @@ class NodeLogin {
  private:
   HandshakeConfig config(const NodeId& self) const;
 
-  const ClusterKey key_;
-  Sha256 seed_;  // of the challenges
+  ClusterKey key_;
+  ClusterKey next_key_;  // while the secret changes
+  Sha256 seed_;          // of the challenges
 };
 
 }  // namespace syntropy

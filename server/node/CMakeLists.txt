@@ -3,6 +3,7 @@ syntropy_library(
   syntropy_node
   SOURCES
     certificates.cc
+    cluster_secret.cc
           cluster_service.cc
     embedded/change_notifier.cc
     embedded/forwarded_calls.cc

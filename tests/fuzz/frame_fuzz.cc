@@ -84,7 +84,8 @@ void check_handshake(std::string_view bytes, bool secret, bool dialed) {
   if (!handshake.done()) return;
   SYNTROPY_CHECK(!secret && !failed);
   const HandshakeResult result = handshake.take_result();
-  SYNTROPY_CHECK(result.peer && result.peer != config.self && result.version == 1);
+  SYNTROPY_CHECK(result.peer && result.peer != config.self && result.version >= 1 &&
+                 result.version <= config.highest_version);
 }
 
 }  // namespace

@@ -104,7 +104,7 @@ TEST_P(HandshakeTest, BothSidesLearnWhoTheOtherIs) {
   EXPECT_EQ(at_i.peer_instance, 20u);
   EXPECT_EQ(at_r.peer_instance, 10u);
   EXPECT_EQ(at_r.purpose, 7);
-  EXPECT_EQ(at_i.version, 1);
+  EXPECT_EQ(at_i.version, 2);
 }
 
 TEST_P(HandshakeTest, FramesPassAfterwardsInBothDirections) {
@@ -169,14 +169,14 @@ TEST(HandshakeReleaseTest, AProcessOfAnOlderReleaseWithThisIdIsATwinToo) {
 
 TEST_P(HandshakeTest, VersionsMustOverlap) {
   HandshakeConfig newer = config(2, GetParam());
-  newer.lowest_version = 2;
-  newer.highest_version = 3;
+  newer.lowest_version = 3;
+  newer.highest_version = 4;
   EXPECT_EQ(Meeting(config(1, GetParam()), newer).dialing.handshake.refusal(), Refusal::kVersion);
   EXPECT_EQ(Meeting(newer, config(1, GetParam())).dialing.handshake.refusal(), Refusal::kVersion);
   newer.lowest_version = 1;
   Meeting meeting(newer, config(1, GetParam()));
   ASSERT_TRUE(meeting.both_done());
-  EXPECT_EQ(meeting.dialing.handshake.take_result().version, 1);
+  EXPECT_EQ(meeting.dialing.handshake.take_result().version, 2);
 }
 
 TEST_P(HandshakeTest, FramesOutOfTurnAreRefused) {
@@ -320,6 +320,49 @@ TEST(HandshakeSecretTest, RefusalsAreWordsForAnOperator) {
   EXPECT_THAT(describe(Refusal::kBusy, true), HasSubstr("the peer refused us: too many"));
   EXPECT_THAT(describe(static_cast<Refusal>(99), false),
               HasSubstr("we refused the peer: reason 99"));
+}
+
+HandshakeConfig changing(uint64_t number) {
+  HandshakeConfig both = config(number, "old");
+  both.next_key = key_of("new");
+  return both;
+}
+
+bool can_talk(const HandshakeConfig& dialing, const HandshakeConfig& dialed) {
+  Meeting meeting(dialing, dialed);
+  if (!meeting.both_done()) return false;
+  HandshakeResult sender = meeting.dialing.handshake.take_result();
+  std::string bytes;
+  append_frame(16, "hello", &sender.send, &bytes);
+  FrameParser parser(100);
+  parser.set_check(meeting.dialed.handshake.take_result().receive);
+  std::string_view input(bytes);
+  return parser.next(&input).ok();
+}
+
+TEST(HandshakeSecretTest, ANodeWithTwoSecretsTalksToNodesWithEither) {
+  EXPECT_TRUE(can_talk(changing(1), changing(2)));
+  for (const std::string secret : {"old", "new", "third", ""}) {
+    const bool is_known = secret == "old" || secret == "new";
+    EXPECT_EQ(can_talk(changing(1), config(2, secret)), is_known) << secret;
+    EXPECT_EQ(can_talk(config(2, secret), changing(1)), is_known) << secret;
+  }
+}
+
+TEST(HandshakeSecretTest, APeerOfVersionOneGetsOneMac) {
+  HandshakeConfig older = config(2, "old");
+  older.highest_version = 1;
+  EXPECT_TRUE(can_talk(changing(1), older));
+  EXPECT_TRUE(can_talk(older, changing(1)));
+}
+
+TEST(HandshakeSecretTest, AKeyThatIsDroppedDuringTheHandshakeNoLongerCounts) {
+  Side dialing(Handshake::initiator(config(1, "old"), {}, 7, nonce('i')));
+  Side dialed(Handshake::responder(changing(2), nonce('r')));
+  const std::string proof = dialing.take(dialed.take(dialing.handshake.take_output()));
+  dialed.handshake.set_keys(key_of("new"), {});
+  dialed.take(proof);
+  EXPECT_EQ(dialed.handshake.refusal(), Refusal::kWrongSecret);
 }
 
 TEST(ClusterKeyTest, EmptySecretIsNone) {

@@ -86,7 +86,7 @@ TYPED_TEST(HostilePeerTest, WhatIsNoHandshakeIsClosedUnanswered) {
       {"GET / HTTP/1.1\r\n\r\n", "not a frame of the cluster bus"},
       {"*1\r\n$4\r\nPING\r\n", "not a frame of the cluster bus"},
       {wrong_check, "check is wrong"},
-      {oversized, "81 bytes"},
+      {oversized, "113 bytes"},
       {newer, "format version 2"},
       {framed(1, "short"), "ill-formed"},
       {framed(3, std::string(80, 'x')), "out of turn"},

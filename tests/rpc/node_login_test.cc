@@ -38,6 +38,18 @@ class NodeLoginTest : public ::testing::Test {
   const NodeLogin ours_{ClusterKey::derive("a secret")};
 };
 
+TEST_F(NodeLoginTest, ALoginSurvivesAChangeOfTheSecretBetweenItsSteps) {
+  const ClusterKey next = ClusterKey::derive("the next secret");
+  Handshake dials = ours_.with_keys(ClusterKey::derive("a secret"), next).dial(kOne, kTwo);
+  const std::string hello = dials.take_output();
+  const std::string proof = prove(dials, hello);
+  const Result<NodeLogin::Step> welcome =
+      ours_.with_keys(next, {}).answer(kTwo, kConnection, hello, proof);
+  ASSERT_TRUE(welcome.ok() && welcome->known);
+  EXPECT_EQ(welcome->peer, kOne);
+  EXPECT_TRUE(NodeLogin::hear(dials, welcome->frame).ok());
+}
+
 TEST_F(NodeLoginTest, NodesWithTheSecretKnowEachOther) {
   Handshake dials = ours_.dial(kOne, kTwo);
   const std::string hello = dials.take_output();
