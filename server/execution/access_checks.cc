@@ -2,12 +2,16 @@
 
 #include <fmt/format.h>
 
+#include "rpc/crypto.h"
 #include "server/config/config_store.h"
+#include "server/config/values.h"
 #include "server/execution/client_report.h"
 #include "server/execution/key_positions.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/scripts/script_attempt.h"
 #include "storage/base/clock.h"
+#include "storage/base/coding.h"
+#include "storage/row/counter.h"
 
 namespace syntropy {
 namespace {
@@ -34,6 +38,64 @@ void find_channels(std::string_view command, std::span<const std::string_view> a
     request->channels = args.subspan(1);
 }
 
+// Nullopt: the command itself refuses that argument.
+std::optional<uint16_t> named_database(std::string_view argument, uint32_t count) {
+  const std::optional<int64_t> number = parse_integer(argument);
+  if (!number || *number < 0 || *number >= count) return std::nullopt;
+  return static_cast<uint16_t>(*number);
+}
+
+bool is_about_data(const CommandSpec& spec) {
+  const auto is_in = [&](std::string_view name) { return spec.categories.find(name) != name.npos; };
+  return (takes_keys(spec) && (spec.flags & kPubSub) == 0) || is_in("@keyspace") ||
+         is_in("@read") || is_in("@write");
+}
+
+// Of several options DB, the last one counts. Empty: there is no target.
+std::string_view target_database(const CommandSpec& spec, std::span<const std::string_view> args) {
+  const auto rest = args.subspan(std::min(args.size(), static_cast<size_t>(spec.keys.last) + 1));
+  std::string_view target = rest.size() == 1 ? rest[0] : std::string_view();
+  for (size_t i = 0; i + 1 < rest.size(); ++i) {
+    if (equals_ignoring_case(rest[i], "db")) target = rest[++i];
+  }
+  return target;
+}
+
+void find_databases(const CommandSpec& spec, std::span<const std::string_view> args,
+                    const DatabaseScope& scope, AccessRequest* request) {
+  if (spec.databases == DatabaseUse::kByKind && !is_about_data(spec)) return;
+  if (scope.server == nullptr) {
+    request->databases_below = UINT32_MAX;
+    return;
+  }
+  const auto add_named = [&](std::string_view argument) {
+    if (const std::optional<uint16_t> number = named_database(argument, scope.server->databases()))
+      request->databases.push_back({*number, argument});
+  };
+  switch (spec.databases) {
+    case DatabaseUse::kTarget:
+      add_named(target_database(spec, args));
+      [[fallthrough]];
+    case DatabaseUse::kByKind:
+    case DatabaseUse::kSelected:
+      request->databases.push_back({scope.selected, {}});
+      break;
+    case DatabaseUse::kArguments:
+      for (const std::string_view argument : args.subspan(1)) add_named(argument);
+      break;
+    case DatabaseUse::kAll:
+      request->databases_below = scope.server->databases();
+      break;
+  }
+}
+
+// What LoginThrottle remembers of a name and a password. Nullopt: they are too long to be right.
+std::optional<uint64_t> login_fingerprint(std::string_view name, std::string_view password) {
+  if (name.size() > User::kMostBytes || password.size() > User::kMaxPasswordBytes)
+    return std::nullopt;
+  return load_le<uint64_t>(hmac_sha256(std::to_string(name.size()), {name, password}).data());
+}
+
 void note_denial(const ServerContext& server, Client& client, const Denial& denial,
                  std::string_view user, bool in_script) {
   const char* const context =
@@ -41,7 +103,7 @@ void note_denial(const ServerContext& server, Client& client, const Denial& deni
   const DenialLog::Entry entry{denial.reason,
                                in_script ? "lua" : context,
                                std::string(denial.object.substr(0, DenialLog::kMostTextBytes)),
-                               std::string(user),
+                               std::string(user.substr(0, DenialLog::kMostTextBytes)),
                                describe_client(client, server.clock.monotonic_us() / 1000),
                                server.clock.wall_ms()};
   const auto add = [&server, entry] {
@@ -77,8 +139,16 @@ std::optional<uint8_t> uniform_key_access(const CommandSpec& spec) {
   return varies ? std::nullopt : std::optional(access_of_flags(flags));
 }
 
+void note_queued(const ServerContext& server, Client& client, const CommandSpec& spec,
+                 std::span<const std::string_view> args) {
+  client.queued_db = database_scope(server, client).selected;
+  if (spec.databases == DatabaseUse::kArguments && full_name(spec) == "select")
+    client.queued_db = named_database(args[1], server.databases()).value_or(client.queued_db);
+}
+
 Denial check_access(const User& user, const CommandSpec& spec,
-                    std::span<const std::string_view> args, bool reads_any_key) {
+                    std::span<const std::string_view> args, const DatabaseScope& scope,
+                    bool reads_any_key) {
   if ((spec.flags & kNoAuth) != 0) return {};
   const std::optional<uint8_t> access = spec.derived.key_access;
   const size_t command = command_index(spec);
@@ -94,6 +164,9 @@ Denial check_access(const User& user, const CommandSpec& spec,
   request.reads_any_key = reads_any_key;
   request.keys.clear();
   request.channels = {};
+  request.databases.clear();
+  request.databases_below = 0;
+  if (user.limits_databases()) find_databases(spec, args, scope, &request);
   if ((spec.flags & kPubSub) != 0) {
     find_channels(full_name(spec), args, &request);
   } else if (spec.keys.flags == "not_key") {
@@ -106,7 +179,10 @@ Denial check_access(const User& user, const CommandSpec& spec,
   }
   Denial denial = user.check(request);
   if (request.keys.capacity() > kKeptKeys) request = {};
-  if (denial.reason == Denial::Reason::kCommand) denial.object = full_name(spec);
+  const bool names_no_database =
+      denial.reason == Denial::Reason::kDatabase && denial.object.empty();
+  if (denial.reason == Denial::Reason::kCommand || names_no_database)
+    denial.object = full_name(spec);
   return denial;
 }
 
@@ -119,19 +195,28 @@ void refresh_user(const ServerContext& server, const Client& client) {
 Denial check_access(const ServerContext& server, const Client& client, const CommandSpec& spec,
                     std::span<const std::string_view> args, bool reads_any_key) {
   const bool in_script = client.attempt != nullptr && client.attempt->in_script;
+  const DatabaseScope scope = database_scope(server, client);
   if (in_script && client.script_user) {
-    if (const Denial denial = check_access(*client.script_user, spec, args, reads_any_key))
+    if (const Denial denial = check_access(*client.script_user, spec, args, scope, reads_any_key))
       return denial;
   }
   // A script keeps the rights with which it began, or half of it might be done.
   const User* const user = in_script ? client.user.get() : restricted_user(server, client);
   return user == nullptr || user->allows_everything()
              ? Denial()
-             : check_access(*user, spec, args, reads_any_key);
+             : check_access(*user, spec, args, scope, reads_any_key);
 }
 
 std::string denial_error(Denial::Reason reason, std::string_view user, std::string_view command,
                          AccessPath path) {
+  const char* const code = path == AccessPath::kScript ? "ERR ACL failure in script: " : "NOPERM ";
+  constexpr std::string_view kChanged =
+      "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC "
+      "call. This command is no longer allowed for the following reason: no permission";
+  if (reason == Denial::Reason::kDatabase) {
+    return path == AccessPath::kExec ? std::string(kChanged)
+                                     : fmt::format("{}No permissions to access database", code);
+  }
   const auto by_reason = [&](std::string_view of_command, std::string_view of_key,
                              std::string_view of_channel) {
     if (reason == Denial::Reason::kCommand) return std::string(of_command);
@@ -139,10 +224,9 @@ std::string denial_error(Denial::Reason reason, std::string_view user, std::stri
   };
   constexpr std::string_view kOfChannels = "access one of the channels used as arguments";
   if (!answers_as_redis_7_0() && path != AccessPath::kExec) {
-    return (path == AccessPath::kScript ? "ERR ACL failure in script: " : "NOPERM ") +
-           by_reason(
-               fmt::format("User {} has no permissions to run the '{}' command", user, command),
-               "No permissions to access a key", "No permissions to access a channel");
+    return code + by_reason(fmt::format("User {} has no permissions to run the '{}' command", user,
+                                        command),
+                            "No permissions to access a key", "No permissions to access a channel");
   }
   if (path == AccessPath::kScript) {
     return "ERR The user executing the script can't " +
@@ -151,9 +235,7 @@ std::string denial_error(Denial::Reason reason, std::string_view user, std::stri
                      "publish to the channel mentioned in the command");
   }
   if (path == AccessPath::kExec) {
-    return "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
-           "EXEC call. This command is no longer allowed for the following reason: no permission "
-           "to " +
+    return std::string(kChanged) + " to " +
            by_reason("execute the command or subcommand", "touch the specified keys", kOfChannels);
   }
   return "NOPERM this user has no permissions to " +
@@ -175,15 +257,19 @@ std::string access_refusal(const ServerContext& server, Client& client, const Co
   return denial_error(denial.reason, user->name(), full_name(spec), path);
 }
 
-bool log_in(const ServerContext& server, Client& client, std::string_view name,
-            std::string_view password) {
+LoginOutcome log_in(const ServerContext& server, Client& client, std::string_view name,
+                    std::string_view password) {
   UserPtr user = server.access->find(name);
-  if (!user || !user->accepts(password)) {
-    note_denial(server, client, {Denial::Reason::kAuth, 0, "AUTH"}, name, /*in_script=*/false);
-    return false;
+  const std::optional<uint64_t> fingerprint = login_fingerprint(name, password);
+  const bool is_repeated = fingerprint && server.logins->remember(*fingerprint);
+  if (user && user->accepts(password)) {
+    assign_user(client, std::move(user));
+    client.authenticated = true;
+    return LoginOutcome::kAccepted;
   }
-  assign_user(client, std::move(user));
-  return client.authenticated = true;
+  if (!is_repeated) server.logins->failed(client.network, server.clock.monotonic_us() / 1000);
+  note_denial(server, client, {Denial::Reason::kAuth, 0, "AUTH"}, name, /*in_script=*/false);
+  return is_repeated ? LoginOutcome::kWrongRepeated : LoginOutcome::kWrongGuess;
 }
 
 void log_out(const ServerContext& server, Client& client) {

@@ -19,9 +19,24 @@ enum class AccessPath : uint8_t { kRequest, kExec, kScript };
 /// CommandSpec::Derived::key_access of the command.
 std::optional<uint8_t> uniform_key_access(const CommandSpec& spec);
 
+/// Where a request runs. By default it may run in any database, and so needs all of them.
+struct DatabaseScope {
+  const ServerContext* server = nullptr;  // knows how many databases there are
+  uint16_t selected = 0;
+};
+
+/// Of the client's next command. Within MULTI, the queued SELECTs count.
+inline DatabaseScope database_scope(const ServerContext& server, const Client& client) {
+  return {&server, client.transaction.contents().queue.empty() ? client.db : client.queued_db};
+}
+/// Call it before a command is added to the client's transaction.
+void note_queued(const ServerContext& server, Client& client, const CommandSpec& spec,
+                 std::span<const std::string_view> args);
+
 /// The result points into `args`.
 Denial check_access(const User& user, const CommandSpec& spec,
-                    std::span<const std::string_view> args, bool reads_any_key = false);
+                    std::span<const std::string_view> args, const DatabaseScope& scope = {},
+                    bool reads_any_key = false);
 Denial check_access(const ServerContext& server, const Client& client, const CommandSpec& spec,
                     std::span<const std::string_view> args, bool reads_any_key = false);
 
@@ -44,9 +59,16 @@ void log_denial(const ServerContext& server, Client& client, const Denial& denia
 std::string access_refusal(const ServerContext& server, Client& client, const CommandSpec& spec,
                            std::span<const std::string_view> args, AccessPath path);
 
-/// If the password is wrong, that is noted for ACL LOG, and the client stays who it was.
-bool log_in(const ServerContext& server, Client& client, std::string_view name,
-            std::string_view password);
+enum class LoginOutcome : uint8_t {
+  kAccepted,
+  kWrongGuess,     // it counts against the client's address (login_throttle.h)
+  kWrongRepeated,  // this node has checked the same name and password before
+};
+
+/// If the password is wrong, that is noted for ACL LOG, and the client stays who it was. The caller
+/// has asked the LoginThrottle.
+LoginOutcome log_in(const ServerContext& server, Client& client, std::string_view name,
+                    std::string_view password);
 /// The client becomes "default", and is authenticated if that needs no password.
 void log_out(const ServerContext& server, Client& client);
 

@@ -103,6 +103,13 @@ class BesideRedis(AclCase):
         self.assertEqual(*logs)
         self.same([["ACL", "LOG", "RESET"], ["ACL", "LOG"], ["GET", "b"]])
 
+    def test_a_default_line_that_names_no_channel_gives_none(self):
+        self.both = [self.connect(self.start_server(
+            *AS_REDIS_7_0, *"--user default on nopass ~* +@all".split(), binary=server.binary))
+            for server in self.servers]
+        self.refuses(self.both[0], ["PUBLISH", "a", "m"])
+        self.same([["PUBLISH", "a", "m"], ["SUBSCRIBE", "a"], ["GET", "a"]])
+
     def test_each_reads_the_file_of_the_other(self):
         path = pathlib.Path(self.servers[0].home, "users.acl")
         path.touch()
@@ -140,6 +147,31 @@ class OneNode(AclCase):
         self.refuses(ann, ["EVAL", CALL, 0, "GET", "b"], "No permissions to access")
         self.refuses(self.connect(server), ["ACL", "SETUSER", "a", "~" * 70_000], "at most")
 
+    def test_a_user_without_rights_makes_no_thread_work_for_it(self):
+        server = self.start_server("--user", "ann", "on", ">pw")
+        admin, ann = self.connect(server), self.log_in(server)
+        rules = "+@read " * 8400 + "nonsense"
+        self.assertEqual(ann.text("CLIENT", "SCRIPT-USER", "x", rules), "OK")  # they aren't read
+        self.refuses(admin, ["CLIENT", "SCRIPT-USER", "x", rules], "nonsense")
+        admin.text("ACL", "SETUSER", "ann", "+@all")
+        self.refuses(ann, ["EVAL", CALL, 0, "PING"], "no permissions")
+        self.refuses(ann, ["HELLO", 2, "SETNAME", "n" * 65537], "at most 65536")
+        password = "p" * (2**20 + 1)
+        admin.text("ACL", "SETUSER", "ann", "#" + hashlib.sha256(password.encode()).hexdigest())
+        self.refuses(ann, ["AUTH", "ann", password], "WRONGPASS")
+
+    def test_stale_passwords_hold_up_no_login(self):
+        server = self.start_server("--user", "ann", "on", ">pw", "--requirepass", "pw")
+        admin = self.log_in(server, "default")
+        stale = [self.connect(server) for _ in range(150)]
+        for connection in stale:
+            for _ in range(20):
+                connection.send("AUTH", "ann", "stale")
+        self.log_in(server)
+        # If each of these used up the address' allowance, they would take five minutes.
+        wait_until(lambda: "acl_access_denied_auth:3000\r" in admin.text("INFO", "stats"), 60,
+                   "all are answered")
+
     def test_a_bad_file_changes_nothing(self):
         server = self.new_server()
         path = pathlib.Path(server.home, "users.acl")
@@ -160,7 +192,7 @@ class OneNode(AclCase):
         server.command_line = lambda: [server.binary, path, "--port", str(server.port)]
         admin = self.connect(server.start())
         self.refuses(admin, ["PING"], "NOAUTH")
-        for command in ("AUTH old", "PUBLISH a m", "ACL SETUSER default resetpass >pw",
+        for command in ("AUTH old", "ACL SETUSER default resetpass >pw",
                         "ACL DELUSER gone", "ACL SETUSER ann ~it's (+get ~\")", "CONFIG REWRITE"):
             admin.text(*command.split())
         users = admin.call("ACL", "LIST")

@@ -10,8 +10,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string input(reinterpret_cast<const char*>(data), size);
   if (const auto changes = UserChanges::parse(input); changes.ok())
     assert(UserChanges::parse(changes->text())->by_name == changes->by_name);
-  const CommandCatalog catalog{
-      {{"get", "@read"}, {"set", "@write"}, {"config", "@slow"}, {"config|get", "@admin"}}};
+  CommandCatalog catalog;
+  catalog.add("get", "@read");
+  catalog.add("set", "@write");
+  catalog.add("config", "@slow");
+  catalog.add("config|get", "@admin");
   User user("ann");
   std::istringstream lines(input);
   for (std::string rule; std::getline(lines, rule);) {
@@ -24,7 +27,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   AccessRequest request;
   request.first_argument = "x";
   request.keys = {{"a", kReadsKey}};
-  for (; request.command < catalog.commands.size(); ++request.command)
+  request.databases = {{1, "1"}};
+  for (; request.command < catalog.names.size(); ++request.command)
     assert(user.check(request) == again->check(request));
   return 0;
 }

@@ -1,15 +1,29 @@
 // CLIENT NODE-LOGIN: lets a node of the cluster in that knows its secret (rpc/node_login.h).
 // CLIENT SCRIPT-USER: how that node tells whose scripts it forwards.
+#include <algorithm>
 #include <string>
 
 #include "rpc/node_login.h"
 #include "server/cluster/cluster.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/connection/client_commands.h"
+#include "server/commands/table.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/context.h"
 
 namespace syntropy {
+namespace {
+
+bool may_run_scripts(const User& user) {
+  return std::ranges::any_of(all_commands(), [&](const CommandSpec* spec) {
+    return (spec->flags & kRunsScript) != 0 &&
+           std::ranges::any_of(user.selectors(), [&](const Selector& selector) {
+             return selector.may_allow(command_index(*spec));
+           });
+  });
+}
+
+}  // namespace
 
 void client_node_login_command(Call& call) {
   if (call.argc() > 4) return reply_wrong_arity(call);
@@ -25,6 +39,8 @@ void client_node_login_command(Call& call) {
   if (step->known) {
     call.client.authenticated = true;
     call.client.user.reset();
+    const std::lock_guard lock(call.client.shared.mutex);
+    call.client.shared.node = step->peer.bytes();
   }
   call.reply.bulk(step->frame);
 }
@@ -36,9 +52,17 @@ void client_script_user_command(Call& call) {
   if (call.client.asking != 0 && !call.client.in_transaction)
     ++call.client.asking;  // it is meant for the script
   UserPtr& limit = call.client.script_user;
-  limit = call.argc() == 2 ? nullptr : call.server.access->find(call.args[2]);
-  if (call.argc() == 2 || (limit && limit->rights_text() == call.args[3])) return call.reply.ok();
+  limit = nullptr;
+  if (call.argc() == 2) return call.reply.ok();
   const User nobody(call.args[2].substr(0, User::kMostBytes));
+  // The rules are read only for a user that could keep a thread busy with a script anyway.
+  if (const User* const own = restricted_user(call.server, call.client);
+      own != nullptr && !may_run_scripts(*own)) {
+    limit = std::make_shared<User>(nobody);
+    return call.reply.ok();
+  }
+  limit = call.server.access->find(call.args[2]);
+  if (limit && limit->rights_text() == call.args[3]) return call.reply.ok();
   const Result<User> user = nobody.with(split_words(call.args[3].substr(0, User::kMostBytes + 1)),
                                         call.server.access->catalog());
   limit = std::make_shared<User>(user.ok() ? *user : nobody);

@@ -54,7 +54,7 @@ void acl_deluser_command(Call& call) {
 }
 
 std::string_view reason_name(Denial::Reason reason) {
-  constexpr std::string_view kReasons[] = {"", "command", "key", "channel", "auth"};
+  constexpr std::string_view kReasons[] = {"", "database", "command", "key", "channel", "auth"};
   return kReasons[static_cast<size_t>(reason)];
 }
 
@@ -67,8 +67,14 @@ void acl_dryrun_command(Call& call) {
   if (!arity_allows(*spec, call.argc() - 3))
     return call.reply.error(
         fmt::format("ERR wrong number of arguments for '{}' command", full_name(*spec)));
-  const Denial denial = check_access(*user, *spec, call.args.subspan(3));
+  const Denial denial =
+      check_access(*user, *spec, call.args.subspan(3), database_scope(call.server, call.client));
   if (!denial) return call.reply.ok();
+  if (denial.reason == Denial::Reason::kDatabase) {
+    return call.reply.bulk(
+        fmt::format("User {} has no permissions to access database {}", user->name(),
+                    denial.object == full_name(*spec) ? call.args[3] : denial.object));
+  }
   const std::string who = answers_as_redis_7_0() ? "This user" : "User " + user->name();
   call.reply.bulk(fmt::format("{} has no permissions to {} the '{}' {}", who,
                               denial.reason == Denial::Reason::kCommand ? "run" : "access",
@@ -87,10 +93,12 @@ void acl_genpass_command(Call& call) {
   call.reply.bulk(secure_random_hex(static_cast<size_t>(*bits + 3) / 4));
 }
 
-void reply_selector(ReplyWriter& reply, const Selector& selector) {
+// Redis has no field "databases", so only a user with such rules gets it.
+void reply_selector(ReplyWriter& reply, const User& user, const Selector& selector) {
   reply.field("commands", selector.commands_text());
   reply.field("keys", selector.keys_text());
   reply.field("channels", selector.channels_text());
+  if (user.limits_databases()) reply.field("databases", selector.databases_text());
 }
 
 // Every payload is checked. Redis 7.2 and later say so of each user.
@@ -105,18 +113,19 @@ void acl_getuser_command(Call& call) {
   const UserPtr found = call.server.access->find(call.args[2]);
   if (!found) return call.reply.null();
   const UserPtr user = as_shown(found);
-  call.reply.map(6);
+  const size_t selector_fields = user->limits_databases() ? 4 : 3;
+  call.reply.map(3 + selector_fields);
   call.reply.bulk("flags");
   call.reply.set(user->flags().size());
   for (const std::string_view flag : user->flags()) call.reply.bulk(flag);
   call.reply.bulk("passwords");
   call.reply.bulk_array(user->password_hashes());
-  reply_selector(call.reply, user->selectors().front());
+  reply_selector(call.reply, *user, user->selectors().front());
   call.reply.bulk("selectors");
   call.reply.array(user->selectors().size() - 1);
   for (const Selector& selector : std::span(user->selectors()).subspan(1)) {
-    call.reply.map(3);
-    reply_selector(call.reply, selector);
+    call.reply.map(selector_fields);
+    reply_selector(call.reply, *user, selector);
   }
 }
 

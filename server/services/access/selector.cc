@@ -1,6 +1,10 @@
 #include "server/services/access/selector.h"
 
 #include <algorithm>
+#include <cassert>
+#include <charconv>
+#include <unordered_set>
+#include <utility>
 
 #include "server/config/glob.h"
 #include "server/config/values.h"
@@ -10,6 +14,7 @@ namespace syntropy {
 namespace {
 
 constexpr std::string_view kWhiteSpace = " \t\r\n\v\f";
+constexpr std::string_view kDatabasesRule = "db=";
 
 Status bad_syntax() { return Status::invalid_argument("Syntax error"); }
 Status unknown_name() {
@@ -22,12 +27,14 @@ Status behind_star(const std::string& what, const std::string& list) {
                                   what + "' to start with an empty list of " + list);
 }
 
-bool has_word(std::string_view text, std::string_view word) {
-  return std::ranges::count(split_words(text), word) != 0;
-}
-
-bool is_subcommand_of(std::string_view name, std::string_view container) {
-  return name.starts_with(container) && name.substr(container.size()).starts_with('|');
+// Keeps the first of equal texts.
+void erase_repeats(std::vector<std::string>* texts, size_t ignored_bytes) {
+  std::unordered_set<std::string> seen;
+  std::vector<std::string> kept;
+  for (std::string& text : *texts) {
+    if (seen.insert(text.substr(ignored_bytes)).second) kept.push_back(std::move(text));
+  }
+  *texts = std::move(kept);
 }
 
 }  // namespace
@@ -46,27 +53,43 @@ bool is_one_word(std::string_view text) {
   return text.find_first_of(kWhiteSpace) == text.npos && text.find('\0') == text.npos;
 }
 
+void CommandCatalog::add(std::string_view name, std::string_view categories) {
+  const size_t command = names.size();
+  names.push_back(name);
+  assert(!by_rule_name.contains(name));
+  by_rule_name[name].push_back(command);
+  if (const size_t bar = name.find('|'); bar != name.npos)
+    by_rule_name[name.substr(0, bar)].push_back(command);
+  for (const std::string_view category : split_words(categories))
+    by_rule_name[category].push_back(command);
+}
+
 Status Selector::apply(std::string_view rule, const CommandCatalog& catalog) {
   if (rule.empty() || !is_one_word(rule)) return bad_syntax();
   const std::string word = to_lower(rule);
   if (word == "allkeys" || word == "~*") {
     keys_ = {{"*", kReadsAndWritesKey, true}};
+    all_keys_access_ = kReadsAndWritesKey;
   } else if (word == "resetkeys") {
     keys_.clear();
+    all_keys_access_ = 0;
   } else if (word == "allchannels" || word == "&*") {
     channels_ = {"*"};
   } else if (word == "resetchannels") {
     channels_.clear();
-  } else if (has_word("allcommands +@all nocommands -@all", word)) {
+  } else if (word == "alldbs") {
+    databases_.reset();
+  } else if (word == "resetdbs") {
+    databases_.emplace();
+  } else if (word.starts_with(kDatabasesRule)) {
+    return apply_to_databases(rule.substr(kDatabasesRule.size()));
+  } else if (word == "allcommands" || word == "+@all" || word == "nocommands" || word == "-@all") {
     begins_with_all_ = word == "allcommands" || word == "+@all";
     command_rules_.clear();
     allowed_.clear();
     first_arguments_.clear();
   } else if (word[0] == '+' || word[0] == '-') {
     if (const Status applied = apply_to_commands(word, catalog); !applied.ok()) return applied;
-    std::erase_if(command_rules_, [&](const std::string& earlier) {
-      return earlier.compare(1, word.npos, word, 1) == 0;
-    });
     command_rules_.push_back(word);
   } else {
     return word[0] == '&' ? apply_to_channels(rule.substr(1)) : apply_to_keys(rule);
@@ -85,64 +108,103 @@ Status Selector::apply_to_keys(std::string_view rule) {
   }
   if (access == 0) return bad_syntax();
   const std::string glob(rule.substr(tilde + 1));
-  if (const auto same = std::ranges::find(keys_, glob, &KeyPattern::glob); same != keys_.end()) {
-    same->access |= access;
-  } else {
-    keys_.push_back(
-        {glob, access, glob.ends_with('*') && glob.find_first_of("*?[\\") + 1 == glob.size()});
-  }
+  keys_.push_back(
+      {glob, access, glob.ends_with('*') && glob.find_first_of("*?[\\") + 1 == glob.size()});
+  if (glob == "*") all_keys_access_ |= access;
   if (allows_all_keys(kReadsAndWritesKey)) keys_ = {{"*", kReadsAndWritesKey, true}};
   return {};
 }
 
 Status Selector::apply_to_channels(std::string_view pattern) {
-  if (allows_channel("*", true)) return behind_star("channels", "channels");
-  if (!allows_channel(pattern, true)) channels_.emplace_back(pattern);
+  if (allows_all_channels()) return behind_star("channels", "channels");
+  channels_.emplace_back(pattern);
+  return {};
+}
+
+// A database need not exist, because the rule may be meant for other nodes too.
+Status Selector::apply_to_databases(std::string_view list) {
+  std::vector<uint32_t> numbers;
+  for (size_t at = 0; at <= list.size();) {
+    std::string_view digits = list.substr(at, list.find(',', at) - at);
+    at += digits.size() + 1;
+    const bool is_negative = digits.starts_with('-');
+    if (is_negative || digits.starts_with('+')) digits.remove_prefix(1);
+    if (digits.empty() || digits.find_first_not_of("0123456789") != digits.npos)
+      return bad_syntax();
+    int32_t number = 0;
+    const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+    if (read.ec != std::errc() || (is_negative && number != 0))
+      return Status::invalid_argument("The provided database ID is out of range");
+    numbers.push_back(static_cast<uint32_t>(number));
+  }
+  std::ranges::sort(numbers);
+  numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
+  databases_ = std::move(numbers);
   return {};
 }
 
 Status Selector::apply_to_commands(const std::string& rule, const CommandCatalog& catalog) {
   const std::string_view name = std::string_view(rule).substr(1);
-  const bool is_category = name.starts_with('@');
-  bool found = is_category && has_word(kAclCategories, name.substr(1));
-  allowed_.resize(catalog.commands.size(), begins_with_all_);
-  for (size_t i = 0; i < allowed_.size(); ++i) {
-    const CommandCatalog::Command& command = catalog.commands[i];
-    if (is_category ? !has_word(command.categories, name)
-                    : command.name != name && !is_subcommand_of(command.name, name))
-      continue;
-    found = true;
-    allowed_[i] = rule[0] == '+';
-    std::erase_if(first_arguments_, [i](const auto& first) { return first.first == i; });
+  const bool allows = rule[0] == '+';
+  allowed_.resize(catalog.names.size(), begins_with_all_);
+  if (const auto named = catalog.by_rule_name.find(name); named != catalog.by_rule_name.end()) {
+    for (const size_t command : named->second) {
+      allowed_[command] = allows;
+      first_arguments_.erase(command);
+    }
+    return {};
   }
-  if (found) return {};
-  const Status first = rule[0] == '+' ? allow_first_argument(name, catalog) : unknown_name();
-  return catalog.is_absent != nullptr && catalog.is_absent(name) ? Status() : first;
+  const Status first = allows ? allow_first_argument(name, catalog) : unknown_name();
+  if (first.ok()) return first;
+  const bool is_empty_category =
+      name.starts_with('@') && std::ranges::count(split_words(kAclCategories), name.substr(1)) != 0;
+  return is_empty_category || (catalog.is_absent != nullptr && catalog.is_absent(name)) ? Status()
+                                                                                        : first;
 }
 
 Status Selector::allow_first_argument(std::string_view rule, const CommandCatalog& catalog) {
   const std::string_view name = rule.substr(0, rule.rfind('|'));
-  const auto command = std::ranges::find(catalog.commands, name, &CommandCatalog::Command::name);
-  if (command == catalog.commands.end()) return unknown_name();
+  const auto named = catalog.by_rule_name.find(name);
+  if (named == catalog.by_rule_name.end() || name.starts_with('@')) return unknown_name();
   if (name.find('|') != name.npos)
     return Status::invalid_argument("Allowing first-arg of a subcommand is not supported");
   if (rule.ends_with('|')) return bad_syntax();
-  if (std::ranges::any_of(catalog.commands,
-                          [&](const auto& other) { return is_subcommand_of(other.name, name); }))
-    return unknown_name();
-  std::pair<size_t, std::string> first(command - catalog.commands.begin(),
-                                       rule.substr(name.size() + 1));
-  if (std::ranges::count(first_arguments_, first) == 0)
-    first_arguments_.push_back(std::move(first));
+  const bool has_subcommands = named->second.size() > 1;
+  if (has_subcommands) return unknown_name();
+  first_arguments_[named->second.front()].emplace(rule.substr(name.size() + 1));
   return {};
+}
+
+void Selector::join_repeated_rules() {
+  // Of the rules for one command, the last one counts.
+  std::ranges::reverse(command_rules_);
+  erase_repeats(&command_rules_, /*ignored_bytes=*/1);
+  std::ranges::reverse(command_rules_);
+  erase_repeats(&channels_, /*ignored_bytes=*/0);
+  std::unordered_map<std::string, size_t> places;
+  for (KeyPattern& pattern : std::exchange(keys_, {})) {
+    const auto [place, is_new] = places.emplace(pattern.glob, keys_.size());
+    if (is_new) {
+      keys_.push_back(std::move(pattern));
+    } else {
+      keys_[place->second].access |= pattern.access;
+    }
+  }
 }
 
 bool Selector::allows_command(const AccessRequest& request) const {
   if (allowed_.empty()) return begins_with_all_;
-  return allowed_[request.command] || std::ranges::any_of(first_arguments_, [&](const auto& first) {
-           return first.first == request.command &&
-                  equals_ignoring_case(first.second, request.first_argument);
+  if (allowed_[request.command]) return true;
+  const auto firsts = first_arguments_.find(request.command);
+  return firsts != first_arguments_.end() &&
+         std::ranges::any_of(firsts->second, [&](const std::string& first) {
+           return equals_ignoring_case(first, request.first_argument);
          });
+}
+
+bool Selector::may_allow(size_t command) const {
+  if (allowed_.empty()) return begins_with_all_;
+  return allowed_[command] || first_arguments_.contains(command);
 }
 
 bool Selector::allows_key(const AccessRequest::Key& key) const {
@@ -156,13 +218,13 @@ bool Selector::allows_key(const AccessRequest::Key& key) const {
 }
 
 [[gnu::flatten]] bool Selector::allows(size_t command, const AccessRequest::Key& key) const {
-  return (allowed_.empty() ? begins_with_all_ : allowed_[command]) && allows_key(key);
+  return (allowed_.empty() ? begins_with_all_ : allowed_[command]) && !databases_ &&
+         allows_key(key);
 }
 
 bool Selector::allows_all_keys(uint8_t access) const {
-  return std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
-    return pattern.glob == "*" && (pattern.access & access) == access;
-  });
+  assert(access != 0);
+  return (all_keys_access_ & access) == access;
 }
 
 bool Selector::allows_channel(std::string_view name, bool is_pattern) const {
@@ -173,10 +235,24 @@ bool Selector::allows_channel(std::string_view name, bool is_pattern) const {
 
 bool Selector::allows_everything() const {
   return begins_with_all_ && command_rules_.empty() && allows_all_keys(kReadsAndWritesKey) &&
-         allows_channel("*", true);
+         allows_all_channels() && !databases_;
+}
+
+Denial Selector::check_databases(const AccessRequest& request) const {
+  if (!databases_) return {};
+  const uint32_t count = request.databases_below;
+  // The numbers ascend, so the last of the first `count` shows whether one is missing.
+  if (count != 0 && (databases_->size() < count || (*databases_)[count - 1] != count - 1))
+    return {Denial::Reason::kDatabase};
+  for (size_t i = 0; i < request.databases.size(); ++i) {
+    if (!std::ranges::binary_search(*databases_, request.databases[i].number))
+      return {Denial::Reason::kDatabase, i, request.databases[i].name};
+  }
+  return {};
 }
 
 Denial Selector::check(const AccessRequest& request) const {
+  if (const Denial denial = check_databases(request)) return denial;
   if (!allows_command(request)) return {Denial::Reason::kCommand};
   for (size_t i = 0; i < request.keys.size(); ++i) {
     if (!allows_key(request.keys[i])) return {Denial::Reason::kKey, i, request.keys[i].name};
@@ -209,10 +285,19 @@ std::string Selector::channels_text() const {
   return text;
 }
 
+std::string Selector::databases_text() const {
+  if (!databases_) return "alldbs";
+  std::string text;
+  for (const uint32_t number : *databases_)
+    text.append(text.empty() ? kDatabasesRule : ",").append(std::to_string(number));
+  return text;
+}
+
 std::string Selector::text() const {
   std::string text = keys_.empty() ? "" : keys_text() + ' ';
-  if (!allows_channel("*", true)) text += "resetchannels ";
+  if (!allows_all_channels()) text += "resetchannels ";
   if (!channels_.empty()) text += channels_text() + ' ';
+  if (databases_) text += (databases_->empty() ? "resetdbs" : databases_text()) + ' ';
   return text + commands_text();
 }
 

@@ -12,6 +12,14 @@
 #include "storage/base/text.h"
 
 namespace syntropy {
+namespace {
+
+Status too_long() {
+  return Status::invalid_argument(
+      fmt::format("The name and rules of a user may have at most {} bytes", User::kMostBytes));
+}
+
+}  // namespace
 
 std::string sha256_hex(std::string_view text) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
@@ -27,11 +35,9 @@ Result<User> User::with(std::span<const std::string_view> rules, const CommandCa
                         bool all_channels) const {
   if (name_.empty() || !is_one_word(name_))
     return Status::invalid_argument("Usernames can't contain spaces or null characters");
-  const Status too_long = Status::invalid_argument(
-      fmt::format("The name and rules of a user may have at most {} bytes", kMostBytes));
   size_t bytes = 0;
   for (const std::string_view rule : rules) bytes += rule.size() + 1;
-  if (bytes > kMostBytes) return too_long;
+  if (bytes > kMostBytes) return too_long();
   User user = *this;
   for (size_t i = 0; i < rules.size(); ++i) {
     std::string rule(rules[i]);
@@ -46,7 +52,9 @@ Result<User> User::with(std::span<const std::string_view> rules, const CommandCa
           fmt::format("Error in ACL SETUSER modifier '{}': {}", rule, applied.message()));
     }
   }
-  if (name_.size() + user.text().size() > kMostBytes) return too_long;
+  for (Selector& selector : user.selectors_) selector.join_repeated_rules();
+  if (name_.size() + user.text().size() > kMostBytes) return too_long();
+  user.limits_databases_ = std::ranges::any_of(user.selectors_, &Selector::limits_databases);
   user.allows_everything_ = user.selectors_.front().allows_everything();
   return user;
 }
@@ -90,6 +98,8 @@ Status User::apply_to_passwords(std::string_view rule) {
         "characters");
   }
   if (rule[0] == '>' || rule[0] == '#') {
+    // Each hash is compared with all others, so the limit can't wait for the last rule.
+    if (hashes_.size() * hash.size() > kMostBytes) return too_long();
     if (std::ranges::count(hashes_, hash) == 0) hashes_.push_back(hash);
     needs_no_password_ = false;
   } else if (std::erase(hashes_, hash) == 0) {
@@ -106,6 +116,7 @@ void User::require(std::string_view password) {
 }
 
 bool User::has_password(std::string_view password) const {
+  if (password.size() > kMaxPasswordBytes) return false;
   const std::string given = sha256_hex(password);
   return std::ranges::any_of(
       hashes_, [&](const std::string& hash) { return equal_in_constant_time(hash, given); });

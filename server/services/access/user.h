@@ -23,6 +23,9 @@ class User {
   static constexpr size_t kMostBytes =
       60'000;  // of name and rules: they fit into a line of the configuration
 
+  /// A longer password is wrong without being hashed, which would hold up an I/O thread.
+  static constexpr size_t kMaxPasswordBytes = size_t{1} << 20;
+
   /// It is off, and may do nothing. `all_channels`: acl-pubsub-default.
   explicit User(std::string_view name, bool all_channels = false)
       : name_(name), selectors_{Selector(all_channels)} {}
@@ -43,6 +46,8 @@ class User {
   Denial check(const AccessRequest& request) const;
   bool allows_channel(std::string_view name, bool is_pattern) const;
   bool allows_everything() const { return allows_everything_; }
+  /// Whether a selector has `db=` or `resetdbs`.
+  bool limits_databases() const { return limits_databases_; }
   bool needs_no_password() const { return needs_no_password_; }
   bool is_open() const { return is_on_ && needs_no_password_; }
 
@@ -64,6 +69,7 @@ class User {
   bool is_on_ = false;
   bool needs_no_password_ = false;
   bool allows_everything_ = false;
+  bool limits_databases_ = false;
   std::string payload_flag_;  // only shown: RESTORE checks every payload
   std::vector<std::string> hashes_;
   std::vector<Selector> selectors_;

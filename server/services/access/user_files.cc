@@ -7,6 +7,7 @@
 #include "server/config/load.h"
 #include "server/config/paths.h"
 #include "server/config/text_file.h"
+#include "server/config/values.h"
 
 namespace syntropy {
 namespace {
@@ -46,7 +47,28 @@ Status read_acl_file(const std::string& path, const SecurityConfig& security,
   return {};
 }
 
+// Redis 6.0 wrote such a line, and knew no rules for channels. Earlier releases gave it all channels.
+bool is_default_of_redis_6(const std::vector<std::string>& words) {
+  return words.size() > 2 && words[0] == kDefaultUser && words[words.size() - 2] == "~*" &&
+         words.back() == "+@all" && std::ranges::none_of(words, [](const std::string& word) {
+           return word.starts_with('&') || equals_ignoring_case(word, "allchannels") ||
+                  equals_ignoring_case(word, "resetchannels");
+         });
+}
+
 }  // namespace
+
+bool has_default_without_channels(const SecurityConfig& security) {
+  return !security.acl_all_channels && std::ranges::any_of(security.users, is_default_of_redis_6);
+}
+
+std::string default_rules_as_once_read(const Config& config, const CommandCatalog& catalog) {
+  if (!has_default_without_channels(config.security)) return {};
+  Config earlier = config;
+  earlier.security.acl_all_channels = true;
+  const Result<Users> users = read_users(earlier, catalog);
+  return users.ok() ? users->find(kDefaultUser)->second->text() : std::string();
+}
 
 Result<Users> read_users(const Config& config, const CommandCatalog& catalog) {
   const SecurityConfig& security = config.security;
@@ -57,13 +79,7 @@ Result<Users> read_users(const Config& config, const CommandCatalog& catalog) {
   }
   for (const std::vector<std::string>& line : security.users) {
     const std::vector<std::string_view> words(line.begin(), line.end());
-    // Redis 6.0 wrote this line, and knew no rules for channels.
-    const bool is_old_default =
-        words.size() > 2 && words[0] == kDefaultUser && words[words.size() - 2] == "~*" &&
-        words.back() == "+@all" &&
-        std::ranges::none_of(words, [](std::string_view word) { return word.starts_with('&'); });
-    const Status defined =
-        define_user(words, catalog, security.acl_all_channels || is_old_default, &users);
+    const Status defined = define_user(words, catalog, security.acl_all_channels, &users);
     if (!defined.ok())
       return Status::invalid_argument(
           fmt::format("user {}: {}", shown(words[0]), defined.message()));

@@ -11,6 +11,12 @@ namespace syntropy {
 /// The result has "default". An error names the file and the line, or the user.
 Result<Users> read_users(const Config& config, const CommandCatalog& catalog);
 
+/// Whether a line like `user default on nopass ~* +@all` says nothing of channels, and so gives none.
+bool has_default_without_channels(const SecurityConfig& security);
+/// The User::text() that earlier releases made of such a line, with all channels; empty if there is no
+/// such line. A node that finds this text among its notes knows that nobody has edited the line.
+std::string default_rules_as_once_read(const Config& config, const CommandCatalog& catalog);
+
 /// Whether a node of a cluster can read what it has stored in `dir` about changed users.
 Status check_user_changes(const std::string& dir);
 

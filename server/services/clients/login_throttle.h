@@ -4,6 +4,11 @@
 // costs nothing: it only waits while its address has used that up, and then as long as the wrong
 // ones that came before it take. Other addresses never wait.
 //
+// Only guesses count. A name and password that the node has checked before, right or wrong, tell the
+// sender nothing new. So clients with a stale password don't use up what their balancer's address is
+// allowed. Such an attempt still waits its turn: if it went ahead, a guesser could see at any speed
+// whether it has hit a password that others send.
+//
 // An attempt that has to wait asks again, ten times a second, in the order of the tickets. Those who
 // wait go before those who come, so that nobody gets ahead by connecting anew.
 //
@@ -15,6 +20,7 @@
 #include <cstdint>
 #include <mutex>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 
 namespace syntropy {
@@ -25,12 +31,16 @@ class LoginThrottle {
   static constexpr uint64_t kIntervalMs = 100;
   /// Beyond so many addresses that were wrong within the last second or so, some are forgotten.
   static constexpr size_t kMostAddresses = 65536;
+  /// At least so many of the latest fingerprints are remembered, and at most twice as many.
+  static constexpr size_t kRememberedLogins = 4096;
 
   /// Whether a password from `address` (Client::network) may be looked at now. If not, the attempt
   /// has a ticket from then on: lower than those of all who begin to wait later. 0 is none.
   /// `now_ms` monotonic.
   bool admit(uint64_t address, uint64_t* ticket, uint64_t now_ms);
-  /// It was wrong.
+  /// Notes the fingerprint of a name and password that are being checked. Returns whether it was known.
+  bool remember(uint64_t fingerprint);
+  /// It was wrong, and remember() didn't know it.
   void failed(uint64_t address, uint64_t now_ms);
   /// Whether another one may be looked at at once: for several in one transaction.
   bool may_fail(uint64_t address, uint64_t now_ms) const;
@@ -58,6 +68,8 @@ class LoginThrottle {
 
   mutable std::mutex mutex_;  // guards all below
   std::unordered_map<uint64_t, Failures> addresses_;
+  std::unordered_set<uint64_t> recent_logins_;
+  std::unordered_set<uint64_t> earlier_logins_;  // recent_logins_ when that was last full
   uint64_t swept_ms_ = 0;
   uint64_t last_ticket_ = 0;
 };
@@ -78,6 +90,16 @@ inline bool LoginThrottle::admit(uint64_t address, uint64_t* ticket, uint64_t no
     *ticket = ++last_ticket_;
   }
   return false;
+}
+
+inline bool LoginThrottle::remember(uint64_t fingerprint) {
+  const std::lock_guard lock(mutex_);
+  if (recent_logins_.contains(fingerprint)) return true;
+  const bool is_known = earlier_logins_.contains(fingerprint);
+  if (recent_logins_.size() >= kRememberedLogins)
+    earlier_logins_ = std::exchange(recent_logins_, {});
+  recent_logins_.insert(fingerprint);
+  return is_known;
 }
 
 inline void LoginThrottle::failed(uint64_t address, uint64_t now_ms) {

@@ -70,6 +70,17 @@ TEST(AclRights, APatternOfChannelsMustBeGivenLiterally) {
   EXPECT_FALSE(may("+@all &news:?", "PSUBSCRIBE news:*"));
 }
 
+TEST(AclRights, ARequestInAnyDatabaseNeedsAllDatabases) {
+  EXPECT_TRUE(may("+@all ~* &* db=0 alldbs", "GET k"));
+  EXPECT_FALSE(may("+@all ~* &* db=0", "GET k"));
+  EXPECT_TRUE(may("+@all ~* &* resetdbs", "INFO"));
+}
+
+TEST(AclUser, RepeatedRulesAreShownOnce) {
+  EXPECT_EQ(user_with("%R~a ~b %W~a &x &y &x +get +set -get +select|1 +select|1").rights_text(),
+            "~a ~b resetchannels &x &y -@all +set -get +select|1");
+}
+
 TEST(AclUser, OnlyACurrentPasswordOfAUserThatIsOnIsAccepted) {
   EXPECT_TRUE(user_with("on >one >two").accepts("one"));
   EXPECT_FALSE(user_with("on >one >two <one").accepts("one"));
@@ -121,6 +132,23 @@ TEST_F(AclFile, ABadLineRefusesTheFile) {
 TEST_F(AclFile, RequirepassClosesADefaultUserThatTheFileLeavesOpen) {
   config_.security.require_pass = "pw";
   EXPECT_FALSE(read("user ann on\n")->at("default")->is_open());
+}
+
+TEST_F(AclFile, AnUpgradeThatTakesTheChannelsOfADefaultLineIsNoEdit) {
+  config_.security.acl_file.clear();
+  config_.security.users = {{"default", "on", "nopass", "~*", "+@all"}};
+  EXPECT_FALSE(read_users(config_, command_catalog())->at("default")->allows_channel("a", false));
+  // As an earlier release left it: the line counted as the open default, so it noted no user.
+  std::ofstream(dir_.path() + "/user-changes")
+      << "1 default on #" << sha256_hex("pw") << " ~* &* +@all\n";
+  ConfigStore store(config_);
+  testing::ManualClock clock;
+  for (int start = 0; start < 2; ++start) {
+    AccessControl access(store, clock);
+    ASSERT_TRUE(access.open(command_catalog(), [](const std::string&) {}).ok());
+    EXPECT_FALSE(access.default_user()->is_open());
+    EXPECT_TRUE(access.default_user()->allows_channel("a", false));
+  }
 }
 
 TEST_F(AclFile, LoadDropsWhoIsNotInItAndSaveWritesWhereLoadReads) {

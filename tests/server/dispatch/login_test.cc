@@ -23,10 +23,14 @@ class LoginTest : public ::testing::Test {
     session.client().network = network;
     return session;
   }
+  /// The command with a wrong password that nobody has sent yet.
+  std::string guess(std::string_view command) {
+    return std::string(command) + " wrong" + std::to_string(++guesses_) + "\r\n";
+  }
   /// How many wrong ones are answered in a pipeline before it has to wait.
   int answered(Session& session, std::string_view attempt, int attempts) {
     std::string pipeline;
-    for (int i = 0; i < attempts; ++i) pipeline += attempt;
+    for (int i = 0; i < attempts; ++i) pipeline += guess(attempt);
     const std::vector<std::string> replies = split_replies(node_.exchange(session, pipeline));
     for (const std::string& reply : replies) EXPECT_EQ(reply, error(kWrongPass));
     return static_cast<int>(replies.size());
@@ -39,12 +43,13 @@ class LoginTest : public ::testing::Test {
   }
   void next_interval() { node_.clock.advance_ms(LoginThrottle::kIntervalMs); }
 
+  int guesses_ = 0;
   TestNode node_;
   Session& guesser_ = connect(1);
 };
 
 TEST_F(LoginTest, APipelineOfGuessesIsSlowedDown) {
-  EXPECT_EQ(answered(guesser_, "AUTH wrong\r\n", 100), kAtOnce);
+  EXPECT_EQ(answered(guesser_, "AUTH", 100), kAtOnce);
   EXPECT_EQ(ask_again(guesser_), "");
   next_interval();
   EXPECT_EQ(ask_again(guesser_), error(kWrongPass));
@@ -52,14 +57,14 @@ TEST_F(LoginTest, APipelineOfGuessesIsSlowedDown) {
 }
 
 TEST_F(LoginTest, HelloCountsAsWell) {
-  EXPECT_EQ(answered(guesser_, "HELLO 3 AUTH default wrong\r\n", 100), kAtOnce);
-  EXPECT_EQ(answered(connect(1), "AUTH default wrong\r\n", 1), 0);
+  EXPECT_EQ(answered(guesser_, "HELLO 3 AUTH default", 100), kAtOnce);
+  EXPECT_EQ(answered(connect(1), "AUTH default", 1), 0);
 }
 
 TEST_F(LoginTest, OthersAreNotHeldUp) {
   Session& member = connect(1);
   EXPECT_EQ(node_.exchange(member, "AUTH right\r\n"), kOk);
-  answered(guesser_, "AUTH wrong\r\n", 100);
+  answered(guesser_, "AUTH", 100);
   EXPECT_EQ(node_.exchange(member, "SET k 1\r\nAUTH right\r\n"),
             std::string(kOk) + std::string(kOk));
   EXPECT_EQ(node_.exchange(connect(2), "AUTH right\r\n"), kOk);
@@ -67,7 +72,7 @@ TEST_F(LoginTest, OthersAreNotHeldUp) {
 }
 
 TEST_F(LoginTest, ARightPasswordWaitsForItsAddressAndIsThenTakenAtOnce) {
-  answered(guesser_, "AUTH wrong\r\n", kAtOnce);
+  answered(guesser_, "AUTH", kAtOnce);
   Session& member = connect(1);
   Session& second = connect(1);
   EXPECT_EQ(node_.exchange(member, "AUTH right\r\nPING\r\n"), "");
@@ -77,11 +82,35 @@ TEST_F(LoginTest, ARightPasswordWaitsForItsAddressAndIsThenTakenAtOnce) {
   EXPECT_TRUE(ask_again(second).starts_with("*14\r\n"));
 }
 
+TEST_F(LoginTest, ClientsWithOneStalePasswordDelayNobody) {
+  for (int i = 0; i < 150; ++i)
+    EXPECT_EQ(node_.exchange(connect(1), "AUTH stale\r\n"), error(kWrongPass));
+  EXPECT_EQ(node_.exchange(connect(1), "AUTH right\r\n"), kOk);
+  EXPECT_EQ(answered(guesser_, "AUTH", 100), kAtOnce - 1);
+}
+
+TEST_F(LoginTest, APasswordThatWasOnceRightIsNoGuess) {
+  const auto login = [](int number) { return "AUTH former" + std::to_string(number) + "\r\n"; };
+  for (int i = 0; i < 150; ++i) {
+    ASSERT_TRUE(node_.config.set({{"requirepass", "former" + std::to_string(i)}}).ok());
+    EXPECT_EQ(node_.exchange(connect(1), login(i)), kOk);
+  }
+  ASSERT_TRUE(node_.config.set({{"requirepass", "right"}}).ok());
+  for (int i = 0; i < 150; ++i) EXPECT_EQ(node_.exchange(connect(1), login(i)), error(kWrongPass));
+  EXPECT_EQ(answered(guesser_, "AUTH", 100), kAtOnce);
+}
+
+TEST_F(LoginTest, AStalePasswordDoesNotShowItselfByGoingAhead) {
+  EXPECT_EQ(node_.exchange(connect(1), "AUTH stale\r\n"), error(kWrongPass));
+  answered(guesser_, "AUTH", 100);
+  EXPECT_EQ(node_.exchange(connect(1), "AUTH stale\r\n"), "");
+}
+
 TEST_F(LoginTest, ATransactionIsNoWayAround) {
   // It logged in before the password was changed.
   guesser_.client().authenticated = true;
   std::string guesses = "MULTI\r\n";
-  for (int i = 0; i < 100; ++i) guesses += "AUTH wrong\r\n";
+  for (int i = 0; i < 100; ++i) guesses += guess("AUTH");
   const std::string replies = node_.exchange(guesser_, guesses + "EXEC\r\n");
   const auto count = [&](std::string_view text) {
     int found = 0;

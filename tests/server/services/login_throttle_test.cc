@@ -100,6 +100,16 @@ TEST_F(LoginThrottleTest, HoweverManyAddressesFailMemoryIsBounded) {
   EXPECT_EQ(throttle_.size(), 1u);
 }
 
+TEST_F(LoginThrottleTest, OldFingerprintsAreForgottenUnlessTheyRecur) {
+  EXPECT_FALSE(throttle_.remember(0));
+  EXPECT_FALSE(throttle_.remember(1));
+  for (uint64_t other = 2; other < 3 * LoginThrottle::kRememberedLogins; ++other) {
+    EXPECT_FALSE(throttle_.remember(other));
+    EXPECT_TRUE(throttle_.remember(0));
+  }
+  EXPECT_FALSE(throttle_.remember(1));
+}
+
 TEST_F(LoginThrottleTest, AnAddressWhereSomebodyWaitsIsNotForgotten) {
   use_up();
   uint64_t ticket = 0;
