@@ -104,6 +104,14 @@ struct ContextAtomic : std::atomic<T> {
   T operator->() const { return this->load(); }
 };
 
+/// A form of CLUSTER SECRET (server/node/cluster_secret.h).
+struct SecretRequest {
+  enum class Action : uint8_t { kShow, kSet, kRotate, kFinish };
+  Action action = Action::kShow;
+  std::string_view secret = {};
+  bool is_forced = false;
+};
+
 struct ServerContext {
   ConfigStore& config;
   Keyspace& keyspace;
@@ -144,8 +152,8 @@ struct ServerContext {
   std::shared_ptr<TlsContexts> tls = std::make_shared<TlsContexts>();
   /// Reads the files of TLS again. On an error the old certificates stay in use.
   std::function<Status()> reload_certificates = {};
-  /// In a cluster: CLUSTER SECRET. Sets the secret if one is given, and returns it.
-  std::function<Result<std::string>(std::optional<std::string_view>)> cluster_secret = {};
+  /// In a cluster: CLUSTER SECRET. Returns the secret for kShow.
+  std::function<Result<std::string>(const SecretRequest&)> cluster_secret = {};
   /// Null unless the node is part of a cluster or of a replica set. A standalone node may get this and
   /// the next two later, in this order, while no request runs.
   ContextAtomic<Cluster*> cluster = nullptr;

@@ -3,17 +3,13 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <string>
 #include <utility>
 
 #include "server/cluster/holds_keys.h"
 #include "server/config/bind_host.h"
-#include "server/config/rewrite.h"
-#include "server/config/secrets.h"
 #include "server/config/seeds.h"
 #include "server/node/certificates.h"
-#include "server/services/access/selector.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/version.h"
 #include "storage/base/slot.h"
@@ -124,31 +120,13 @@ MembershipOptions membership_options(const Config& config) {
   return options;
 }
 
-std::string secret_path(const Config& config) { return config.storage.dir + "/cluster-secret"; }
-
-// Empty: there is none.
-Result<std::string> stored_secret(const Config& config) {
-  std::error_code error;
-  if (!std::filesystem::exists(secret_path(config), error) && !error) return std::string();
-  Result<std::string> secret = read_secret_file(secret_path(config));
-  if (secret.ok()) return secret;
-  return Status::io_error(fmt::format("{}: {}", secret_path(config), secret.status().message()));
-}
-
-Status store_secret(const Config& config, std::string_view secret) {
-  if (!secret.empty()) return replace_file(secret_path(config), secret);
-  std::error_code error;
-  std::filesystem::remove(secret_path(config), error);
-  return error ? Status::io_error(error.message()) : Status();
-}
-
-// Puts the key of the cluster into `bus`. The transport doesn't listen yet.
-Result<std::unique_ptr<AsioTransport>> make_transport(const Config& config, BusOptions* bus) {
-  const Result<std::string> secret =
-      config.cluster.secret.empty() ? stored_secret(config) : config.cluster.secret;
-  if (!secret.ok()) return secret.status();
-  bus->key = ClusterKey::derive(*secret);
-  return AsioTransport::make(*bus, bus_certificates(config));
+// The transport doesn't listen yet.
+Result<std::unique_ptr<AsioTransport>> make_transport(const Config& config, const NodeId& self,
+                                                      const ClusterSecret& secret) {
+  BusOptions bus;
+  bus.self = self;
+  secret.put_keys(&bus);
+  return AsioTransport::make(bus, bus_certificates(config));
 }
 
 CompareRate compare_rate(const Config& config) {
@@ -191,21 +169,22 @@ Result<std::unique_ptr<ClusterService>> ClusterService::open(const Config& confi
       ClusterNode::identity(parts.keyspace.engine(), service->random_);
   const Status fits = stored.ok() ? check_identity(config, stored->membership) : stored.status();
   if (!fits.ok()) return fits;
-  BusOptions bus;
-  bus.self = stored->membership.id;
-  Result<std::unique_ptr<AsioTransport>> transport = make_transport(config, &bus);
+  Result<std::unique_ptr<ClusterSecret>> secret = ClusterSecret::open(config);
+  if (!secret.ok()) return secret.status();
+  service->secret_ = std::move(*secret);
+  Result<std::unique_ptr<AsioTransport>> transport =
+      make_transport(config, stored->membership.id, *service->secret_);
   if (!transport.ok()) return transport.status();
   service->transport_ = std::move(*transport);
-  if (bus.key) service->login_ = std::make_unique<NodeLogin>(bus.key);
   service->identity_ = *stored;
   return service;
 }
 
 Status ClusterService::check_options(const Config& config) {
   SeededRandom random(system_seed());
-  BusOptions bus;
-  bus.self = NodeId::random(random);
-  return make_transport(config, &bus).status();
+  const Result<std::unique_ptr<ClusterSecret>> secret = ClusterSecret::open(config);
+  if (!secret.ok()) return secret.status();
+  return make_transport(config, NodeId::random(random), **secret).status();
 }
 
 Status ClusterService::check_databases(const Config& config, const Keyspace& keyspace) {
@@ -319,7 +298,8 @@ Status ClusterService::start(const Config& config, uint16_t client_port) {
   node_ = std::make_unique<ClusterNode>(
       ClusterNode::Parts{*transport_, parts_.keyspace, parts_.trees, *work_, parts_.clock, random_},
       options(config), identity_);
-  node_->set_node_login(std::move(login_));
+  node_->set_node_login(secret_->make_login());
+  secret_->log_open_steps();
   const Status started = node_->start();
   if (!started.ok()) return started;
   started_ = true;
@@ -334,25 +314,24 @@ Status ClusterService::start(const Config& config, uint16_t client_port) {
   return Status();
 }
 
-Result<std::string> ClusterService::secret(const Config& config,
-                                           std::optional<std::string_view> next) {
-  constexpr size_t kMostSecretBytes = 1024;
-  if (!config.cluster.secret.empty())
-    return Status::invalid_argument(
-        "the secret of this node is set by the option 'cluster-secret'");
-  if (!next) return stored_secret(config);
-  if (!is_one_word(*next) || next->size() > kMostSecretBytes)
-    return Status::invalid_argument("a secret has at most 1024 bytes, and no white space");
-  const ClusterKey key = ClusterKey::derive(*next);
-  return node_->call([&](Cluster& cluster) -> Result<std::string> {
-    if (cluster.membership().members().size() > 1)
-      return Status::invalid_argument("the secret can be set only on a node that knows no others");
-    if (const Status stored = store_secret(config, *next); !stored.ok())
-      return Status::io_error(fmt::format("{}: {}", secret_path(config), stored.message()));
-    transport_->set_key(key);
-    cluster.set_node_login(key ? std::make_shared<NodeLogin>(key) : nullptr);
-    return std::string(*next);
-  });
+Result<std::string> ClusterService::run(const SecretRequest& request) {
+  const ClusterSecret::Parts running{*node_, *transport_, parts_.clients};
+  Status done;
+  switch (request.action) {
+    case SecretRequest::Action::kShow:
+      return secret_->shown();
+    case SecretRequest::Action::kSet:
+      done = secret_->set(request.secret, running);
+      break;
+    case SecretRequest::Action::kRotate:
+      done = secret_->rotate(request.secret, running);
+      break;
+    case SecretRequest::Action::kFinish:
+      done = secret_->finish(request.secret, request.is_forced, running);
+      break;
+  }
+  if (!done.ok()) return done;
+  return std::string();
 }
 
 Status ClusterService::reload_certificates(const Config& config) {

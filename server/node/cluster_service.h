@@ -17,6 +17,7 @@
 #include "server/cluster/primary_watch.h"
 #include "server/config/config.h"
 #include "server/execution/context.h"
+#include "server/node/cluster_secret.h"
 #include "server/node/store_threads.h"
 #include "storage/base/random.h"
 #include "storage/engine/durability.h"
@@ -60,8 +61,8 @@ class ClusterService {
   /// kUnavailable, with the reason: the shard can't become strict now.
   Status check_strict() const;
 
-  /// CLUSTER SECRET, on a worker. kInvalidArgument if the secret is an option, or if `next` is given and the node knows others.
-  Result<std::string> secret(const Config& config, std::optional<std::string_view> next);
+  /// CLUSTER SECRET, on a worker. Errors as in ClusterSecret. Only kShow has a result.
+  Result<std::string> run(const SecretRequest& request);
   /// For new links of the bus.
   Status reload_certificates(const Config& config);
   /// As in ClusterNode. Before start(), nothing is sent.
@@ -85,10 +86,10 @@ class ClusterService {
   uint16_t client_port_ = 0;
   std::vector<std::string> listening_;  // ClusterNodeOptions
   bool started_ = false;
+  std::unique_ptr<ClusterSecret> secret_;
   // On the loop.
   PrimaryWatch primaries_;
   bool was_primary_ = false;
-  std::unique_ptr<const NodeLogin> login_;  // until the node has it
   std::unique_ptr<AsioTransport> transport_;
   std::unique_ptr<StoreThreads> work_;
   std::unique_ptr<ClusterNode> node_;

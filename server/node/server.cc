@@ -379,8 +379,8 @@ Status Server::start_cluster(const Config& config) {
   context_->cluster = &cluster_->cluster();
   context_->is_set = config.cluster.is_set();
   sites_->use_cluster(cluster_->cluster());
-  context_->cluster_secret = [this](std::optional<std::string_view> next) {
-    return cluster_->secret(*config_.current(), next);
+  context_->cluster_secret = [this](const SecretRequest& request) {
+    return cluster_->run(request);
   };
   hold_notifications(*context_);
   proxy_ = std::make_unique<ProxyPool>(*context_, [this](Descriptor socket) {

@@ -70,6 +70,8 @@ PYTHONDONTWRITEBYTECODE=1")
 endfunction()
 
 syntropy_e2e_test(acl)
+syntropy_e2e_test(acl_databases LABELS peers)
+syntropy_e2e_test(secret_change)
 syntropy_e2e_test(anomalies TIMEOUT 300)
 syntropy_e2e_test(archive_cost)
 syntropy_e2e_test(backup TIMEOUT 300)

@@ -87,13 +87,29 @@ void set_readonly_command(Call& call) {
   call.reply.ok();
 }
 
+// Nullopt: the arguments are of no known form.
+std::optional<SecretRequest> secret_request(const Call& call) {
+  using Action = SecretRequest::Action;
+  const auto is = [&](size_t at, std::string_view word) {
+    return equals_ignoring_case(call.args[at], word);
+  };
+  const std::string_view secret = call.args.back();
+  if (call.argc() == 2) return SecretRequest{Action::kShow};
+  if (call.argc() == 3) return SecretRequest{Action::kSet, secret};
+  if (call.argc() == 4 && is(2, "rotate")) return SecretRequest{Action::kRotate, secret};
+  if (call.argc() == 4 && is(2, "finish")) return SecretRequest{Action::kFinish, secret};
+  if (call.argc() == 5 && is(2, "finish") && is(3, "force"))
+    return SecretRequest{Action::kFinish, secret, /*is_forced=*/true};
+  return std::nullopt;
+}
+
 void cluster_secret_command(Call& call) {
-  if (call.argc() > 3) return reply_wrong_arity(call);
+  const std::optional<SecretRequest> request = secret_request(call);
+  if (!request) return reply_syntax_error(call);
   if (!call.server.cluster_secret) return call.reply.error(kClusterDisabled);
-  const Result<std::string> secret =
-      call.server.cluster_secret(call.argc() == 3 ? std::optional(call.args[2]) : std::nullopt);
+  const Result<std::string> secret = call.server.cluster_secret(*request);
   if (!secret.ok()) return call.reply.error(error_text(secret.status()));
-  if (call.argc() == 3) return call.reply.ok();
+  if (request->action != SecretRequest::Action::kShow) return call.reply.ok();
   call.reply.bulk(*secret);
 }
 
@@ -121,40 +137,52 @@ constexpr CommandSpec kClusterSubcommands[] = {
                  "start-slot end-slot [start-slot end-slot ...]"),
     varying(keyless_spec("bumpepoch", 2, kChange, in_cluster<cluster_bumpepoch_command>, "3.0.0",
                          "Gives this node a config epoch above all others.", "O(1)")),
-    keyless_spec("cancelmigration", 2, kChange, in_cluster<cluster_cancelslotmigrations_command>,
-                 "9.0.0", "As CANCELSLOTMIGRATIONS.", kPerMove),
-    keyless_spec("cancelslotmigrations", 2, kChange,
-                 in_cluster<cluster_cancelslotmigrations_command>, "9.0.0",
-                 "Cancels outgoing slot moves that have not transferred ownership yet.", kPerMove),
+    using_databases(DatabaseUse::kAll,
+                    keyless_spec("cancelmigration", 2, kChange,
+                                 in_cluster<cluster_cancelslotmigrations_command>, "9.0.0",
+                                 "As CANCELSLOTMIGRATIONS.", kPerMove)),
+    using_databases(
+        DatabaseUse::kAll,
+        keyless_spec("cancelslotmigrations", 2, kChange,
+                     in_cluster<cluster_cancelslotmigrations_command>, "9.0.0",
+                     "Cancels outgoing slot moves that have not transferred ownership yet.",
+                     kPerMove)),
     varying(keyless_spec("count-failure-reports", 3, kAdmin | kAsk,
                          in_cluster<cluster_count_failure_reports_command>, "3.0.0",
                          "Counts the nodes that suspect a node to be down.",
                          "O(N) where N is the number of failure reports", "node-id")),
-    keyless_spec("countkeysinslot", 3, kStale | kWorker | kAsksLoop,
-                 in_cluster<cluster_countkeysinslot_command>, "3.0.0",
-                 "Counts this node's keys in a slot.", "O(1)", "slot"),
+    using_databases(DatabaseUse::kSelected,
+                    keyless_spec("countkeysinslot", 3, kStale | kWorker | kAsksLoop,
+                                 in_cluster<cluster_countkeysinslot_command>, "3.0.0",
+                                 "Counts this node's keys in a slot.", "O(1)", "slot")),
     keyless_spec("delslots", -3, kChange, with_slots<cluster_delslots_command>, "3.0.0",
                  "Marks slots as unowned in this node's view.", kPerSlot, "slot [slot ...]"),
     keyless_spec("delslotsrange", -4, kChange, with_slots<cluster_delslotsrange_command>, "7.0.0",
                  "Marks slot ranges as unowned in this node's view.", kPerRange,
                  "start-slot end-slot [start-slot end-slot ...]"),
-    keyless_spec("dropsetaside", 3, kAdmin | kNoScript | kWrite | kWorker,
-                 with_peers<cluster_dropsetaside_command>, "7.0.0",
-                 "Drops an entry of writes that this shard has set aside.", "O(1)", "id"),
+    using_databases(
+        DatabaseUse::kAll,
+        keyless_spec("dropsetaside", 3, kAdmin | kNoScript | kWrite | kWorker,
+                     with_peers<cluster_dropsetaside_command>, "7.0.0",
+                     "Drops an entry of writes that this shard has set aside.", "O(1)", "id")),
     keyless_spec("failover", -2, kChange, in_cluster<cluster_failover_command>, "3.0.0",
                  "Promotes this replica to primary.", "O(1)", "[FORCE|TAKEOVER]"),
     keyless_spec("flushslots", 2, kChange, with_slots<cluster_flushslots_command>, "3.0.0",
                  "Makes this node give up all its slots.", "O(1)"),
     keyless_spec("forget", 3, kChange, in_cluster<cluster_forget_command>, "3.0.0",
                  "Removes a node from the cluster, in all nodes' views.", "O(1)", "node-id"),
-    varying(keyless_spec("getkeysinslot", 4, kStale | kWorker | kAsksLoop,
-                         in_cluster<cluster_getkeysinslot_command>, "3.0.0",
-                         "Lists this node's keys in a slot.",
-                         "O(log(N)) where N is the number of requested keys", "slot count")),
-    keyless_spec("getsetaside", 3, kAdmin | kNoScript | kStale | kWorker,
-                 with_peers<cluster_getsetaside_command>, "7.0.0",
-                 "Returns the transactions and rows of an entry that this shard has set aside.",
-                 "O(N) where N is the size of the entry", "id"),
+    varying(using_databases(
+        DatabaseUse::kSelected,
+        keyless_spec("getkeysinslot", 4, kStale | kWorker | kAsksLoop,
+                     in_cluster<cluster_getkeysinslot_command>, "3.0.0",
+                     "Lists this node's keys in a slot.",
+                     "O(log(N)) where N is the number of requested keys", "slot count"))),
+    using_databases(
+        DatabaseUse::kAll,
+        keyless_spec("getsetaside", 3, kAdmin | kNoScript | kStale | kWorker,
+                     with_peers<cluster_getsetaside_command>, "7.0.0",
+                     "Returns the transactions and rows of an entry that this shard has set aside.",
+                     "O(N) where N is the size of the entry", "id")),
     keyless_spec("getslotmigrations", 2, kAdmin | kAsk,
                  in_cluster<cluster_getslotmigrations_command>, "9.0.0",
                  "Lists slot moves to and from this node, newest first.", kPerMove),
@@ -168,16 +196,19 @@ constexpr CommandSpec kClusterSubcommands[] = {
                  "key-name"),
     varying(keyless_spec("links", 2, kStale | kNoRows, in_cluster<cluster_links_command>, "7.0.0",
                          "Lists the connections between this node and others.", kPerNode)),
-    keyless_spec("listsetaside", 2, kAdmin | kNoScript | kStale | kWorker,
-                 with_peers<cluster_listsetaside_command>, "7.0.0",
-                 "Lists the writes that this shard has set aside after failovers.",
-                 "O(N) where N is the size of all entries"),
+    using_databases(DatabaseUse::kAll,
+                    keyless_spec("listsetaside", 2, kAdmin | kNoScript | kStale | kWorker,
+                                 with_peers<cluster_listsetaside_command>, "7.0.0",
+                                 "Lists the writes that this shard has set aside after failovers.",
+                                 "O(N) where N is the size of all entries")),
     keyless_spec("meet", -4, kChange, in_cluster<cluster_meet_command>, "3.0.0",
                  "Introduces a node to this one, and so to its cluster.", "O(1)",
                  "ip port [cluster-bus-port]"),
-    keyless_spec("migrateslots", -7, kChange, with_slots<cluster_migrateslots_command>, "9.0.0",
-                 "Moves slots and their keys from this node to another primary.", kPerRange,
-                 "SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id"),
+    using_databases(
+        DatabaseUse::kAll,
+        keyless_spec("migrateslots", -7, kChange, with_slots<cluster_migrateslots_command>, "9.0.0",
+                     "Moves slots and their keys from this node to another primary.", kPerRange,
+                     "SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id")),
     keyless_spec("myid", 2, kAsk, in_cluster<cluster_myid_command>, "3.0.0",
                  "Returns this node's id.", "O(1)"),
     keyless_spec("myshardid", 2, kAsk, in_cluster<cluster_myshardid_command>, "7.2.0",
@@ -197,10 +228,9 @@ constexpr CommandSpec kClusterSubcommands[] = {
                  "[HARD|SOFT]"),
     keyless_spec("saveconfig", 2, kChange, in_cluster<cluster_saveconfig_command>, "3.0.0",
                  "Saves this node's cluster state.", "O(1)"),
-    keyless_spec(
-        "secret", -2, kChange, cluster_secret_command, "7.0.0",
-        "Returns the stored secret of the cluster, or sets it on a node that knows no others.",
-        "O(1)", "[secret]"),
+    keyless_spec("secret", -2, kChange, cluster_secret_command, "7.0.0",
+                 "Returns the stored secret of the cluster, sets it on a lone node, or changes it.",
+                 "O(1)", "[secret|ROTATE new-secret|FINISH [FORCE] kept-secret]"),
     keyless_spec("set-config-epoch", 3, kChange, in_cluster<cluster_set_config_epoch_command>,
                  "3.0.0", "Sets the config epoch of a node that knows no others.", "O(1)",
                  "config-epoch"),

@@ -63,6 +63,7 @@ struct ClientShared {
   std::string user = "default";
   std::string lib_name;
   std::string lib_version;
+  std::string node;  // the bytes of its id, if it is a node that has logged in by the secret
 
   std::string copy_user() {
     std::lock_guard lock(mutex);
@@ -90,6 +91,7 @@ struct Client {
 
   int protocol = 2;
   uint16_t db = 0;
+  uint16_t queued_db = 0;    // `db` after the commands that MULTI has queued, if there are any
   bool is_extra = false;     // let in although there were 'maxclients', to administer the node
   bool is_upstream = false;  // it stands for the redis-server that this node follows
   bool is_program = false;   // it is a program that embeds this node or another member
