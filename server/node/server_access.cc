@@ -5,6 +5,7 @@
 #include "server/execution/access_checks.h"
 #include "server/node/certificates.h"
 #include "server/node/server.h"
+#include "server/services/access/user_files.h"
 #include "storage/base/random.h"
 
 namespace syntropy {
@@ -13,6 +14,8 @@ Status Server::open_access() {
   const auto config = config_.current();
   context_->reload_certificates = [this] { return use_certificates(*config_.current()); };
   certificate_files_ = certificate_files_state(*config);
+  if (has_default_without_channels(config->security))
+    spdlog::warn("the line 'user default' allows no channels. For Pub/Sub, add '&*' to it");
   const Status opened = context_->access->open(
       command_catalog(), config->cluster.has_peers() ? user_broadcast() : nullptr);
   return opened.ok() ? use_certificates(*config) : opened;

@@ -99,6 +99,10 @@ Status AccessControl::restore() {
   changes_ = *stored;
   install(changes_);
   earlier->by_name.emplace(kDefaultUser, UserChanges::Change{0, User::open_default().text()});
+  // An upgrade is no edit, and must not undo a stored password.
+  if (std::string& noted = earlier->by_name[std::string(kDefaultUser)].rules;
+      !noted.empty() && noted == default_rules_as_once_read(*config_.current(), catalog_))
+    noted = rules_of(user_in(configured, kDefaultUser));
   Users edited;
   for (const auto& [name, change] : changes_.by_name) {
     const UserPtr user = user_in(configured, name);
