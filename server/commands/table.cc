@@ -333,7 +333,7 @@ Status rename_commands(std::span<const std::pair<std::string, std::string>> rena
 CommandCatalog command_catalog() {
   CommandCatalog catalog;
   for (size_t i = 0; i < command_count(); ++i)
-    catalog.commands.push_back({full_name(command_at(i)), command_at(i).categories});
+    catalog.add(full_name(command_at(i)), command_at(i).categories);
   catalog.is_absent = [](std::string_view name) { return !lacking(name).empty(); };
   return catalog;
 }

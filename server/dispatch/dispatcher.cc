@@ -179,6 +179,7 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
     case Action::kRun:
       return run_admitted(session, request, turn);
     case Action::kQueue:
+      note_queued(server_, client, *request.spec, request.args);
       client.transaction.add(request.spec, request.flags, request.args);
       ReplyWriter(&session.output(), client.protocol).simple_string("QUEUED");
       return Wait::kNone;

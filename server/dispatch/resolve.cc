@@ -115,7 +115,7 @@ Request resolve(const ServerContext& server, const Client& client,
   // Nothing else is done for a client that will be refused.
   if (!client.authenticated) return request;
   if (const User* const user = restricted_user(server, client)) {
-    request.denial = check_access(*user, *request.spec, args);
+    request.denial = check_access(*user, *request.spec, args, database_scope(server, client));
     if (request.denial) return request;
   }
 

@@ -119,6 +119,15 @@ enum class Prefetch : uint8_t {
   kBitAtOffset,  // the bit whose offset follows the key
 };
 
+/// The databases that a user must be allowed for a command (the rule `db=`).
+enum class DatabaseUse : uint8_t {
+  kByKind,     // the selected one if it takes keys or is in @keyspace, @read or @write; else none
+  kSelected,   // though it is of no such kind
+  kArguments,  // those that its arguments name, and not the selected one
+  kTarget,     // the selected one, and the one that the only argument behind the keys or DB names
+  kAll,
+};
+
 struct CommandSpec {
   std::string_view name;  // lower case; of a subcommand its own name only, such as "list"
   int arity;              // Redis' convention: counts the name; negative: at least
@@ -161,6 +170,8 @@ struct CommandSpec {
   /// `call` has the arguments of the first.
   void (*series_handler)(Call& call, Series& series) = nullptr;
 
+  DatabaseUse databases = DatabaseUse::kByKind;
+
   /// Filled in by the command table (server/commands/table.h).
   struct Derived {
     std::string_view full_name = {};
@@ -189,6 +200,11 @@ constexpr bool takes_keys(const CommandSpec& spec) {
 
 constexpr CommandSpec tipped(CommandSpec spec, std::string_view tips) {
   spec.tips = tips;
+  return spec;
+}
+
+constexpr CommandSpec using_databases(DatabaseUse use, CommandSpec spec) {
+  spec.databases = use;
   return spec;
 }
 

@@ -67,7 +67,8 @@ class LoneNode(DashboardCase):
             ann = log_in()
             node.text("ACL", *change.split())
             self.assertEqual(node.http("/metrics", **ann)[0], 401)
-        eventually(lambda: node.http("/metrics", authorization=basic("default", "x"))[0] == 429,
+        guesses = (basic("default", f"guess{number}") for number in range(1 << 30))
+        eventually(lambda: node.http("/metrics", authorization=next(guesses))[0] == 429,
                    "wrong passwords are slowed down")
         self.assertIn("name=dashboard", str(node.call("ACL", "LOG")))
 

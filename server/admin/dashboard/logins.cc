@@ -67,11 +67,13 @@ Result<UserPtr> Logins::check_password(const HttpRequest& request, const std::st
   Client client;
   client.address = request.peer.host + ":0";
   client.shared.name = "dashboard";
-  if (!syntropy::log_in(server_, client, name, password)) {
-    server_.logins->failed(request.peer.network, now_ms());
+  client.network = request.peer.network;
+  const LoginOutcome outcome = syntropy::log_in(server_, client, name, password);
+  // Repeats aren't throttled, so they would flood the log.
+  if (outcome == LoginOutcome::kWrongGuess)
     spdlog::warn("dashboard: wrong user or password from {}", request.peer.host);
+  if (outcome != LoginOutcome::kAccepted)
     return Status::invalid_argument("Wrong user or password.");
-  }
   if (client.user->needs_no_password() && !may_omit_password(request)) {
     return Status::invalid_argument(
         "This user has no password, so it can log in only at http://localhost. Give it one with "

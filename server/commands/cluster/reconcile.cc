@@ -254,6 +254,7 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
   CommandSpec spec =
       keyless_spec(name, arity, kFlags, handler, "7.0.0", summary, complexity, syntax);
   spec.is_light = is_light;
+  spec.databases = DatabaseUse::kAll;
   return spec;
 }
 

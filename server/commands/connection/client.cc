@@ -231,6 +231,12 @@ const CommandSpec kClientSpecs[] = {
 }  // namespace
 
 bool set_client_name(Call& call, std::string_view name) {
+  // Any client may name itself by HELLO, and each of its denied requests copies the name.
+  constexpr size_t kMaxNameBytes = 65536;
+  if (name.size() > kMaxNameBytes) {
+    call.reply.error("ERR Client names may have at most 65536 bytes.");
+    return false;
+  }
   if (!is_printable_word(name)) {
     call.reply.error("ERR Client names cannot contain spaces, newlines or special characters.");
     return false;

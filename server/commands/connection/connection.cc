@@ -39,9 +39,9 @@ bool authenticate(Call& call, std::string_view user, std::string_view password) 
     call.reply.error(kTooManyLogins);
     return false;
   }
-  call.client.login_failed = !log_in(call.server, call.client, user, password);
+  call.client.login_failed =
+      log_in(call.server, call.client, user, password) != LoginOutcome::kAccepted;
   if (call.client.login_failed) {
-    logins.failed(call.client.network, now_ms);
     call.reply.error(kWrongPass);
     return false;
   }
@@ -242,7 +242,8 @@ const CommandSpec kConnectionSpecs[] = {
      .since = "1.0.0",
      .summary = "Chooses the database of the connection.",
      .complexity = "O(1)",
-     .syntax = "index"},
+     .syntax = "index",
+     .databases = DatabaseUse::kArguments},
 };
 
 }  // namespace

@@ -162,7 +162,8 @@ constexpr CommandSpec backup_step(std::string_view name, int arity, uint32_t fla
                                   std::string_view syntax = "",
                                   std::string_view complexity = "O(1)") {
   flags |= kAdmin | kNoScript | kNoMulti | kNoRows | kSkipMonitor | kSkipSlowlog;
-  return keyless_spec(name, arity, flags, handler, "7.0.0", summary, complexity, syntax);
+  return using_databases(DatabaseUse::kAll, keyless_spec(name, arity, flags, handler, "7.0.0",
+                                                         summary, complexity, syntax));
 }
 
 constexpr CommandSpec kBackupSteps[] = {

@@ -38,7 +38,8 @@ CommandSpec debug_spec() {
           .summary = "Commands for testing the server.",
           .complexity = "Depends on subcommand.",
           .syntax = "subcommand [argument ...]",
-          .may_use_key = is_debug_argument};
+          .may_use_key = is_debug_argument,
+          .databases = DatabaseUse::kAll};
 }
 
 CommandSpec monitor_spec() {
@@ -48,7 +49,8 @@ CommandSpec monitor_spec() {
           .handler = monitor_command,
           .since = "1.0.0",
           .summary = "Shows every command that the server executes from now on.",
-          .complexity = "O(1) for each command executed"};
+          .complexity = "O(1) for each command executed",
+          .databases = DatabaseUse::kAll};
 }
 
 }  // namespace

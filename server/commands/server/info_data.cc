@@ -156,6 +156,7 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("acl_access_denied_cmd", denials.total(Denial::Reason::kCommand));
   out.field("acl_access_denied_key", denials.total(Denial::Reason::kKey));
   out.field("acl_access_denied_channel", denials.total(Denial::Reason::kChannel));
+  out.field("acl_access_denied_db", denials.total(Denial::Reason::kDatabase));
   out.field("total_disk_fetches", totals[kFetches]);
   out.field("total_script_retries", totals[kScriptRetries]);
   out.field("total_long_scripts", totals[kLongScripts]);

@@ -174,7 +174,7 @@ TEST_F(StrangersTest, WhoGuessesDoesNotKeepARightPasswordOut) {
   const PoolPeer guesser = connect_stranger();
   const PoolPeer member = connect_stranger();
   std::string guesses;
-  for (int i = 0; i < 100; ++i) guesses += "AUTH wrong\r\n";
+  for (int i = 0; i < 100; ++i) guesses += "AUTH wrong" + std::to_string(i) + "\r\n";
   ASSERT_TRUE(guesser.peer->send(guesses));
   for (uint64_t i = 0; i < LoginThrottle::kAtOnce; ++i) guesser.peer->read_line();
   ASSERT_TRUE(member.peer->send("AUTH pw"));
