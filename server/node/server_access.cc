@@ -7,6 +7,7 @@
 #include "server/execution/access_checks.h"
 #include "server/node/certificates.h"
 #include "server/node/server.h"
+#include "server/services/access/user_files.h"
 #include "server/services/settings/settings_keeper.h"
 
 namespace syntropy {
@@ -15,6 +16,8 @@ Status Server::open_access() {
   const auto config = config_.current();
   context_->reload_certificates = [this] { return use_certificates(*config_.current()); };
   certificate_files_ = certificate_files_state(*config);
+  if (has_default_without_channels(config->security))
+    spdlog::warn("the line 'user default' allows no channels. For Pub/Sub, add '&*' to it");
   Status opened = context_->access->open(command_catalog());
   if (!opened.ok()) return opened;
   context_->settings->table().set_listener([this] {

@@ -11,8 +11,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (const auto& table : {SettingTable::parse_user_lines(input), SettingTable::decode(input)}) {
     if (table.ok()) assert(*SettingTable::decode(table->encode()) == *table);
   }
-  const CommandCatalog catalog{
-      {{"get", "@read"}, {"set", "@write"}, {"config", "@slow"}, {"config|get", "@admin"}}};
+  CommandCatalog catalog;
+  catalog.add("get", "@read");
+  catalog.add("set", "@write");
+  catalog.add("config", "@slow");
+  catalog.add("config|get", "@admin");
   User user("ann");
   std::istringstream lines(input);
   for (std::string rule; std::getline(lines, rule);) {
@@ -25,7 +28,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   AccessRequest request;
   request.first_argument = "x";
   request.keys = {{"a", kReadsKey}};
-  for (; request.command < catalog.commands.size(); ++request.command)
+  request.databases = {{1, "1"}};
+  for (; request.command < catalog.names.size(); ++request.command)
     assert(user.check(request) == again->check(request));
   return 0;
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cassert>
 
+#include "server/services/access/user_files.h"
 #include "server/services/clients/client.h"
 #include "storage/base/clock.h"
 
@@ -50,8 +51,13 @@ Status SettingsKeeper::open(Await await) {
   if (!stored.ok()) return stored.status();
   is_set_ = config->cluster.is_set();
   table_.note_stored(table_.merge(stored->table));
-  table_.merge(edited_settings(settings_in_force(stored->table, is_set_), stored->file_digests,
-                               files_, opened_ms_));
+  SettingValues last_digests = stored->file_digests;
+  // An older version read more into that line. The upgrade is no edit, and must not undo a password.
+  const std::string default_key = user_key(kDefaultUser);
+  if (last_digests[default_key] == sha256_hex(default_rules_as_once_read(*config, access_.catalog())))
+    last_digests[default_key] = file_digests_[default_key];
+  table_.merge(
+      edited_settings(settings_in_force(stored->table, is_set_), last_digests, files_, opened_ms_));
   are_digests_stored_ = file_digests_ == stored->file_digests;
   has_table_ = true;
   apply();

@@ -355,6 +355,18 @@ TEST_F(SharedSettingsTest, TheFilesOfAnOlderVersionStillCount) {
   EXPECT_TRUE(accepts(1, "bob", ""));
 }
 
+TEST_F(SharedSettingsTest, AnUpgradeThatTakesTheChannelsOfADefaultLineIsNoEdit) {
+  use_a_cluster();
+  files(0).security.users = {{"default", "on", "nopass", "~*", "+@all"}};
+  // The older version took the line for the open default, so it noted no user.
+  std::ofstream(nodes_[0].dir / "user-changes")
+      << "5 default on #" << sha256_hex("pw") << " ~* &* +@all\n";
+  for (int starts = 0; starts < 2; ++starts) {
+    start(0);
+    EXPECT_FALSE(accepts(0, "default", "wrong"));
+  }
+}
+
 TEST_F(SharedSettingsTest, AnOlderPrimaryGetsChangesOfUsersAndHoldsNobodyUp) {
   start(1);
   tick(1);
