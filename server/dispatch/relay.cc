@@ -1,7 +1,6 @@
 #include "server/dispatch/relay.h"
 
 #include <algorithm>
-#include <array>
 #include <cassert>
 
 #include "server/cluster/primary_watch.h"
@@ -15,21 +14,8 @@ namespace {
 // A replaced primary passes its guests on. Two members that each take the other for the primary don't.
 constexpr uint64_t kMaxHops = 2;
 
-enum class Venue : uint8_t { kMember, kEither, kPrimary };
-
-constexpr auto kMemberCommands = std::to_array<std::string_view>(
-    {"backup",         "bgrewriteaof", "bgsave",     "client|capa", "client|node-login",
-     "client|routing", "cluster",      "config",     "debug",       "failover",
-     "info",           "lastsave",     "latency",    "memory",      "psync",
-     "readonly",       "readwrite",    "reconcile",  "replconf",    "replicaof",
-     "role",           "save",         "sentinel",   "shutdown",    "slaveof",
-     "slowlog",        "sync",         "commandlog", "hotkeys"});
-// These change nothing outside of their connection.
-constexpr auto kDatalessCommands = std::to_array<std::string_view>(
-    {"auth", "client|getname", "client|setinfo", "client|setname", "command", "echo", "hello",
-     "ping", "quit", "reset", "select", "time"});
-constexpr auto kTransactionCommands =
-    std::to_array<std::string_view>({"discard", "exec", "multi", "unwatch", "watch"});
+using Target = CommandPlacement::Target;
+using Effect = CommandPlacement::Effect;
 
 // The request's subcommand, or else the command itself.
 const CommandSpec& spec_of(const CommandSpec& command, std::span<const std::string_view> args) {
@@ -39,22 +25,17 @@ const CommandSpec& spec_of(const CommandSpec& command, std::span<const std::stri
   return found != nullptr ? *found : command;
 }
 
-bool is_among(std::span<const std::string_view> names, const CommandSpec& command,
-              const CommandSpec& spec) {
-  return std::ranges::any_of(names, [&](std::string_view name) {
-    return name == full_name(command) || name == full_name(spec);
-  });
-}
-
-// Job queues publish their events in the transaction that stores them. As with a script, the log
-// says whether that has happened.
 bool is_repeatable(const CommandSpec& command, std::span<const std::string_view> args,
                    bool follows_queued_write) {
-  const std::string_view name = full_name(command);
-  if (name == "publish" || name == "spublish") return follows_queued_write;
-  return (command.flags & (kReadOnly | kWrite | kRunsScript)) != 0 ||
-         std::ranges::count(kTransactionCommands, name) != 0 ||
-         is_among(kDatalessCommands, command, spec_of(command, args));
+  switch (std::max(command.placement.repeat, spec_of(command, args).placement.repeat)) {
+    case CommandPlacement::Repeat::kIfAboutRows:
+      return (command.flags & (kReadOnly | kWrite | kRunsScript)) != 0;
+    case CommandPlacement::Repeat::kBehindWrite:
+      return follows_queued_write;
+    case CommandPlacement::Repeat::kAlways:
+      break;
+  }
+  return true;
 }
 
 // Applications set this option, and expect it where their keys are.
@@ -64,29 +45,29 @@ bool is_about_notifications(const CommandSpec& spec, std::span<const std::string
          equals_ignoring_case(args[2], "notify-keyspace-events");
 }
 
-Venue venue_of(const CommandSpec& command, std::span<const std::string_view> args) {
+Target target_of(const CommandSpec& command, std::span<const std::string_view> args) {
   const CommandSpec& spec = spec_of(command, args);
-  if (takes_keys(spec) || is_about_notifications(spec, args)) return Venue::kPrimary;
-  if (is_among(kMemberCommands, command, spec)) return Venue::kMember;
-  return is_among(kDatalessCommands, command, spec) ? Venue::kEither : Venue::kPrimary;
+  if (takes_keys(spec) || is_about_notifications(spec, args)) return Target::kPrimary;
+  return spec.placement.target != Target::kPrimary ? spec.placement.target
+                                                   : command.placement.target;
 }
 
-Venue venue_for(const Client& client, const CommandSpec* command,
-                std::span<const std::string_view> args, bool may_read_here) {
+Target target_for(const Client& client, const CommandSpec* command,
+                  std::span<const std::string_view> args, bool may_read_here) {
   // Such a request is refused anywhere.
   if (command == nullptr || (!client.authenticated && (command->flags & kNoAuth) == 0))
-    return Venue::kMember;
+    return Target::kMember;
   if (client.shared.takes_redirects &&
       ((command->flags & kPubSub) == 0 || client.transaction.is_queueing())) {
     const bool is_of_connection =
         command->group == "connection" && !client.transaction.is_queueing();
-    if (!is_of_connection) return Venue::kMember;
+    if (!is_of_connection) return Target::kMember;
   }
   // This node has stopped being the primary since MULTI.
-  if (client.transaction.is_queueing()) return Venue::kPrimary;
+  if (client.transaction.is_queueing()) return Target::kPrimary;
   if (may_read_here && client.shared.readonly && (command->flags & kReadOnly) != 0)
-    return Venue::kMember;
-  return venue_of(*command, args);
+    return Target::kMember;
+  return target_of(*command, args);
 }
 
 }  // namespace
@@ -106,8 +87,8 @@ Relay::Route Relay::route(Client& client, std::span<const std::string_view> args
     (void)lose_guest();
   }
   const CommandSpec* const command = find_command(args[0]);
-  const std::string_view name = command != nullptr ? full_name(*command) : "";
-  if (name == "subscribe" && std::ranges::count(args, kSwitchMaster) != 0 &&
+  const Effect effect = command != nullptr ? command->placement.effect : Effect::kNone;
+  if (effect == Effect::kSubscribesToChannels && std::ranges::count(args, kSwitchMaster) != 0 &&
       hold() == Hold::kNone) {
     if (is_busy()) return Route::kAfterReplies;
     hears_sentinel_ = true;
@@ -117,17 +98,19 @@ Relay::Route Relay::route(Client& client, std::span<const std::string_view> args
     return Route::kHere;
   if (link_ == 0 && routing.leads_set()) return Route::kHere;
   if (link_ == 0 && is_stranded(client, routing)) return Route::kStranded;
-  switch (venue_for(client, command, args, routing.has_copy && hold() == Hold::kNone)) {
-    case Venue::kMember:
+  switch (target_for(client, command, args, routing.has_copy && hold() == Hold::kNone)) {
+    case Target::kMember:
       if (is_busy()) return Route::kAfterReplies;
       if (hold() != Hold::kCaptive) return Route::kHere;
       break;
-    case Venue::kEither:
-      // A health check must not depend on the primary.
-      if (link_ == 0 && (routing.relay_link == 0 || name == "ping")) return Route::kHere;
-      if (name == "reset") client.shared.readonly = false;
+    case Target::kHealthCheck:
+      if (link_ == 0) return Route::kHere;
       break;
-    case Venue::kPrimary:
+    case Target::kEither:
+      if (link_ == 0 && routing.relay_link == 0) return Route::kHere;
+      if (effect == Effect::kResets) client.shared.readonly = false;
+      break;
+    case Target::kPrimary:
       break;
   }
   return pass_on(client, command, args, bytes, routing);
@@ -150,11 +133,11 @@ Relay::Route Relay::pass_on(Client& client, const CommandSpec* command,
 }
 
 void Relay::follow_transaction(const CommandSpec& command) {
-  const std::string_view name = full_name(command);
-  if (name == "exec" || name == "discard" || name == "reset") {
+  const Effect effect = command.placement.effect;
+  if (effect == Effect::kEndsTransaction || effect == Effect::kResets) {
     queued_ = Queued::kNoTransaction;
   } else if (queued_ == Queued::kNoTransaction) {
-    if (name == "multi") queued_ = Queued::kNoWrite;
+    if (effect == Effect::kBeginsTransaction) queued_ = Queued::kNoWrite;
   } else if ((command.flags & kWrite) != 0) {
     queued_ = Queued::kWrite;
   }

@@ -119,6 +119,51 @@ enum class Prefetch : uint8_t {
   kBitAtOffset,  // the bit whose offset follows the key
 };
 
+/// Where a command runs in a replica set, for a client of a member that isn't the primary
+/// (server/dispatch/relay.h). A subcommand without keys has its container's target and repeat, unless it
+/// has its own.
+struct CommandPlacement {
+  enum class Target : uint8_t {
+    kPrimary,
+    kMember,  // it is about the node that the client has reached
+    kEither,  // it changes only its connection: at the primary if that is in reach, or else at the member
+    kHealthCheck,  // at the member, unless the client has passed other requests to the present primary
+  };
+  /// Whether it may run again at the next primary, if the log shows no write of it.
+  enum class Repeat : uint8_t {
+    kIfAboutRows,  // only with kReadOnly, kWrite or kRunsScript
+    kBehindWrite,  // only behind a write of its transaction, which shows whether the command has run
+    kAlways,
+  };
+  /// What the member has to follow of the state of the connection.
+  enum class Effect : uint8_t {
+    kNone,
+    kBeginsTransaction,
+    kEndsTransaction,
+    kResets,
+    kSubscribesToChannels,  // which are its arguments
+    kSubscribesOtherwise,
+    kUnsubscribes,
+  };
+
+  Target target = Target::kPrimary;
+  Repeat repeat = Repeat::kIfAboutRows;
+  Effect effect = Effect::kNone;
+};
+
+inline constexpr CommandPlacement kRunsAtMember{CommandPlacement::Target::kMember};
+inline constexpr CommandPlacement kDescribesMember{CommandPlacement::Target::kMember,
+                                                   CommandPlacement::Repeat::kAlways};
+inline constexpr CommandPlacement kRunsAtEither{CommandPlacement::Target::kEither,
+                                                CommandPlacement::Repeat::kAlways};
+inline constexpr CommandPlacement kRepeatable{.repeat = CommandPlacement::Repeat::kAlways};
+
+constexpr CommandPlacement with_effect(CommandPlacement placement,
+                                       CommandPlacement::Effect effect) {
+  placement.effect = effect;
+  return placement;
+}
+
 struct CommandSpec {
   std::string_view name;  // lower case; of a subcommand its own name only, such as "list"
   int arity;              // Redis' convention: counts the name; negative: at least
@@ -126,6 +171,7 @@ struct CommandSpec {
   KeySpec keys = {};
   CommandHandler handler = nullptr;  // null for a container of subcommands
   Prefetch prefetch = Prefetch::kKey;
+  CommandPlacement placement = {};
 
   // Documentation, for COMMAND DOCS. `syntax` lists the arguments in Redis' notation, such as
   // "key value [NX|XX] [GET] [EX seconds|PX milliseconds|KEEPTTL]"; COMMAND DOCS parses it.
@@ -189,6 +235,11 @@ constexpr bool takes_keys(const CommandSpec& spec) {
 
 constexpr CommandSpec tipped(CommandSpec spec, std::string_view tips) {
   spec.tips = tips;
+  return spec;
+}
+
+constexpr CommandSpec placed(CommandPlacement placement, CommandSpec spec) {
+  spec.placement = placement;
   return spec;
 }
 

@@ -286,7 +286,7 @@ constexpr CommandSpec kReconcileSubcommands[] = {
 constexpr CommandSpec kReconcileSpecs[] = {
     container_spec("reconcile", "7.0.0",
                    "Finds and repairs the rows that differ between two nodes.",
-                   kReconcileSubcommands),
+                   kReconcileSubcommands, kRunsAtMember),
 };
 
 }  // namespace

@@ -239,8 +239,9 @@ constexpr CommandSpec kSentinelSubcommands[] = {
                "master-name"),
 };
 
-constexpr CommandSpec kSentinelSpecs[] = {container_spec(
-    "sentinel", "2.8.4", "Finds primaries for clients of Redis Sentinel.", kSentinelSubcommands)};
+constexpr CommandSpec kSentinelSpecs[] = {
+    container_spec("sentinel", "2.8.4", "Finds primaries for clients of Redis Sentinel.",
+                   kSentinelSubcommands, kDescribesMember)};
 
 }  // namespace
 

@@ -31,10 +31,11 @@ constexpr CommandSpec help_spec(std::string_view since) {
 
 constexpr CommandSpec container_spec(std::string_view name, std::string_view since,
                                      std::string_view summary,
-                                     std::span<const CommandSpec> subcommands) {
+                                     std::span<const CommandSpec> subcommands,
+                                     CommandPlacement placement = {}) {
   CommandSpec spec = keyless_spec(name, -2, 0, nullptr, since, summary, "Depends on subcommand.");
   spec.subcommands = subcommands;
-  return spec;
+  return placed(placement, spec);
 }
 
 }  // namespace syntropy

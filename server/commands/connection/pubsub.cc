@@ -155,11 +155,14 @@ constexpr CommandSpec kPubSubSubcommands[] = {
                "[shardchannel [shardchannel ...]]"),
 };
 
+using Effect = CommandPlacement::Effect;
+
 constexpr CommandSpec listen(std::string_view name, int arity, CommandHandler handler,
                              std::string_view since, std::string_view summary,
-                             std::string_view complexity, std::string_view syntax) {
+                             std::string_view complexity, std::string_view syntax, Effect effect) {
   CommandSpec spec = subcommand(name, arity, handler, since, summary, complexity, syntax);
   spec.flags |= kNoScript;
+  spec.placement.effect = effect;
   return spec;
 }
 
@@ -168,6 +171,8 @@ constexpr CommandSpec publish(std::string_view name, CommandHandler handler, std
                               std::string_view syntax) {
   CommandSpec spec = subcommand(name, 3, handler, since, summary, complexity, syntax);
   spec.flags |= kFast | kCountsAsWrite;
+  // Job queues publish their events in the transaction that stores them.
+  spec.placement.repeat = CommandPlacement::Repeat::kBehindWrite;
   return spec;
 }
 
@@ -179,14 +184,15 @@ constexpr CommandSpec of_slot(CommandSpec spec, int last) {
 constexpr CommandSpec kPubsubSpecs[] = {
     listen("psubscribe", -2, subscribe_command<Listening::kPattern>, "2.0.0",
            "Subscribes to all channels whose names match patterns.",
-           "O(N) where N is the number of patterns", "pattern [pattern ...]"),
+           "O(N) where N is the number of patterns", "pattern [pattern ...]",
+           Effect::kSubscribesOtherwise),
     publish("publish", publish_command<false>, "2.0.0",
             "Sends a message to the subscribers of a channel.",
             "O(N+M) where N is the number of listeners and M that of patterns", "channel message"),
     container_spec("pubsub", "2.8.0", "Inspects channels and subscriptions.", kPubSubSubcommands),
     listen("punsubscribe", -1, unsubscribe_command<Listening::kPattern>, "2.0.0",
            "Unsubscribes from some or all patterns.", "O(N) where N is the number of patterns",
-           "[pattern [pattern ...]]"),
+           "[pattern [pattern ...]]", Effect::kUnsubscribes),
     of_slot(publish("spublish", publish_command<true>, "7.0.0",
                     "Sends a message to the subscribers of a shard channel.",
                     "O(N) where N is the number of listeners", "shardchannel message"),
@@ -194,19 +200,21 @@ constexpr CommandSpec kPubsubSpecs[] = {
     of_slot(
         listen("ssubscribe", -2, subscribe_command<Listening::kShardChannel>, "7.0.0",
                "Subscribes to shard channels, which belong to slots.",
-               "O(N) where N is the number of shard channels", "shardchannel [shardchannel ...]"),
+               "O(N) where N is the number of shard channels", "shardchannel [shardchannel ...]",
+               Effect::kSubscribesOtherwise),
         -1),
     listen("subscribe", -2, subscribe_command<Listening::kChannel>, "2.0.0",
            "Subscribes to channels.", "O(N) where N is the number of channels",
-           "channel [channel ...]"),
+           "channel [channel ...]", Effect::kSubscribesToChannels),
     of_slot(
         listen("sunsubscribe", -1, unsubscribe_command<Listening::kShardChannel>, "7.0.0",
                "Unsubscribes from some or all shard channels.",
-               "O(N) where N is the number of shard channels", "[shardchannel [shardchannel ...]]"),
+               "O(N) where N is the number of shard channels", "[shardchannel [shardchannel ...]]",
+               Effect::kUnsubscribes),
         -1),
     listen("unsubscribe", -1, unsubscribe_command<Listening::kChannel>, "2.0.0",
            "Unsubscribes from some or all channels.", "O(N) where N is the number of channels",
-           "[channel [channel ...]]"),
+           "[channel [channel ...]]", Effect::kUnsubscribes),
 };
 
 }  // namespace

@@ -189,7 +189,7 @@ constexpr CommandSpec kBackupSteps[] = {
 
 constexpr CommandSpec kBackupSpecs[] = {
     container_spec("backup", "7.0.0", "Sends rows and their changes to the backup tool.",
-                   kBackupSteps),
+                   kBackupSteps, kRunsAtMember),
 };
 
 }  // namespace

@@ -208,6 +208,7 @@ const CommandSpec kCommandSpecs[] = {
      .arity = -1,
      .flags = kFlags,
      .handler = container_command,
+     .placement = kRunsAtEither,
      .since = "2.8.13",
      .summary = "Describes all commands for clients.",
      .complexity = kPerCommand,

@@ -85,6 +85,7 @@ const CommandSpec kConfigSubcommands[] = {
      .arity = -3,
      .flags = kAdminFlags,
      .handler = config_get_command,
+     .placement = kDescribesMember,
      .since = "2.0.0",
      .summary = "Returns the options whose names match the patterns, and their values.",
      .complexity = "O(N) when N is the number of configuration parameters provided",
@@ -119,7 +120,7 @@ const CommandSpec kConfigSubcommands[] = {
 };
 
 const CommandSpec kConfigSpecs[] = {
-    container_spec("config", "2.0.0", "Configuration commands.", kConfigSubcommands),
+    container_spec("config", "2.0.0", "Configuration commands.", kConfigSubcommands, kRunsAtMember),
 };
 
 }  // namespace

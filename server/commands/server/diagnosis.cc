@@ -34,6 +34,7 @@ CommandSpec debug_spec() {
           .arity = -2,
           .flags = kAdminFlags,
           .handler = debug_command,
+          .placement = kRunsAtMember,
           .since = "1.0.0",
           .summary = "Commands for testing the server.",
           .complexity = "Depends on subcommand.",

@@ -198,7 +198,8 @@ constexpr CommandSpec kHotkeysSubcommands[] = {
 }  // namespace
 
 CommandSpec hotkeys_spec() {
-  return container_spec("hotkeys", "8.6.0", "Finds the keys that cost most.", kHotkeysSubcommands);
+  return container_spec("hotkeys", "8.6.0", "Finds the keys that cost most.", kHotkeysSubcommands,
+                        kRunsAtMember);
 }
 
 }  // namespace syntropy

@@ -93,6 +93,7 @@ CommandSpec info_spec() {
           .arity = -1,
           .flags = kLoading | kStale | kNoRows,
           .handler = info_command,
+          .placement = kDescribesMember,
           .since = "1.0.0",
           .summary = "Returns server information and statistics, by section.",
           .complexity = "O(1)",

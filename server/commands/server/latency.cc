@@ -151,7 +151,8 @@ const CommandSpec kLatencySubcommands[] = {
 }  // namespace
 
 CommandSpec latency_spec() {
-  return container_spec("latency", "2.8.13", "Latency monitoring commands.", kLatencySubcommands);
+  return container_spec("latency", "2.8.13", "Latency monitoring commands.", kLatencySubcommands,
+                        kDescribesMember);
 }
 
 }  // namespace syntropy

@@ -222,7 +222,8 @@ const CommandSpec kMemorySubcommands[] = {
 }  // namespace
 
 CommandSpec memory_spec() {
-  return container_spec("memory", "4.0.0", "Memory commands.", kMemorySubcommands);
+  return container_spec("memory", "4.0.0", "Memory commands.", kMemorySubcommands,
+                        kDescribesMember);
 }
 
 }  // namespace syntropy

@@ -128,11 +128,12 @@ const CommandSpec kCommandlogSubcommands[] = {
 
 CommandSpec commandlog_spec() {
   return container_spec("commandlog", "8.1.0", "Logs of slow commands, large requests and replies.",
-                        kCommandlogSubcommands);
+                        kCommandlogSubcommands, kDescribesMember);
 }
 
 CommandSpec slowlog_spec() {
-  return container_spec("slowlog", "2.2.12", "Slow log commands.", kSlowlogSubcommands);
+  return container_spec("slowlog", "2.2.12", "Slow log commands.", kSlowlogSubcommands,
+                        kDescribesMember);
 }
 
 }  // namespace syntropy

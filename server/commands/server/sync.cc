@@ -308,16 +308,20 @@ void replconf_command(Call& call) {
 constexpr uint32_t kDumpFlags = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti | kNoRows;
 
 constexpr CommandSpec kSyncSpecs[] = {
-    keyless_spec("psync", -3, kDumpFlags | kWorker, psync_command, "2.8.0",
-                 "Sends a replica what it has missed, or a dump, and then all writes.",
-                 "O(N) where N is the number of keys", "replicationid offset"),
-    keyless_spec("replconf", -1, kAdmin | kNoScript | kLoading | kStale | kAllowBusy | kNoRows,
-                 replconf_command, "3.0.0",
-                 "Sets replication options, or reports a replica's offset.", "O(1)",
-                 "[option value [option value ...]]"),
-    keyless_spec("sync", 1, kDumpFlags | kWorker, sync_command, "1.0.0",
-                 "Sends a dump of all keys, and to a replica all later writes.",
-                 "O(N) where N is the number of keys", ""),
+    placed(kRunsAtMember,
+           keyless_spec("psync", -3, kDumpFlags | kWorker, psync_command, "2.8.0",
+                        "Sends a replica what it has missed, or a dump, and then all writes.",
+                        "O(N) where N is the number of keys", "replicationid offset")),
+    placed(
+        kRunsAtMember,
+        keyless_spec("replconf", -1, kAdmin | kNoScript | kLoading | kStale | kAllowBusy | kNoRows,
+                     replconf_command, "3.0.0",
+                     "Sets replication options, or reports a replica's offset.", "O(1)",
+                     "[option value [option value ...]]")),
+    placed(kRunsAtMember,
+           keyless_spec("sync", 1, kDumpFlags | kWorker, sync_command, "1.0.0",
+                        "Sends a dump of all keys, and to a replica all later writes.",
+                        "O(N) where N is the number of keys", "")),
 };
 
 }  // namespace
