@@ -309,6 +309,7 @@ struct ClusterConfig {
 
   std::string replica_set;  // its name; empty = none
   bool is_witness = false;
+  int set_port = 0;  // on which a replica set is one primary; 0 = none
   std::string seeds;  // as server/config/seeds.h reads them
   int shards = 0;     // 0 = the cluster is made by hand
   int replicas = 2;   // of each primary

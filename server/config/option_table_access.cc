@@ -75,10 +75,10 @@ void add_access_options(TableBuilder& table) {
             "Use TLS on every TCP connection. Closes 'port', and implies tls-cluster and "
             "tls-replication.",
             bool_option(SYNTROPY_FIELD(bool, tls.only)));
-  table.add(
-      "tls-cluster", TableBuilder::kChangeable,
-      "Use TLS between nodes, on proxy-port and for MIGRATE. Clients are redirected to tls-port.",
-      bool_option(SYNTROPY_FIELD(bool, tls.cluster)));
+  table.add("tls-cluster", TableBuilder::kChangeable,
+            "Use TLS between nodes, on proxy-port and replica-set-port, and for MIGRATE. Clients "
+            "are redirected to tls-port.",
+            bool_option(SYNTROPY_FIELD(bool, tls.cluster)));
   table.add("tls-replication", TableBuilder::kChangeable, "Use TLS for REPLICAOF.",
             bool_option(SYNTROPY_FIELD(bool, tls.replication)));
   table.add("cluster-announce-tls-port", TableBuilder::kChangeable,

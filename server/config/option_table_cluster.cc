@@ -122,6 +122,10 @@ void add_formation(TableBuilder& table) {
             "timeout of 10 s, and the name for Sentinel clients.",
             string_option(SYNTROPY_FIELD(std::string, cluster.replica_set), "<name>",
                           check_declared_name));
+  table.add("replica-set-port", kChangeable,
+            "Additional client port on which the set is one Redis primary, for balancers and "
+            "clients that ask for the role; 0 disables it.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, cluster.set_port), "port", 0, 65535));
   table.add("replica-set-witness", kAtStart, "This member votes, and keeps no data.",
             bool_option(SYNTROPY_FIELD(bool, cluster.is_witness)));
   table.add("seeds", kChangeable,

@@ -61,7 +61,9 @@ Status Server::apply_access(const Config& previous, const Config& next) {
 Status Server::move_listener(const Config& previous, const Config& next) {
   const int port = next.client_port();
   const bool same_port =
-      next.network.port == previous.network.port && next.tls.port == previous.tls.port;
+      next.network.port == previous.network.port && next.tls.port == previous.tls.port &&
+      next.cluster.set_port == previous.cluster.set_port &&
+      (next.cluster.set_port == 0 || next.tls.between_nodes() == previous.tls.between_nodes());
   if (!listener_ || (same_port && next.network.bind == previous.network.bind)) return Status();
   if (cluster_ && !same_port &&
       ((next.tls.between_nodes() ? next.tls.port : port) == 0 ||

@@ -198,6 +198,7 @@ Status check_ports(const Config& config, bool is_running) {
   take(config.tls.port != 0, "tls-port", config.tls.port);
   take(config.cluster.enabled && config.cluster.proxy_port != 0, "proxy-port",
        config.cluster.proxy_port);
+  take(config.cluster.set_port != 0, "replica-set-port", config.cluster.set_port);
   take(config.monitor.probe_port != 0, "probe-port", config.monitor.probe_port);
   take(in_cluster, "cluster-port", config.effective_cluster_port());
   if (!free.ok() || config.monitor.dashboard_port == 0) return free;
