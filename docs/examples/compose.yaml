@@ -3,12 +3,14 @@
 #   export CLUSTER_SECRET=$(openssl rand -hex 32) PASSWORD=change-me
 #   docker compose up -d
 #
-# Other services connect to redis://:PASSWORD@shop:7379, which is any of the three.
+# Other services connect to redis://:PASSWORD@shop:6379, which is any of the three.
 x-member: &member
   image: syntropy
   command:
     - --replica-set
     - "shop"
+    - --replica-set-port
+    - "6379"
     - --seeds
     - "a,b,c"
     - --cluster-secret

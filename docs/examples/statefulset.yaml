@@ -4,13 +4,13 @@
 #       --from-literal=password=change-me
 #   kubectl apply -f statefulset.yaml
 #
-# Applications connect to redis://:PASSWORD@shop:7379.
+# Applications connect to redis://:PASSWORD@shop:6379.
 apiVersion: v1
 kind: Service
 metadata: {name: shop}
 spec:
   selector: {app: shop}
-  ports: [{name: redis, port: 7379}]
+  ports: [{name: redis, port: 6379}]  # replica-set-port
 ---
 apiVersion: v1
 kind: Service
@@ -56,6 +56,8 @@ spec:
           args:
             - --replica-set
             - "shop"
+            - --replica-set-port
+            - "6379"
             - --seeds
             - "shop-0.shop-members,shop-1.shop-members,shop-2.shop-members"
             - --cluster-secret-file

@@ -111,14 +111,16 @@ std::optional<Session::Wait> Dispatcher::relay(Session& session, Turn& turn) {
     const bool is_electing = !routing.primary && routing.quorum.reads == Quorum::State::kAwaited;
     return is_electing || relay.is_stranded(client, routing) ? Wait::kPause : Wait::kRelease;
   }
-  if ((relay.link() == 0 && !relay.is_suspended() && routing.leads_set()) || session.is_link())
-    return std::nullopt;
+  if ((relay.is_bypassed() && routing.leads_set()) || session.is_link()) return std::nullopt;
   const Pipeline& pipeline = session.pipeline();
   switch (session.relay().route(client, pipeline.args(), pipeline.bytes(), routing)) {
     case Relay::Route::kHere:
       return std::nullopt;
     case Relay::Route::kTaken:
       return Wait::kNone;
+    case Relay::Route::kMoveSubscriptions:
+      session.relay().move_subscriptions(client, server_.pubsub, routing);
+      return Wait::kRelay;
     case Relay::Route::kAfterReplies:
       return Wait::kRelay;
     case Relay::Route::kNoPrimary:

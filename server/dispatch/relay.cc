@@ -6,6 +6,7 @@
 #include "server/cluster/primary_watch.h"
 #include "server/commands/table.h"
 #include "server/protocol/resp/request_writer.h"
+#include "server/services/clients/pubsub.h"
 #include "storage/base/text.h"
 
 namespace syntropy {
@@ -54,6 +55,7 @@ Target target_of(const CommandSpec& command, std::span<const std::string_view> a
 
 Target target_for(const Client& client, const CommandSpec* command,
                   std::span<const std::string_view> args, bool may_read_here) {
+  if (client.uses_set_port) return Target::kPrimary;
   // Such a request is refused anywhere.
   if (command == nullptr || (!client.authenticated && (command->flags & kNoAuth) == 0))
     return Target::kMember;
@@ -70,41 +72,132 @@ Target target_for(const Client& client, const CommandSpec* command,
   return target_of(*command, args);
 }
 
+// Another node has logged in, to use this very node.
+bool is_node(const Client& client) { return !client.user && !client.is_program; }
+
+// Sentinel clients subscribe to events such as +sdown and -odown together with +switch-master.
+bool are_sentinel_events(std::span<const std::string_view> channels) {
+  return std::ranges::all_of(channels, [](std::string_view name) {
+    return name.starts_with('+') || name.starts_with('-') || name.starts_with("__sentinel__:");
+  });
+}
+
 }  // namespace
 
 bool Relay::is_stranded(const Client& client, const Routing& routing) const {
+  if (!routing.primary) return false;
   const bool is_doomed = client.transaction.contents().state == Transaction::State::kAborted &&
                          !client.shared.takes_redirects;
-  return routing.primary && !hears_sentinel_ && (is_bound(client) || is_doomed);
+  if (is_doomed || is_replica_of_set(client)) return true;
+  // Every member has Sentinel's events, so only the client's other bonds count.
+  if (!hears_sentinel_) return is_bound(client);
+  return client.transaction.watched_count() != 0 || client.shared.monitor ||
+         client.shared.tracking != TrackingMode::kOff;
+}
+
+void Relay::follow_primary(Client& client, const Routing& routing) {
+  if (is_busy() || hold() != Hold::kNone) return;
+  if (link_ != 0 && (link_ != routing.relay_link || is_node(client))) leave();
+  // The member of a guest lists its client itself.
+  const bool is_listed = client.user && hops_ == 0;
+  if (link_ == 0 && routing.relay_link != 0 && is_listed && !is_stranded(client, routing))
+    open(client, routing.relay_link, {});
+}
+
+void Relay::leave() {
+  assert(link_ != 0 && !is_busy());
+  output_.left_link = link_;
+  (void)lose_guest();
 }
 
 Relay::Route Relay::route(Client& client, std::span<const std::string_view> args,
                           std::string_view bytes, const Routing& routing) {
-  if (is_suspended_) return Route::kAfterReplies;
-  if (link_ != 0 && link_ != routing.relay_link && hold() == Hold::kNone) {
-    if (is_busy()) return Route::kAfterReplies;
-    output_.left_link = link_;
-    (void)lose_guest();
-  }
-  const CommandSpec* const command = find_command(args[0]);
-  const Effect effect = command != nullptr ? command->placement.effect : Effect::kNone;
-  if (effect == Effect::kSubscribesToChannels && std::ranges::count(args, kSwitchMaster) != 0 &&
-      hold() == Hold::kNone) {
+  const Route chosen = choose_route(client, args, bytes, routing);
+  has_run_here_ = chosen == Route::kHere;
+  return chosen;
+}
+
+// Sentinel's events come from this node, so that they reach the client while no primary does.
+std::optional<Relay::Route> Relay::route_for_sentinel(const Client& client, Effect effect,
+                                                      std::span<const std::string_view> args,
+                                                      const Routing& routing) {
+  const bool adds_events =
+      effect == Effect::kSubscribesToChannels && are_sentinel_events(args.subspan(1));
+  hears_sentinel_ = hears_sentinel_ && is_listening(client);
+  if (!hears_sentinel_) {
+    if (!adds_events || std::ranges::count(args, kSwitchMaster) == 0 || client.uses_set_port ||
+        hold() != Hold::kNone || is_listening(client) || client.transaction.is_queueing()) {
+      return std::nullopt;
+    }
     if (is_busy()) return Route::kAfterReplies;
     hears_sentinel_ = true;
     return Route::kHere;
   }
-  if ((!client.user && !client.is_program) || (hears_sentinel_ && is_listening(client)))
+  const bool subscribes =
+      effect == Effect::kSubscribesToChannels || effect == Effect::kSubscribesOtherwise;
+  // In RESP3, a subscriber may send any request.
+  if (!subscribes && effect != Effect::kUnsubscribes && effect != Effect::kResets &&
+      !only_listens(client)) {
+    return std::nullopt;
+  }
+  if (is_busy()) return Route::kAfterReplies;
+  if (effect == Effect::kResets) {
+    if (link_ != 0) leave();  // the next guest gets the new state
     return Route::kHere;
-  if (link_ == 0 && routing.leads_set()) return Route::kHere;
-  if (link_ == 0 && is_stranded(client, routing)) return Route::kStranded;
+  }
+  if (hold() == Hold::kCaptive) return std::nullopt;
+  if (!subscribes || adds_events) return Route::kHere;
+  // All other messages are at the primary, and one node has to count the client's subscriptions.
+  if (link_ == 0 && routing.leads_set()) {
+    hears_sentinel_ = false;
+    return Route::kHere;
+  }
+  if (client.transaction.is_queueing()) return std::nullopt;
+  return link_ == 0 && routing.relay_link == 0 ? Route::kNoPrimary : Route::kMoveSubscriptions;
+}
+
+void Relay::move_subscriptions(Client& client, PubSub& pubsub, const Routing& routing) {
+  assert(hears_sentinel_ && !is_busy());
+  const std::vector<std::string> names = pubsub.names_of(client, Listening::kChannel);
+  pubsub.forget(client);
+  hears_sentinel_ = false;
+  if (link_ == 0) open(client, routing.relay_link, {});
+  uses_guest_ = true;
+  std::vector<std::string_view> args = {"SUBSCRIBE"};
+  ReplyWriter confirmations(&repeated_, client.protocol);
+  for (const std::string& name : names) {
+    args.emplace_back(name);
+    confirmations.push(3);
+    confirmations.bulk(PubSub::verb(Listening::kChannel, /*ends=*/false));
+    confirmations.bulk(name);
+    confirmations.integer(std::ssize(args) - 1);
+  }
+  std::string request;
+  append_request(&request, args);
+  output_.requests += request;
+  resumption_.note_request(request, /*is_repeatable=*/false);
+}
+
+Relay::Route Relay::choose_route(Client& client, std::span<const std::string_view> args,
+                                 std::string_view bytes, const Routing& routing) {
+  if (is_suspended_) return Route::kAfterReplies;
+  if (link_ != 0 && link_ != routing.relay_link && hold() == Hold::kNone) {
+    if (is_busy()) return Route::kAfterReplies;
+    leave();
+  }
+  const CommandSpec* const command = find_command(args[0]);
+  const Effect effect = command != nullptr ? command->placement.effect : Effect::kNone;
+  if (const std::optional<Route> chosen = route_for_sentinel(client, effect, args, routing))
+    return *chosen;
+  if (is_node(client) || (link_ == 0 && routing.leads_set())) return Route::kHere;
+  if (!uses_guest_ && is_stranded(client, routing)) return Route::kStranded;
   switch (target_for(client, command, args, routing.has_copy && hold() == Hold::kNone)) {
     case Target::kMember:
       if (is_busy()) return Route::kAfterReplies;
       if (hold() != Hold::kCaptive) return Route::kHere;
       break;
     case Target::kHealthCheck:
-      if (link_ == 0) return Route::kHere;
+      if (!uses_guest_) return Route::kHere;
       break;
     case Target::kEither:
       if (link_ == 0 && routing.relay_link == 0) return Route::kHere;
@@ -123,8 +216,9 @@ Relay::Route Relay::pass_on(Client& client, const CommandSpec* command,
   if (link_ == 0) {
     if (routing.relay_link == 0 || hops_ >= kMaxHops) return Route::kNoPrimary;
     open(client, routing.relay_link, {});
-    if (client.transaction.is_queueing()) pass_transaction(client);
   }
+  if (!std::exchange(uses_guest_, true) && client.transaction.is_queueing())
+    pass_transaction(client);
   output_.requests.append(bytes);
   if (command != nullptr) follow_transaction(*command);
   resumption_.note_request(
@@ -171,6 +265,7 @@ bool Relay::lose_guest() {
   bond_ = {};
   queued_ = Queued::kNoTransaction;
   is_suspended_ = false;
+  uses_guest_ = false;
   repeated_.clear();
   return can_go_on;
 }
@@ -184,6 +279,7 @@ void Relay::open(Client& client, uint64_t link, Bond bond) {
   assert(link_ == 0 && link != 0);
   link_ = link;
   bond_ = std::move(bond);
+  uses_guest_ = !bond_.ties.empty();
   output_.origin = encode_origin(client, bond_);
 }
 

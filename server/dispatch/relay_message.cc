@@ -1,6 +1,7 @@
 #include "server/dispatch/relay_message.h"
 
 #include <array>
+#include <cassert>
 #include <mutex>
 #include <utility>
 
@@ -55,6 +56,11 @@ void apply_login(const ServerContext& server, const std::string& name, uint8_t l
 
 void append_message(uint16_t lane, const RelayMessage& message, std::string* batch) {
   if (batch->empty()) put_fixed16_le(batch, lane);
+  if (message.kind >= RelayMessage::Kind::kReport) {
+    assert(message.number == 0);
+    const std::string note = std::string(1, static_cast<char>(message.kind)).append(message.bytes);
+    return append_message(lane, {RelayMessage::Kind::kCredit, message.channel, 0, note}, batch);
+  }
   batch->push_back(static_cast<char>(message.kind));
   put_varint64(batch, message.channel);
   put_varint64(batch, message.number);
@@ -67,8 +73,17 @@ bool read_message(ByteReader* reader, RelayMessage* message) {
   if (!reader->read_u8(&kind) || kind > static_cast<uint8_t>(RelayMessage::Kind::kRelease))
     return false;
   message->kind = static_cast<RelayMessage::Kind>(kind);
-  return reader->read_varint64(&message->channel) && reader->read_varint64(&message->number) &&
-         reader->read_varint64(&size) && reader->read_bytes(size, &message->bytes);
+  if (!reader->read_varint64(&message->channel) || !reader->read_varint64(&message->number) ||
+      !reader->read_varint64(&size) || !reader->read_bytes(size, &message->bytes)) {
+    return false;
+  }
+  if (message->kind != RelayMessage::Kind::kCredit || message->bytes.empty()) return true;
+  // The note of a newer node stays a credit of 0.
+  const auto note = static_cast<RelayMessage::Kind>(message->bytes.front());
+  if (note < RelayMessage::Kind::kReport || note > RelayMessage::Kind::kPause) return true;
+  message->kind = note;
+  message->bytes.remove_prefix(1);
+  return true;
 }
 
 bool is_bound(const Client& client) {
@@ -77,7 +92,7 @@ bool is_bound(const Client& client) {
 }
 
 Hold hold_of(const Client& client) {
-  if (client.transaction.is_queueing() || only_listens(client) ||
+  if (client.transaction.is_queueing() || only_listens(client) || is_replica_of_set(client) ||
       client.reply_mode == Client::ReplyMode::kSkipNext) {
     return Hold::kCaptive;
   }

@@ -43,6 +43,12 @@ struct RelayMessage {
     /// The next request can't run in a tick of its term, so the member is to send the term 0. `number` 1:
     /// this node is a replica, and the member may close the channel instead.
     kRelease,
+    // Notes (relay_notes.h). On the wire, a note is a kCredit of 0 whose bytes begin with the note's kind.
+    // An older node takes that for nothing, whereas an unknown kind would cost it the rest of the batch.
+    kReport = 64,  // from the member: right before kOpen, and later when something has changed
+    kDenials,      // from the member, without a channel: entries for the primary's ACL LOG
+    kDenialLog,    // from the primary, without a channel: its ACL LOG
+    kPause,        // from the primary, without a channel: what is left of CLIENT PAUSE
   };
 
   Kind kind = Kind::kOpen;
@@ -65,6 +71,10 @@ enum class Hold : uint8_t {
 
 /// Whether the client watches, listens, tracks or monitors at this node.
 bool is_bound(const Client& client);
+/// Whether the client is a replica that must have this node's stream of writes only while the node leads.
+inline bool is_replica_of_set(const Client& client) {
+  return client.uses_set_port && client.shared.replica;
+}
 Hold hold_of(const Client& client);
 
 /// What a state says beside the fields of its client.

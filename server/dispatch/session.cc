@@ -26,7 +26,7 @@ Session::Session(std::shared_ptr<Client> client, const RequestLimits& limits)
 }
 
 void Session::warm(std::string_view fresh, Tick& tick) {
-  if (wait_ == Wait::kNone && client_->authenticated && relay_.link() == 0)
+  if (wait_ == Wait::kNone && client_->authenticated && !relay_.uses_guest())
     pipeline_.warm(fresh, client_->db, tick);
 }
 

@@ -54,9 +54,18 @@ struct Connection : std::enable_shared_from_this<Connection> {
     uint64_t answered_bytes = 0;
     uint64_t unread_bytes = 0;  // of replies, as far as the member has told
     std::string state = {};     // that the member knows
+    bool has_place = false;     // as of GuestPort::give_place()
   };
   std::unique_ptr<Guest> guest;
   uint64_t uncredited_bytes = 0;  // of the primary's replies, if the client is passed on
+  /// What the primary knows of a client that is passed on (server/dispatch/relay_notes.h).
+  struct Reported {
+    uint64_t flags = 0;
+    const CommandSpec* command = nullptr;
+    uint64_t active_ms = 0;  // monotonic
+  };
+  Reported reported;
+  uint64_t covered_ms = 0;  // monotonic; until then, each CLIENT KILL has had its chance at the client
 
   /// Whether the RelayPort knows it.
   bool is_relayed() {

@@ -55,12 +55,16 @@ void GuestPort::on_batch(uint64_t link, std::string_view batch) {
   ByteReader reader(batch);
   uint16_t lane = 0;
   reader.read_fixed16_le(&lane);
+  std::optional<GuestReport> report;  // for the kOpen that follows it
   for (RelayMessage message; read_message(&reader, &message);) {
     if (const auto found = guests_.find({link, message.channel}); found != guests_.end()) {
       on_message(ConnectionPtr(found->second), message);
     } else if (message.kind == Kind::kOpen) {
-      open({link, lane, message.channel}, message);
+      open({link, lane, message.channel}, message, report);
+    } else if (message.kind == Kind::kDenials) {
+      notes_.receive(message);
     }
+    report = message.kind == Kind::kReport ? decode_report(message.bytes) : std::nullopt;
   }
 }
 
@@ -68,47 +72,85 @@ void GuestPort::on_link_closed(uint64_t link) {
   for (const auto& [channel, guest] : of_link(guests_, link)) on_message(guest, {Kind::kClose});
 }
 
-void GuestPort::open(const GuestChannel& channel, const RelayMessage& message) {
+void GuestPort::open(const GuestChannel& channel, const RelayMessage& message,
+                     const std::optional<GuestReport>& report) {
+  // Both nodes round their times. A client that connects right after a kill must not be hit by it.
+  constexpr uint64_t kRoundingMs = 2;
   const auto client = std::make_shared<Client>();
-  const bool is_full = server_.clients.size() >= server_.config.current()->clients.max_clients;
-  if (is_full) add(channel, Kind::kReplies, 0, kTooManyClients);
   const std::optional<Bond> bond = apply_origin(server_, message.bytes, *client);
-  if (is_full || !bond) return add(channel, Kind::kClose);
+  if (!bond) return add(channel, Kind::kClose);
   if (is_stopping_) return add(channel, Kind::kLost);
-  client->connected_ms = client->stranger_since_ms = server_.clock.monotonic_us() / 1000;
-  client->shared.last_active_ms = client->connected_ms;
+  const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
+  client->shared.last_active_ms = client->connected_ms = client->stranger_since_ms = now_ms;
+  client->shared.placeless = true;
+  if (report) introduce_guest(*report, now_ms, *client);
   const ConnectionPtr connection = events_.adopt(client);
   connection->guest = std::make_unique<Connection::Guest>();
   connection->session.guest() = channel;
   connection->session.relay().set_hops(message.number + 1);
+  stats_.add(kConnectionsReceived);
   guests_.emplace(std::pair(channel.link, channel.channel), connection);
+  if (!bond->ties.empty() && !give_place(connection)) return;
   if (!take_up_ties(server_, bond->ties, client))
-    events_.close(connection, "its subscriptions can't go on");
+    return events_.close(connection, "its subscriptions can't go on");
+  const uint64_t covered_ms = now_ms - std::min(now_ms, report ? report->uncovered_ms : 0);
+  if (server_.clients.was_killed(*client, covered_ms + kRoundingMs))
+    events_.close(connection, "CLIENT KILL has come while it had no guest");
+}
+
+bool GuestPort::give_place(const ConnectionPtr& connection) {
+  Session& session = connection->session;
+  if (connection->guest->has_place) return true;
+  if (server_.clients.size() >= server_.config.current()->clients.max_clients) {
+    stats_.add(kConnectionsRejected);
+    add(session.guest(), Kind::kReplies, 0, kTooManyClients);
+    events_.close(connection, "there are too many clients");
+    return false;
+  }
+  server_.clients.give_place(session.client());
+  session.client().stranger_since_ms = server_.clock.monotonic_us() / 1000;
+  connection->guest->has_place = true;
+  ++placed_[session.guest().link];
+  return true;
 }
 
 void GuestPort::on_message(const ConnectionPtr& connection, const RelayMessage& message) {
   Connection::Guest& guest = *connection->guest;
   Session& session = connection->session;
   if (message.kind == Kind::kRequests) {
+    if (!give_place(connection)) return;
     guest.received_bytes += message.bytes.size();
     session.guest().term = message.number;
     session.client().shared.total_in += message.bytes.size();
+    stats_.add(kInputBytes, message.bytes.size());
     session.pipeline().append(message.bytes);
   } else if (message.kind == Kind::kCredit) {
     guest.unread_bytes -= std::min(guest.unread_bytes, message.number);
   } else if (message.kind == Kind::kEnd) {
     connection->ended = true;
+  } else if (message.kind == Kind::kReport) {
+    if (const std::optional<GuestReport> report = decode_report(message.bytes))
+      update_guest(*report, server_.clock.monotonic_us() / 1000, session.client());
+    return;
   } else {
-    guests_.erase({session.guest().link, session.guest().channel});
+    erase(*connection);
     return events_.close(connection, kClientClosed);
   }
   events_.changed(connection);
 }
 
-void GuestPort::forget(Connection& connection, bool is_lost) {
+bool GuestPort::erase(Connection& connection) {
   const GuestChannel& channel = connection.session.guest();
-  if (guests_.erase({channel.link, channel.channel}) == 0) return;
-  add(channel, is_lost ? Kind::kLost : Kind::kClose);
+  const auto found = guests_.find({channel.link, channel.channel});
+  // The member may have opened the channel again for another guest.
+  if (found == guests_.end() || found->second.get() != &connection) return false;
+  if (connection.guest->has_place && --placed_.at(channel.link) == 0) placed_.erase(channel.link);
+  guests_.erase(found);
+  return true;
+}
+
+void GuestPort::forget(Connection& connection, bool is_lost) {
+  if (erase(connection)) add(connection.session.guest(), is_lost ? Kind::kLost : Kind::kClose);
 }
 
 std::string GuestPort::changed_state(Connection& connection) const {
@@ -130,7 +172,7 @@ std::string GuestPort::receipt_of(Connection& connection) const {
 
 // The report leaves before the commit is stored, so it also covers the log that this node has after a restart.
 Commit GuestPort::commit(Turn& turn, const std::vector<ConnectionPtr>& connections) {
-  if (!turn.tick.has_writes() || (guests_.empty() && turn.served.empty() &&
+  if (!turn.tick.has_writes() || (placed_.empty() && turn.served.empty() &&
                                   std::ranges::none_of(connections, needs_receipt))) {
     return commit_tick(turn.tick, server_.durability);
   }
@@ -142,11 +184,7 @@ Commit GuestPort::commit(Turn& turn, const std::vector<ConnectionPtr>& connectio
   return commit_tick(turn.tick, server_.durability, [&] {
     add_receipts(turn, connections, offset);
     if (const auto mark = marker.mark(log.position(), server_.cluster->gate(), &*unreported)) {
-      for (auto at = guests_.begin(); at != guests_.end();) {
-        const uint64_t link = at->first.first;
-        outbox_.add_mark(link, *mark);
-        at = guests_.lower_bound({link + 1, 0});
-      }
+      for (const auto& [link, count] : placed_) outbox_.add_mark(link, *mark);
     }
     outbox_.send();
     unreported.reset();
@@ -185,6 +223,7 @@ void GuestPort::send_replies(Connection& connection) {
     connection.sent += bytes;
     guest.unread_bytes += bytes;
     session.client().shared.total_out += bytes;
+    stats_.add(kOutputBytes, bytes);
   }
   const std::optional<uint64_t> answered = answered_bytes_of(connection);
   if (!answered || *answered <= guest.answered_bytes) return;

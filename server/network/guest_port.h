@@ -1,5 +1,6 @@
 // GuestPort: serves, on one I/O thread of a primary, the clients that other members of its replica set pass
-// on (relay_port.h). Such a *guest* is a Connection without a socket.
+// on (relay_port.h). Such a *guest* is a Connection without a socket. It is *placeless* until its first request:
+// it shows the client to administrators, and doesn't count against maxclients.
 //
 // Thread safety: everything on the I/O thread, between its ticks unless a function says otherwise.
 #pragma once
@@ -14,8 +15,10 @@
 #include <utility>
 #include <vector>
 
+#include "server/dispatch/relay_notes.h"
 #include "server/dispatch/turn.h"
 #include "server/execution/reply_gate.h"
+#include "server/network/admin_notes.h"
 #include "server/network/connection.h"
 #include "server/network/relay_outbox.h"
 
@@ -33,13 +36,16 @@ struct RelayEvents {
   /// The connection has new input, an end, or room for output, or its relay isn't busy any more.
   std::function<void(const ConnectionPtr&)> changed;
   std::function<void(const ConnectionPtr&, std::string_view why)> close;
+  /// Calls RelayPort::keep_listed() for each of the thread's connections.
+  std::function<void()> relist;
 };
 
 class GuestPort {
  public:
   /// The references outlive this.
-  GuestPort(ServerContext& server, RelayOutbox& outbox, const RelayEvents& events)
-      : server_(server), outbox_(outbox), events_(events) {}
+  GuestPort(ServerContext& server, ThreadStats& stats, RelayOutbox& outbox, const AdminNotes& notes,
+            const RelayEvents& events)
+      : server_(server), stats_(stats), outbox_(outbox), notes_(notes), events_(events) {}
 
   void on_batch(uint64_t link, std::string_view batch);
   void on_link_closed(uint64_t link);
@@ -60,7 +66,13 @@ class GuestPort {
   using Kind = RelayMessage::Kind;
 
   void add(const GuestChannel& to, Kind kind, uint64_t number = 0, std::string_view bytes = {});
-  void open(const GuestChannel& channel, const RelayMessage& message);
+  /// `report` is nullopt if the member is of a version that sends none.
+  void open(const GuestChannel& channel, const RelayMessage& message,
+            const std::optional<GuestReport>& report);
+  /// False: the node is full, and the guest is closed.
+  bool give_place(const ConnectionPtr& connection);
+  /// False if it isn't among the guests.
+  bool erase(Connection& connection);
   void on_message(const ConnectionPtr& connection, const RelayMessage& message);
   void add_receipts(const Turn& turn, const std::vector<ConnectionPtr>& connections,
                     uint64_t offset);
@@ -71,9 +83,12 @@ class GuestPort {
   std::string receipt_of(Connection& connection) const;
 
   ServerContext& server_;
+  ThreadStats& stats_;
   RelayOutbox& outbox_;
+  const AdminNotes& notes_;
   const RelayEvents& events_;
   RelayedConnections guests_;
+  std::map<uint64_t, size_t> placed_;            // how many guests have a place, by link; never 0
   std::map<uint64_t, uint64_t> shared_scripts_;  // ScriptCache::Added::serial, by link
   bool is_stopping_ = false;
 };

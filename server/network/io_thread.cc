@@ -37,6 +37,13 @@ bool may_wait_for_ever(const Connection& connection) {
          connection.session.wait() == Session::Wait::kReplicas;
 }
 
+uint64_t new_set_wide_id(const ServerContext& server) {
+  const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
+  const auto self = std::ranges::find(routing->nodes, routing->self, &Routing::Node::id);
+  return server.clients.next_set_wide_id(server.clock.wall_us(),
+                                         static_cast<size_t>(self - routing->nodes.begin()));
+}
+
 }  // namespace
 
 IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability& durability,
@@ -76,7 +83,8 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
                     return connection;
                   },
               .changed = [this](const ConnectionPtr& c) { on_relay(c); },
-              .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
+              .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); },
+              .relist = [this] { keep_all_listed(); }}),
       is_first_(index == 0),
       buffer_(kLargeRead) {
   if (index == 0) server.watch->waiters().set_wake([this] { loop_.post([] {}); });
@@ -418,6 +426,7 @@ ConnectionPtr IoThread::make_connection(Descriptor socket, std::shared_ptr<Clien
 }
 
 void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls) {
+  if (server_.is_set) client->set_wide_id = new_set_wide_id(server_);
   const ConnectionPtr connection = make_connection(std::move(socket), std::move(client), tls);
   loop_.post([this, connection] { adopt(connection); });
 }
@@ -429,6 +438,13 @@ void IoThread::adopt(const ConnectionPtr& connection) {
   if (!loop_.add(connection->socket.get(), connection.get())) {
     close(connection, "its socket cannot be watched");
   }
+  if (server_.is_set) relay_.keep_listed(connection, *server_.cluster->gate().routing());
+}
+
+void IoThread::keep_all_listed() {
+  if (!server_.is_set) return;
+  const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
+  for (const auto& [id, connection] : connections_) relay_.keep_listed(connection, *routing);
 }
 
 void IoThread::forget(const ConnectionPtr& connection) {
@@ -448,11 +464,11 @@ void IoThread::on_home(const ConnectionPtr& connection, std::function<void(IoThr
 // Only when this thread has more than its share, and the connection nothing to do.
 void IoThread::hand_on(const ConnectionPtr& connection) {
   const size_t surplus = surplus_.load(std::memory_order_relaxed);
-  if (surplus == 0 || stopping_ || connection->writing || connection->is_relayed()) return;
+  if (surplus == 0 || stopping_ || connection->writing) return;
   // A push that is on its way here would be passed by a later one.
   if (connection->session.client().shared.replica) return;
   IoThread& target = pool_.next();
-  if (&target == this) return;
+  if (&target == this || !relay_.release(connection)) return;
   surplus_.store(surplus - 1, std::memory_order_relaxed);
   forget(connection);
   loop_.remove(connection->socket.get());
@@ -533,7 +549,8 @@ void IoThread::start_timer() {
 void IoThread::on_timer() {
   refresh_config();
   parked_.on_timer();
-  if (server_.is_set && is_first_) relay_.guests().share_scripts();
+  if (server_.is_set && is_first_) relay_.update_members();
+  keep_all_listed();
   const auto routing = server_.is_set ? server_.cluster->gate().routing() : nullptr;
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   const uint64_t login_ms = login_time_ms();
@@ -575,7 +592,8 @@ std::string_view IoThread::reason_to_close(Connection& connection, uint64_t logi
   const Client& client = connection.session.client();
   if (!connection.stream.is_established() && now_ms > client.connected_ms + kShortLoginMs)
     return "the TLS handshake timed out";
-  if (login_time_ms != 0 && !client.authenticated &&
+  // A placeless guest has only its member's limit.
+  if (login_time_ms != 0 && !client.authenticated && !client.shared.placeless &&
       now_ms - client.stranger_since_ms > login_time_ms) {
     return "it hasn't logged in within 'authentication-timeout'";
   }

@@ -95,6 +95,7 @@ class IoThread {
   ConnectionPtr make_connection(Descriptor socket, std::shared_ptr<Client> client,
                                 const TlsContext& tls = {});
   void on_relay(const ConnectionPtr& connection);
+  void keep_all_listed();
   void forget(const ConnectionPtr& connection);
   void hand_on(const ConnectionPtr& connection);
   void on_home(const ConnectionPtr& connection, std::function<void(IoThread&)> act);

@@ -120,10 +120,15 @@ void Listener::close_ports() {
 }
 
 Status Listener::open_ports(const Config& config) {
+  // A node that takes only TLS clients must not open a plain port for the set.
+  const bool has_tls_on_set_port =
+      config.tls.between_nodes() || (config.network.port == 0 && config.tls.port != 0);
   for (const Port port : {Port{config.tls.only ? 0 : config.network.port},
                           Port{.number = config.tls.port, .tls = true},
                           Port{config.cluster.enabled ? config.cluster.proxy_port : 0, true,
-                               config.tls.between_nodes()}}) {
+                               config.tls.between_nodes()},
+                          // A set that has become a cluster keeps its clients by the proxy.
+                          Port{config.cluster.set_port, true, has_tls_on_set_port, true}}) {
     if (port.number == 0) continue;
     if (const Status opened = open_all(config, port); !opened.ok()) return opened;
   }
@@ -228,6 +233,7 @@ void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
     auto client = std::make_shared<Client>();
     const bool proxies = server_.config.current()->cluster.routing == ClusterRouting::kProxy;
     client->proxied = server_.has_slots() && (door->port.proxied || proxies);
+    client->uses_set_port = door->port.is_set_port && !server_.has_slots();
     error_code ignored;
     bool loopback = true;
     if constexpr (std::is_same_v<Protocol, tcp>) {

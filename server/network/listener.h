@@ -32,7 +32,7 @@ class Listener {
 
   /// Binds and listens on everything that the configuration names. The errors name the address.
   Status open(const Config& config);
-  /// Listens where `port`, `tls-port` and `bind` of `next` say. Clients stay connected. On an error it listens as
+  /// Listens where the ports and `bind` of `next` say. Clients stay connected. On an error it listens as
   /// `previous` says again. kUnavailable after close().
   Status move(const Config& previous, const Config& next);
   /// Stops accepting; removes the unix socket.
@@ -45,6 +45,7 @@ class Listener {
     int number = 0;
     bool proxied = false;  // its clients know no cluster, whatever cluster-routing says
     bool tls = false;
+    bool is_set_port = false;
   };
   template <class Protocol>
   struct Door;

@@ -2,12 +2,14 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <chrono>
 
 #include "server/cluster/sets/batch_frames.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/commands/scripting/script_loading.h"
 #include "server/config/config_store.h"
+#include "server/dispatch/relay_notes.h"
 #include "server/dispatch/ties.h"
 #include "storage/base/clock.h"
 
@@ -40,6 +42,7 @@ std::pair<RelayOutcome, std::string_view> reason_to_close(const LeaderMark& form
 }  // namespace
 
 void RelayPort::send() {
+  notes_.send_changes();
   outbox_.send();
   batched_clients_ = 0;
 }
@@ -54,6 +57,16 @@ std::optional<LeaderMark> RelayPort::mark_of(uint64_t link) const {
   return found != marks_.end() ? std::optional(found->second) : std::nullopt;
 }
 
+// The first mark tells that a new primary is in reach. Its administrators must not wait for the timer.
+void RelayPort::on_mark(uint64_t link, const LeaderMark& mark) {
+  if (marks_.insert_or_assign(link, mark).second) events_.relist();
+}
+
+void RelayPort::update_members() {
+  guests_.share_scripts();
+  notes_.update_members();
+}
+
 void RelayPort::on_batch(uint64_t link, std::string_view batch) {
   ByteReader reader(batch);
   uint16_t lane = 0;
@@ -63,6 +76,8 @@ void RelayPort::on_batch(uint64_t link, std::string_view batch) {
       on_message(ConnectionPtr(found->second), message);
     } else if (message.kind == Kind::kScript) {
       (void)load_script(server_, message.bytes, /*pinned=*/message.number != 0);
+    } else if (message.channel == 0) {
+      notes_.receive(message);
     }
   }
 }
@@ -101,7 +116,48 @@ void RelayPort::forget(Connection& connection) {
 
 // --- while the primary stays ---------------------------------------------------------------------
 
+void RelayPort::keep_listed(const ConnectionPtr& connection, const Routing& routing) {
+  constexpr uint64_t kMaxUnreportedMs = 500;
+  Session& session = connection->session;
+  Client& client = session.client();
+  Relay& relay = session.relay();
+  if (is_stopping_ || connection->closed || session.runs_elsewhere() || relay.is_suspended() ||
+      client.close_after_reply) {
+    return;
+  }
+  const uint64_t active_ms = client.shared.last_active_ms;
+  if (routing.leads_set()) connection->covered_ms = active_ms;
+  relay.follow_primary(client, routing);
+  pass_requests(connection);
+  const Connection::Reported& known = connection->reported;
+  const bool is_outdated =
+      known.command != client.shared.last_command || active_ms > known.active_ms + kMaxUnreportedMs;
+  if (relay.link() != 0 && relay.has_run_here() && is_outdated) report(*connection);
+}
+
+bool RelayPort::release(const ConnectionPtr& connection) {
+  Relay& relay = connection->session.relay();
+  if (connection->guest || relay.uses_guest() || relay.is_suspended()) return false;
+  if (relay.link() == 0) return true;
+  relay.leave();
+  pass_requests(connection);
+  send();  // ahead of the next thread's kOpen for the same channel
+  return true;
+}
+
+void RelayPort::report(Connection& connection) {
+  const Client& client = connection.session.client();
+  connection.reported = {report_flags(client), client.shared.last_command,
+                         client.shared.last_active_ms};
+  const uint64_t covered_ms = std::max(connection.covered_ms, client.connected_ms);
+  outbox_.add(connection.session.relay().link(), lane_,
+              {Kind::kReport, client.id, 0,
+               encode_report(client, covered_ms, server_.clock.monotonic_us() / 1000)});
+}
+
 void RelayPort::pass_requests(const ConnectionPtr& connection) {
+  // Ahead of the client's reply, after which an administrator may look.
+  notes_.send_changes();
   Relay& relay = connection->session.relay();
   if (relay.is_suspended()) return;
   Relay::Output& output = relay.output();
@@ -113,8 +169,11 @@ void RelayPort::pass_requests(const ConnectionPtr& connection) {
   if (!output.origin.empty()) {
     clients_.emplace(std::pair(relay.link(), client.id), connection);
     connection->uncredited_bytes = 0;
+    report(*connection);
     outbox_.add(relay.link(), lane_, {Kind::kOpen, client.id, relay.hops(), output.origin});
     output.origin.clear();
+  } else if (relay.link() != 0 && connection->reported.flags != report_flags(client)) {
+    report(*connection);
   }
   if (!output.requests.empty()) {
     const std::optional<LeaderMark> mark = mark_of(relay.link());
@@ -145,6 +204,7 @@ void RelayPort::on_message(const ConnectionPtr& connection, const RelayMessage& 
       if (!relay.is_busy()) return;  // a worker may be using the client
       if (!take_state(session, message.bytes))
         return events_.close(connection, "the primary has sent an ill-formed state");
+      connection->covered_ms = session.client().shared.last_active_ms;
       resumption.note_answered(message.number);
       return events_.changed(connection);
     case Kind::kReceipt: {
@@ -164,6 +224,10 @@ void RelayPort::on_message(const ConnectionPtr& connection, const RelayMessage& 
     case Kind::kCredit:
     case Kind::kEnd:
     case Kind::kScript:
+    case Kind::kReport:
+    case Kind::kDenials:
+    case Kind::kDenialLog:
+    case Kind::kPause:
       return lose_guest(connection, /*closes=*/true);
   }
 }

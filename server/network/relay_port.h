@@ -17,6 +17,7 @@
 
 #include "server/cluster/sets/direct_link.h"
 #include "server/dispatch/relay_message.h"
+#include "server/network/admin_notes.h"
 #include "server/network/connection.h"
 #include "server/network/guest_port.h"
 #include "server/network/relay_outcome.h"
@@ -37,13 +38,19 @@ class RelayPort {
   /// From a primary.
   void on_batch(uint64_t link, std::string_view batch);
   /// After the batches that have come before the mark.
-  void on_mark(uint64_t link, const LeaderMark& mark) { marks_[link] = mark; }
+  void on_mark(uint64_t link, const LeaderMark& mark);
   void on_link_closed(uint64_t link);
   /// This thread reads the link from now on.
   void watch(uint64_t link, const std::shared_ptr<DirectLink>& direct);
   /// False: the tag is not that of such a link.
   bool on_socket(const void* tag, EventLoop::SocketEvent event);
 
+  /// Keeps the client listed at the present primary. For a new connection, and for each one now and then.
+  void keep_listed(const ConnectionPtr& connection, const Routing& routing);
+  /// Closes the client's guest, so that another thread can take the connection. False: the guest is in use.
+  bool release(const ConnectionPtr& connection);
+  /// On the timer of one thread: sends the members what they must have to become the primary.
+  void update_members();
   /// Takes what the connection's Relay has for the primary. Also during a tick.
   void pass_requests(const ConnectionPtr& connection);
   /// Takes the replies of a guest, and tells the primary what a client has read.
@@ -69,6 +76,7 @@ class RelayPort {
   };
 
   std::optional<LeaderMark> mark_of(uint64_t link) const;
+  void report(Connection& connection);
   void on_message(const ConnectionPtr& connection, const RelayMessage& message);
   /// False if the state is ill-formed.
   bool take_state(Session& session, std::string_view state);
@@ -87,7 +95,8 @@ class RelayPort {
   ReplySender& sender_;
   const RelayEvents events_;
   RelayOutbox outbox_{server_};
-  GuestPort guests_{server_, outbox_, events_};
+  AdminNotes notes_{lane_, server_};
+  GuestPort guests_{server_, server_.stats.slot(lane_), outbox_, notes_, events_};
   std::map<uint64_t, std::shared_ptr<DirectLink>> watched_;
   std::vector<char> buffer_;              // for reading those
   RelayedConnections clients_;            // that are passed on

@@ -20,7 +20,9 @@ bool is_printable_word(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= '!' && c <= '~'; });
 }
 
-void client_id_command(Call& call) { call.reply.integer(static_cast<int64_t>(call.client.id)); }
+void client_id_command(Call& call) {
+  call.reply.integer(static_cast<int64_t>(public_id(call.client)));
+}
 
 void client_getname_command(Call& call) {
   const std::string name = call.client.shared.copy_name();

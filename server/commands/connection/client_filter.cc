@@ -24,19 +24,23 @@ using ClientCondition = std::optional<ClientFilter::Condition>;
 ClientCondition has_type(Call& call, std::string_view name) {
   const auto is = [&](std::string_view type) { return equals_ignoring_case(name, type); };
   if (is("master") || is("primary")) return [](Client&) { return false; };
-  if (is("replica") || is("slave")) return [](Client& one) { return one.shared.replica.load(); };
+  if (is("replica") || is("slave")) return [](Client& one) { return shows_as_replica(one); };
   if (!is("normal") && !is("pubsub"))
     return refuse(call, fmt::format("ERR Unknown client type '{}'", name));
   return [listens = is("pubsub")](Client& one) {
-    return !one.shared.replica && is_listening(one) == listens;
+    return !shows_as_replica(one) && shows_as_subscriber(one) == listens;
   };
 }
 
 ClientCondition has_text(std::string ClientShared::*field, std::string_view text) {
-  return [field, text](Client& one) {
+  return [field, text = std::string(text)](Client& one) {
     const std::lock_guard lock(one.shared.mutex);
     return one.shared.*field == text;
   };
+}
+
+ClientFilter::Condition has_address(std::string Client::*field, std::string_view address) {
+  return [field, address = std::string(address)](Client& one) { return one.*field == address; };
 }
 
 ClientCondition is_as_old(Call& call, std::string_view name, std::string_view text) {
@@ -44,8 +48,10 @@ ClientCondition is_as_old(Call& call, std::string_view name, std::string_view te
   if (!seconds) return refuse(call, fmt::format("ERR {} is not an integer or out of range", name));
   if (*seconds < 1) return refuse(call, fmt::format("ERR {} should be greater than 0", name));
   return [is_idle = name == "idle", min_s = static_cast<uint64_t>(*seconds),
-          now_ms = call.server.clock.monotonic_us() / 1000, caller = &call.client](Client& one) {
-    if (is_idle) return &one != caller && seconds_since(one.shared.last_active_ms, now_ms) >= min_s;
+          now_ms = call.server.clock.monotonic_us() / 1000,
+          caller = public_id(call.client)](Client& one) {
+    if (is_idle)
+      return public_id(one) != caller && seconds_since(one.shared.last_active_ms, now_ms) >= min_s;
     return seconds_since(one.connected_ms, now_ms) >= min_s;
   };
 }
@@ -67,14 +73,14 @@ ClientCondition has_letters(Call& call, std::string_view name, std::string_view 
     return refuse(call, fmt::format("ERR Unknown {} found in the {} filter: {}", name,
                                     option.starts_with("NOT-") ? option : "provided", letters));
   }
-  return [is_capa, letters](Client& one) {
+  return [is_capa, letters = std::string(letters)](Client& one) {
     const std::string own = is_capa ? (one.shared.takes_redirects ? "r" : "") : flag_letters(one);
-    return letters.find_first_not_of(own) == letters.npos;
+    return letters.find_first_not_of(own) == std::string::npos;
   };
 }
 
 ClientCondition has_ip(std::string_view ip) {
-  return [ip](Client& one) {
+  return [ip = std::string(ip)](Client& one) {
     const std::string_view host = std::string_view(one.address).substr(0, one.address.rfind(':'));
     return host == ip || (host.starts_with('[') && host.substr(1, host.size() - 2) == ip);
   };
@@ -89,7 +95,7 @@ ClientCondition has_id(Call& call, size_t* at, bool is_kill) {
     if (*id < 1 && is_kill) break;
     ids.insert(static_cast<uint64_t>(*id));
   }
-  if (!ids.empty()) return [ids](Client& one) { return ids.contains(one.id); };
+  if (!ids.empty()) return [ids](Client& one) { return ids.contains(public_id(one)); };
   return refuse(call, is_kill ? "ERR client-id should be greater than 0" : "ERR Invalid client ID");
 }
 
@@ -97,8 +103,8 @@ ClientCondition has_id(Call& call, size_t* at, bool is_kill) {
 ClientCondition condition_named(Call& call, std::string_view option, std::string_view name,
                                 std::string_view value) {
   if (name == "type") return has_type(call, value);
-  if (name == "addr") return [value](Client& one) { return one.address == value; };
-  if (name == "laddr") return [value](Client& one) { return one.local_address == value; };
+  if (name == "addr") return has_address(&Client::address, value);
+  if (name == "laddr") return has_address(&Client::local_address, value);
   if (name == "ip") return has_ip(value);
   if (name == "name") return has_text(&ClientShared::name, value);
   if (name == "lib-name") return has_text(&ClientShared::lib_name, value);
@@ -139,19 +145,27 @@ std::optional<ClientFilter> ClientFilter::parse(Call& call, bool skips_caller) {
   }
   if (skips_caller)
     filter.conditions_.emplace_back(
-        [caller = &call.client](Client& one) { return &one != caller; });
+        [caller = public_id(call.client)](Client& one) { return public_id(one) != caller; });
   return filter;
+}
+
+ClientFilter ClientFilter::of_address(std::string_view address) {
+  ClientFilter filter;
+  filter.conditions_.push_back(has_address(&Client::address, address));
+  return filter;
+}
+
+bool ClientFilter::matches(Client& client) const {
+  return std::ranges::all_of(conditions_, [&](const Condition& holds) { return holds(client); });
 }
 
 std::vector<std::shared_ptr<Client>> ClientFilter::choose(const ClientRegistry& clients) const {
   std::vector<std::shared_ptr<Client>> chosen = clients.all();
-  std::erase_if(chosen, [this](const std::shared_ptr<Client>& client) {
-    return !std::ranges::all_of(conditions_,
-                                [&](const Condition& holds) { return holds(*client); });
-  });
+  std::erase_if(chosen,
+                [this](const std::shared_ptr<Client>& client) { return !matches(*client); });
   std::ranges::stable_sort(chosen, {}, [this](const std::shared_ptr<Client>& client) {
-    const auto named = id_positions_.find(client->id);
-    return named == id_positions_.end() ? 0 : named->second;
+    const auto named = id_positions_.find(public_id(*client));
+    return std::pair(named == id_positions_.end() ? 0 : named->second, public_id(*client));
   });
   return chosen;
 }

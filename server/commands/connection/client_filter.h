@@ -1,7 +1,7 @@
 // ClientFilter: the conditions by which CLIENT LIST and CLIENT KILL choose connections. They are those
 // of Valkey 9, which include those of Redis. A connection must meet all of them.
 //
-// Thread safety: as handlers. It points into the call's arguments.
+// Thread safety: a value, which may outlive the call.
 #pragma once
 
 #include <functional>
@@ -23,6 +23,10 @@ class ClientFilter {
   /// after replying with an error.
   static std::optional<ClientFilter> parse(Call& call, bool skips_caller);
 
+  /// For the old form of CLIENT KILL.
+  static ClientFilter of_address(std::string_view address);
+
+  bool matches(Client& client) const;
   /// In the order in which ID names them, or else in that of their ids.
   std::vector<std::shared_ptr<Client>> choose(const ClientRegistry& clients) const;
 

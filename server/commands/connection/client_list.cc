@@ -16,7 +16,14 @@ namespace {
 
 uint64_t monotonic_ms(const Call& call) { return call.server.clock.monotonic_us() / 1000; }
 
-void close_clients(Call& call, const std::vector<std::shared_ptr<Client>>& clients) {
+/// Returns how many it has found.
+size_t close_clients(Call& call, const ClientFilter& filter) {
+  // First, so that a guest that arrives meanwhile meets one of the two.
+  if (call.server.is_set) {
+    call.server.clients.remember_kill(monotonic_ms(call),
+                                      [filter](Client& late) { return filter.matches(late); });
+  }
+  const std::vector<std::shared_ptr<Client>> clients = filter.choose(call.server.clients);
   for (const auto& client : clients) {
     if (client.get() == &call.client) {
       client->close_after_reply = true;
@@ -24,6 +31,7 @@ void close_clients(Call& call, const std::vector<std::shared_ptr<Client>>& clien
       client->request_close();
     }
   }
+  return clients.size();
 }
 
 /// The dispatcher notes a command once it is done; here the one that is asking counts.
@@ -58,7 +66,8 @@ void client_unblock_command(Call& call) {
     return call.reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   const std::optional<int64_t> id = int64_argument(call, 2);
   if (!id) return;
-  const WaiterPtr waiter = call.server.watch->waiters().take(static_cast<uint64_t>(*id));
+  const auto client = call.server.clients.find_public(static_cast<uint64_t>(*id));
+  const WaiterPtr waiter = client ? call.server.watch->waiters().take(client->id) : nullptr;
   if (waiter)
     waiter->end(waiter->refusal(fails ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : ""));
   call.reply.integer(waiter ? 1 : 0);
@@ -67,16 +76,11 @@ void client_unblock_command(Call& call) {
 void client_kill_command(Call& call) {
   if (call.argc() == 3) {
     // The old form names an address, and may mean this connection.
-    std::vector<std::shared_ptr<Client>> clients = call.server.clients.all();
-    std::erase_if(clients, [&](const auto& client) { return client->address != call.args[2]; });
-    close_clients(call, clients);
-    return reply_ok_or_error(call, clients.empty() ? "ERR No such client" : "");
+    const size_t closed = close_clients(call, ClientFilter::of_address(call.args[2]));
+    return reply_ok_or_error(call, closed == 0 ? "ERR No such client" : "");
   }
   const std::optional<ClientFilter> filter = ClientFilter::parse(call, /*skips_caller=*/true);
-  if (!filter) return;
-  const std::vector<std::shared_ptr<Client>> clients = filter->choose(call.server.clients);
-  close_clients(call, clients);
-  reply_count(call, clients.size());
+  if (filter) reply_count(call, close_clients(call, *filter));
 }
 
 }  // namespace syntropy

@@ -14,7 +14,8 @@ namespace syntropy {
 void client_node_login_command(Call& call) {
   if (call.argc() > 4) return reply_wrong_arity(call);
   const Cluster* const cluster = call.server.cluster;
-  const auto login = cluster == nullptr ? nullptr : cluster->node_login();
+  const auto login =
+      cluster == nullptr || call.client.uses_set_port ? nullptr : cluster->node_login();
   if (login == nullptr) {
     return call.reply.error("ERR CLIENT NODE-LOGIN is for nodes of a cluster with cluster-secret");
   }

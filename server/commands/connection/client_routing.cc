@@ -23,6 +23,7 @@ void client_routing_command(Call& call) {
 
 // As in Valkey, a capability that isn't known is ignored.
 void client_capa_command(Call& call) {
+  if (call.client.uses_set_port) return call.reply.ok();  // a primary redirects nobody
   for (const std::string_view name : call.args.subspan(2)) {
     if (equals_ignoring_case(name, "redirect")) call.client.shared.takes_redirects = true;
   }

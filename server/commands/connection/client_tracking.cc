@@ -18,6 +18,7 @@ struct TrackingRequest {
   bool opt_out = false;
   TrackingOptions options;
   std::vector<std::string_view> prefixes;
+  int64_t public_redirect = 0;  // the public_id() of options.redirect
 
   TrackingMode mode() const {
     if (broadcast) return TrackingMode::kBroadcast;
@@ -45,9 +46,10 @@ std::optional<TrackingRequest> parse_tracking(Call& call) {
       return refuse(call, "ERR A client can only redirect to a single other client");
     const std::optional<int64_t> id = int64_argument(call, i);
     if (!id) return std::nullopt;
-    request.options.redirect = static_cast<uint64_t>(*id);
-    if (!call.server.clients.find(request.options.redirect))
-      return refuse(call, "ERR The client ID you want redirect to does not exist");
+    const auto target = call.server.clients.find_public(static_cast<uint64_t>(*id));
+    if (!target) return refuse(call, "ERR The client ID you want redirect to does not exist");
+    request.options.redirect = target->id;
+    request.public_redirect = *id;
   }
   return request;
 }
@@ -113,6 +115,7 @@ void client_tracking_command(Call& call) {
   if (request->broadcast && request->prefixes.empty()) prefixes.emplace();
   for (const std::string_view prefix : request->prefixes) prefixes.emplace(prefix);
   tracking.start(call.client, request->mode(), request->options);
+  call.client.shared.redirect = request->public_redirect;
   call.reply.ok();
 }
 

@@ -81,7 +81,7 @@ void reply_hello(Call& call) {
   reply.field("server", "redis");
   reply.field("version", redis_version());
   reply.field("proto", call.client.protocol);
-  reply.field("id", call.client.id);
+  reply.field("id", public_id(call.client));
   reply.field("mode", call.server.has_slots() ? "cluster" : "standalone");
   reply.field("role", follows_another(call) ? "replica" : "master");
   reply.bulk("modules");

@@ -3,28 +3,60 @@
 #include <algorithm>
 
 namespace syntropy {
+namespace {
 
-void DenialLog::add(Entry entry, size_t most_entries) {
+// Puts the entry in front. If it repeats a recent one, it takes over that one's count, id and creation, and
+// the result is true.
+bool put_in_front(DenialLog::Entry entry, size_t most_entries,
+                  std::deque<DenialLog::Entry>* entries) {
   constexpr uint64_t kRepeatMs = 60'000;
   constexpr ptrdiff_t kSearched = 10;
-  for (std::string* text : {&entry.object, &entry.user, &entry.client})
-    *text = text->substr(0, kMostTextBytes);
-  const std::lock_guard lock(mutex_);
-  const auto end = entries_.begin() + std::min(kSearched, std::ssize(entries_));
-  const auto same = std::find_if(entries_.begin(), end, [&](const Entry& old) {
+  const auto end = entries->begin() + std::min(kSearched, std::ssize(*entries));
+  const auto same = std::find_if(entries->begin(), end, [&](const DenialLog::Entry& old) {
     return old.reason == entry.reason && old.context == entry.context &&
            old.object == entry.object && old.user == entry.user &&
            entry.at_ms <= old.at_ms + kRepeatMs;
   });
-  ++totals_[entry.reason];
-  entry.id = same != end ? same->id : next_id_++;
-  entry.created_ms = same != end ? same->created_ms : entry.at_ms;
-  if (same != end) {
+  const bool repeats = same != end;
+  if (repeats) {
+    entry.id = same->id;
+    entry.created_ms = same->created_ms;
     entry.count += same->count;
-    entries_.erase(same);
+    entries->erase(same);
   }
-  entries_.push_front(std::move(entry));
-  entries_.resize(std::min(entries_.size(), most_entries));
+  entries->push_front(std::move(entry));
+  entries->resize(std::min(entries->size(), most_entries));
+  return repeats;
+}
+
+}  // namespace
+
+void DenialLog::add(Entry entry, size_t most_entries) {
+  for (std::string* text : {&entry.object, &entry.user, &entry.client})
+    *text = text->substr(0, kMostTextBytes);
+  const std::lock_guard lock(mutex_);
+  totals_[entry.reason] += entry.count;
+  entry.id = next_id_;
+  entry.created_ms = entry.at_ms;
+  put_in_front(entry, kMaxSharedEntries, &unsent_);
+  if (!put_in_front(std::move(entry), most_entries, &entries_)) ++next_id_;
+  has_unsent_ = true;
+  ++generation_;
+}
+
+std::vector<DenialLog::Entry> DenialLog::take_unsent() {
+  const std::lock_guard lock(mutex_);
+  std::vector<Entry> entries(unsent_.rbegin(), unsent_.rend());
+  unsent_.clear();
+  has_unsent_ = false;
+  return entries;
+}
+
+void DenialLog::replace(const std::vector<Entry>& entries) {
+  const std::lock_guard lock(mutex_);
+  entries_.assign(entries.begin(), entries.end());
+  for (const Entry& entry : entries) next_id_ = std::max(next_id_, entry.id + 1);
+  ++generation_;
 }
 
 std::vector<DenialLog::Entry> DenialLog::newest(size_t count) const {
@@ -46,6 +78,7 @@ void DenialLog::reset_totals() {
 void DenialLog::clear() {
   const std::lock_guard lock(mutex_);
   entries_.clear();
+  ++generation_;
 }
 
 }  // namespace syntropy

@@ -54,6 +54,11 @@ struct ClientShared {
   std::atomic<bool> takes_redirects{false};  // CLIENT CAPA redirect
   std::atomic<bool> readonly{false};  // READONLY: a replica answers its reads
 
+  // Of a guest (server/dispatch/relay_message.h).
+  std::atomic<bool> listens_at_member{false};
+  std::atomic<bool> replica_at_member{false};
+  std::atomic<bool> placeless{false};  // it has sent no request here, so maxclients doesn't count it
+
   std::atomic<TrackingMode> tracking{TrackingMode::kOff};
   std::atomic<int64_t> redirect{-1};  // as CLIENT GETREDIR tells it
   std::atomic<bool> redirect_broken{false};
@@ -79,6 +84,8 @@ class ScriptAttempt;
 
 struct Client {
   uint64_t id = 0;
+  /// The id that clients see in a replica set. It is unique there, and stays over a failover. 0: they see `id`.
+  uint64_t set_wide_id = 0;
   std::string address;        // ip:port or path:0, of the peer
   std::string local_address;  // of our side
   int fd = -1;                // for CLIENT LIST only
@@ -87,6 +94,8 @@ struct Client {
   /// for who has one of these has them all. 0: this machine's.
   uint64_t network = 0;
   std::optional<bool> uses_tls;  // unset: it has not come by TCP
+  /// It has come by replica-set-port: all its requests run at the primary, which answers as a lone server.
+  bool uses_set_port = false;
 
   int protocol = 2;
   uint16_t db = 0;
@@ -162,6 +171,11 @@ struct Client {
   std::function<void(std::string reply)> end_wait;
 };
 
+/// What CLIENT ID tells. Any thread.
+inline uint64_t public_id(const Client& client) {
+  return client.set_wide_id != 0 ? client.set_wide_id : client.id;
+}
+
 /// Whether it is to hear when what the command at hand reads changes.
 inline bool tracks_reads(const Client& client) {
   const TrackingMode mode = client.shared.tracking;
@@ -179,6 +193,16 @@ inline bool is_listening(const Client& client) {
     if (count.load(std::memory_order_relaxed) != 0) return true;
   }
   return false;
+}
+
+/// Whether administrators see it as a subscriber. Any thread.
+inline bool shows_as_subscriber(const Client& client) {
+  return is_listening(client) || client.shared.listens_at_member;
+}
+
+/// Whether administrators see it as a replica. Any thread.
+inline bool shows_as_replica(const Client& client) {
+  return client.shared.replica || client.shared.replica_at_member;
 }
 
 /// In RESP2, what comes next may be a message. So such a client may ask nothing whose reply would
@@ -203,8 +227,23 @@ class ClientRegistry {
   std::shared_ptr<Client> find(uint64_t id) const;
   /// In the order of ids.
   std::vector<std::shared_ptr<Client>> all() const;
+  /// How many count against maxclients: all but the placeless guests.
   size_t size() const;
   size_t blocked() const;
+
+  /// Null if no client has that public_id().
+  std::shared_ptr<Client> find_public(uint64_t id) const;
+  /// A Client::set_wide_id. They grow with the date. `rank` is this node's place among the members,
+  /// which keeps apart the ids that these give at one moment.
+  uint64_t next_set_wide_id(uint64_t wall_us, size_t rank);
+  /// A listed client stops being placeless.
+  void give_place(Client& client);
+
+  /// CLIENT KILL can't find a client that is between two primaries. So the last kills are kept, and asked
+  /// when it arrives. Times are monotonic. `matches` must not call the registry.
+  void remember_kill(uint64_t now_ms, std::function<bool(Client&)> matches);
+  /// Whether a kill after `since_ms` matches the client.
+  bool was_killed(Client& client, uint64_t since_ms) const;
 
   /// Those that asked for MONITOR. The count is cheap enough to be asked before every command.
   bool has_monitors() const { return monitors_.load(std::memory_order_relaxed) != 0; }
@@ -212,8 +251,16 @@ class ClientRegistry {
   std::vector<std::shared_ptr<Client>> monitors() const;
 
  private:
+  struct Kill {
+    uint64_t at_ms = 0;
+    std::function<bool(Client&)> matches;
+  };
+
   mutable std::mutex mutex_;
   uint64_t next_id_ = 1;
+  uint64_t last_id_step_ = 0;  // of next_set_wide_id()
+  size_t placeless_ = 0;       // of clients_
+  std::vector<Kill> kills_;    // the oldest first
   std::vector<std::shared_ptr<Client>> clients_;     // by id
   std::vector<std::shared_ptr<Client>> monitoring_;  // those with shared.monitor set
   std::atomic<size_t> monitors_{0};  // monitoring_.size(), readable without the mutex

@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "server/dispatch/relay_notes.h"
 #include "server/execution/access_checks.h"
 #include "server/protocol/resp/request_writer.h"
 #include "storage/base/random.h"
@@ -88,6 +89,64 @@ TEST_F(RelayTest, TheGreetingOfAClientMayRunAgain) {
                           {"CLIENT", "SETNAME", "worker"},
                           {"SELECT", "1"}}));
   EXPECT_FALSE(may_repeat({{"CLIENT", "KILL", "USER", "shop"}}));
+}
+
+TEST_F(RelayTest, ASubcommandRunsWhereItsContainerDoesUnlessItHasKeys) {
+  EXPECT_EQ(send({"MEMORY", "STATS"}), Route::kHere);
+  EXPECT_EQ(send({"CONFIG", "NO-SUCH-SUBCOMMAND"}), Route::kHere);
+  EXPECT_EQ(send({"CLIENT", "CAPA", "other"}), Route::kHere);
+  EXPECT_EQ(send({"MEMORY", "USAGE", "k"}), Route::kTaken);
+}
+
+TEST_F(RelayTest, OnTheSetPortAllRunsAtThePrimaryAndOnlyQuestionsRunAgain) {
+  client_.uses_set_port = true;
+  EXPECT_TRUE(may_repeat({{"PING"}, {"INFO"}, {"ROLE"}, {"CONFIG", "GET", "timeout"}}));
+  EXPECT_FALSE(may_repeat({{"SHUTDOWN"}}));
+  EXPECT_FALSE(may_repeat({{"FAILOVER"}}));
+  EXPECT_TRUE(relay_.lose_guest());
+  routing_.relay_link = 0;
+  EXPECT_EQ(send({"HELLO", "3"}), Route::kNoPrimary);
+}
+
+TEST_F(RelayTest, AnIdleClientHasAGuestAtEachPrimary) {
+  relay_.follow_primary(client_, routing_);
+  EXPECT_EQ(relay_.link(), 1U);
+  EXPECT_EQ(send({"PING"}), Route::kHere);
+  routing_.relay_link = 2;
+  relay_.follow_primary(client_, routing_);
+  EXPECT_EQ(relay_.output().left_link, 1U);
+  EXPECT_EQ(relay_.link(), 2U);
+}
+
+TEST_F(RelayTest, AClientThatWatchesStaysWithItsGuest) {
+  ASSERT_EQ(send({"WATCH", "k"}), Route::kTaken);
+  answer(Hold::kBound);
+  routing_.relay_link = 2;
+  relay_.follow_primary(client_, routing_);
+  EXPECT_EQ(relay_.link(), 1U);
+}
+
+TEST_F(RelayTest, AnOlderNodeTakesANoteForACreditOfNothing) {
+  std::string batch;
+  append_message(0, {RelayMessage::Kind::kReport, 7, 0, "ab"}, &batch);
+  EXPECT_EQ(batch, std::string("\0\0\2\7\0\3@ab", 9));
+  ByteReader reader(std::string_view(batch).substr(2));
+  RelayMessage message;
+  ASSERT_TRUE(read_message(&reader, &message));
+  EXPECT_EQ(message.kind, RelayMessage::Kind::kReport);
+  EXPECT_EQ(message.bytes, "ab");
+}
+
+TEST_F(RelayTest, ANoteThatIsCutShortIsIllFormed) {
+  const std::string report = encode_report(client_, 0, 1000);
+  const DenialLog::Entry entry{Denial::Reason::kKey, "toplevel", "k", "ann", "id=1", 1000};
+  const std::string denials = encode_denials({&entry, 1});
+  EXPECT_TRUE(decode_report(report + "later fields"));
+  EXPECT_EQ(decode_denials(denials).value().at(0).user, "ann");
+  for (size_t size = 0; size < report.size(); ++size)
+    EXPECT_FALSE(decode_report(report.substr(0, size)));
+  for (size_t size = 0; size < denials.size(); ++size)
+    EXPECT_FALSE(decode_denials(denials.substr(0, size)));
 }
 
 TEST_F(RelayTest, AFullWindowHoldsRequestsBack) {
