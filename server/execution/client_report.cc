@@ -13,8 +13,8 @@ std::string flag_letters(const Client& client) {
   };
   std::string letters;
   if (is_set(shared.monitor)) letters.push_back('O');
-  if (is_set(shared.replica)) letters.push_back('S');
-  if (is_listening(client)) letters.push_back('P');
+  if (shows_as_replica(client)) letters.push_back('S');
+  if (shows_as_subscriber(client)) letters.push_back('P');
   if (client.transaction.queued_count() >= 0) letters.push_back('x');
   if (is_set(shared.blocked)) letters.push_back('b');
   if (shared.tracking != TrackingMode::kOff) letters.push_back('t');
@@ -50,7 +50,7 @@ std::string describe_client(Client& client, uint64_t monotonic_ms) {
       "multi={} watch={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem={} rbs=0 rbp=0 obl={} oll=0 "
       "omem={} tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={} "
       "tot-net-in={} tot-net-out={}",
-      client.id, client.address, client.local_address, client.fd, name,
+      public_id(client), client.address, client.local_address, client.fd, name,
       seconds_since(client.connected_ms, monotonic_ms),
       seconds_since(value(shared.last_active_ms), monotonic_ms), flag_letters(client),
       value(shared.db), value(shared.listening[0]), value(shared.listening[1]),

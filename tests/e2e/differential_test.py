@@ -29,6 +29,7 @@ from harness.peers import Peer
 from harness.quick import quick_share
 from harness.replica_set import running_set
 from harness.server import AS_REDIS_7_0, Server, find_redis_server, server_under_test
+from harness.set_port import server_with_set_port
 
 FIXED_SEEDS = range(1, quick_share(30) + 1)
 STEPS_PER_SEED = 2500
@@ -96,7 +97,10 @@ def seeds_of(options, runner):
 @contextlib.contextmanager
 def running_subject(options):
     args = () if options.reference else AS_REDIS_7_0
-    if options.replica_set:
+    if options.set_port:
+        with running_set(server_under_test(), server_with_set_port, args) as members:
+            yield members.replicas()[0].server.set_port
+    elif options.replica_set:
         with running_set(server_under_test(), options=args) as members:
             yield members.replicas()[0].server
     else:
@@ -114,6 +118,8 @@ def main():
                         help="give the server tiny caches, and kill or stop it now and then")
     parser.add_argument("--replica-set", action="store_true",
                         help="talk to a member of a replica set that isn't the primary")
+    parser.add_argument("--set-port", action="store_true",
+                        help="talk to such a member on its replica-set-port")
     parser.add_argument("--reference", metavar="PEER",
                         help="compare with this server of peers.txt, and use the newer commands too")
     parser.add_argument("--keep-going", action="store_true", help="go on after a mismatch")

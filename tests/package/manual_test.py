@@ -376,7 +376,7 @@ class Sets(Example):
             machine.write("image.conf", "bind * -::*\ndir /var/lib/syntropy")
             machine.serve("CLUSTER_SECRET=$(cat secret) PASSWORD=change-me\n"
                           f"syntropyd image.conf {line}", folder="/root")
-        self.a.await_output("redis-cli -u redis://default:change-me@b:7379 SET k v", "OK")
+        self.a.await_output("redis-cli -u redis://default:change-me@b:6379 SET k v", "OK")
 
     def test_the_options_of_the_compose_file(self):
         self.start_as_containers("compose.yaml")

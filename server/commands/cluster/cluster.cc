@@ -65,6 +65,7 @@ namespace {
 // `handler`, or an error outside of cluster mode.
 template <CommandHandler handler>
 void in_cluster(Call& call) {
+  if (call.client.uses_set_port) return call.reply.error(kClusterDisabled);
   if (cluster_of(call) != nullptr) handler(call);
 }
 

@@ -211,7 +211,7 @@ void myid(Call& call) { call.reply.bulk(view_of(call).self.hex()); }
 template <CommandHandler handler>
 void if_named(Call& call) {
   const bool named = !call.server.config.current()->cluster.sentinel_master_name.empty();
-  return named ? handler(call) : call.reply.error(unknown_command(call.args));
+  return named && !call.client.uses_set_port ? handler(call) : call.reply.error(unknown_command(call.args));
 }
 
 constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandler handler,

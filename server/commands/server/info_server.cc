@@ -114,7 +114,8 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("process_id", getpid());
   out.field("process_supervised", supervision_name(config->general.supervised));
   out.field("run_id", call.server.run_id);
-  out.field("tcp_port", call.server.port.load());
+  const bool names_set_port = call.client.uses_set_port && config->cluster.set_port != 0;
+  out.field("tcp_port", names_set_port ? config->cluster.set_port : int{call.server.port});
   out.field("server_time_usec", now_us);
   out.field("uptime_in_seconds", uptime_s);
   out.field("uptime_in_days", uptime_s / 86400);
@@ -134,14 +135,15 @@ void info_clients(const Call& call, InfoSection& out) {
   uint64_t longest_output = 0;
   uint64_t listening = 0;
   uint64_t watching = 0;
-  for (const auto& client : call.server.clients.all()) {
+  const std::vector<std::shared_ptr<Client>> clients = call.server.clients.all();
+  for (const auto& client : clients) {
     const ClientShared& shared = client->shared;
     longest_input = std::max(longest_input, shared.query_bytes.load(std::memory_order_relaxed));
     longest_output = std::max(longest_output, shared.output_bytes.load(std::memory_order_relaxed));
     listening += is_listening(*client) ? 1 : 0;
     watching += client->transaction.watched_count() != 0 ? 1 : 0;
   }
-  out.field("connected_clients", call.server.clients.size());
+  out.field("connected_clients", clients.size());
   out.field("cluster_connections",
             call.server.cluster == nullptr ? 0 : call.server.cluster->links().size());
   out.field("maxclients", config->clients.max_clients);

@@ -158,7 +158,7 @@ void Tracking::send(uint64_t client, std::span<const std::string_view> keys) con
     return;  // it would take the message for a reply
   }
   if (is_broken) {
-    writer.integer(static_cast<int64_t>(redirect));
+    writer.integer(target->shared.redirect);
   } else {
     keys.empty() ? writer.null() : writer.array(keys.size());
     for (const std::string_view key : keys) writer.bulk(key);
