@@ -477,7 +477,8 @@ void info_replication(const Call& call, InfoSection& out) {
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
   if (const auto routing = call.server.cluster ? call.server.cluster->gate().routing() : nullptr) {
-    if (config.is_set()) out.field("replica_set", config.replica_set);
+    // A tool that finds this field looks for the members, which replica-set-port hides.
+    if (config.is_set() && !call.client.uses_set_port) out.field("replica_set", config.replica_set);
     if (config.is_witness) out.flag("replica_set_witness", true);
     out.field("shard_consistency", consistency_name(routing->quorum.mode));
   }

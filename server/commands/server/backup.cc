@@ -80,6 +80,7 @@ void backup_open_command(Call& call) {
   const Result<BackupSession::Start> start =
       BackupSession::open(call.server, call.client.id, *mode, *format);
   if (!start.ok()) return reply_backup_error(call, start.status());
+  call.client.has_opened_backup = true;
   call.reply.array(4);
   call.reply.integer(static_cast<int64_t>(start->time_ms));
   reply_slots(call, start->slots);

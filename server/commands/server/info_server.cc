@@ -140,7 +140,7 @@ void info_clients(const Call& call, InfoSection& out) {
     const ClientShared& shared = client->shared;
     longest_input = std::max(longest_input, shared.query_bytes.load(std::memory_order_relaxed));
     longest_output = std::max(longest_output, shared.output_bytes.load(std::memory_order_relaxed));
-    listening += is_listening(*client) ? 1 : 0;
+    listening += shows_as_subscriber(*client) ? 1 : 0;
     watching += client->transaction.watched_count() != 0 ? 1 : 0;
   }
   out.field("connected_clients", clients.size());
