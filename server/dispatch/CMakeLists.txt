@@ -18,7 +18,6 @@ syntropy_library(
           unit_scope.cc
           relay.cc
           relay_message.cc
-          relay_notes.cc
           resumption.cc
           ties.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace

@@ -88,7 +88,7 @@ bool Relay::is_stranded(const Client& client, const Routing& routing) const {
   if (!routing.primary) return false;
   const bool is_doomed = client.transaction.contents().state == Transaction::State::kAborted &&
                          !client.shared.takes_redirects;
-  if (is_doomed || is_replica_of_set(client)) return true;
+  if (is_doomed || copies_from_set(client)) return true;
   // Every member has Sentinel's events, so only the client's other bonds count.
   if (!hears_sentinel_) return is_bound(client);
   return client.transaction.watched_count() != 0 || client.shared.monitor ||
@@ -96,7 +96,9 @@ bool Relay::is_stranded(const Client& client, const Routing& routing) const {
 }
 
 void Relay::follow_primary(Client& client, const Routing& routing) {
-  if (is_busy() || hold() != Hold::kNone) return;
+  // A request that runs here could use up CLIENT REPLY SKIP, and the guest would skip another reply.
+  if (is_busy() || hold() != Hold::kNone || client.reply_mode == Client::ReplyMode::kSkipNext)
+    return;
   if (link_ != 0 && (link_ != routing.relay_link || is_node(client))) leave();
   // The member of a guest lists its client itself.
   const bool is_listed = client.user && hops_ == 0;
@@ -194,8 +196,10 @@ Relay::Route Relay::choose_route(Client& client, std::span<const std::string_vie
   switch (target_for(client, command, args, routing.has_copy && hold() == Hold::kNone)) {
     case Target::kMember:
       if (is_busy()) return Route::kAfterReplies;
-      if (hold() != Hold::kCaptive) return Route::kHere;
-      break;
+      if (hold() == Hold::kCaptive) break;
+      // A transaction that runs here may change the database or the user, and the next guest gets those.
+      if (effect == Effect::kEndsTransaction && link_ != 0 && hold() == Hold::kNone) leave();
+      return Route::kHere;
     case Target::kHealthCheck:
       if (!uses_guest_) return Route::kHere;
       break;

@@ -92,7 +92,7 @@ bool is_bound(const Client& client) {
 }
 
 Hold hold_of(const Client& client) {
-  if (client.transaction.is_queueing() || only_listens(client) || is_replica_of_set(client) ||
+  if (client.transaction.is_queueing() || only_listens(client) || copies_from_set(client) ||
       client.reply_mode == Client::ReplyMode::kSkipNext) {
     return Hold::kCaptive;
   }

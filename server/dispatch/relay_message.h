@@ -43,8 +43,8 @@ struct RelayMessage {
     /// The next request can't run in a tick of its term, so the member is to send the term 0. `number` 1:
     /// this node is a replica, and the member may close the channel instead.
     kRelease,
-    // Notes (relay_notes.h). On the wire, a note is a kCredit of 0 whose bytes begin with the note's kind.
-    // An older node takes that for nothing, whereas an unknown kind would cost it the rest of the batch.
+    // Notes (server/network/relay_notes.h). On the wire, each is a kCredit of 0 whose bytes begin with
+    // its kind. An older node ignores that, whereas an unknown kind would cost it the rest of the batch.
     kReport = 64,  // from the member: right before kOpen, and later when something has changed
     kDenials,      // from the member, without a channel: entries for the primary's ACL LOG
     kDenialLog,    // from the primary, without a channel: its ACL LOG
@@ -71,9 +71,11 @@ enum class Hold : uint8_t {
 
 /// Whether the client watches, listens, tracks or monitors at this node.
 bool is_bound(const Client& client);
-/// Whether the client is a replica that must have this node's stream of writes only while the node leads.
-inline bool is_replica_of_set(const Client& client) {
-  return client.uses_set_port && client.shared.replica;
+/// Whether the client takes the set for one server, and has begun a replica's stream, a backup or a
+/// comparison at this node. None of these can go on at another primary.
+inline bool copies_from_set(const Client& client) {
+  return client.uses_set_port &&
+         (client.shared.replica || client.has_opened_backup || client.reconcile != nullptr);
 }
 Hold hold_of(const Client& client);
 

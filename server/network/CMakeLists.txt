@@ -11,6 +11,7 @@ syntropy_library(
     relay_port.cc
     guest_port.cc
     admin_notes.cc
+    relay_notes.cc
   LINK syntropy_dispatch syntropy_cluster syntropy_system Boost::headers Threads::Threads
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_network 12)

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "server/config/config_store.h"
-#include "server/dispatch/relay_notes.h"
+#include "server/network/relay_notes.h"
 #include "server/services/access/access_control.h"
 #include "storage/base/clock.h"
 

@@ -1,4 +1,4 @@
-// AdminNotes: makes ACL LOG and CLIENT PAUSE hold for a whole replica set (server/dispatch/relay_notes.h).
+// AdminNotes: makes ACL LOG and CLIENT PAUSE hold for a whole replica set (server/network/relay_notes.h).
 //
 // A member sends its denials to the primary, which alone answers ACL LOG. The primary sends its log and its
 // pause to all members. So the pause also holds the clients that read a member's copy, and the next primary

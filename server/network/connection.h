@@ -58,7 +58,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   };
   std::unique_ptr<Guest> guest;
   uint64_t uncredited_bytes = 0;  // of the primary's replies, if the client is passed on
-  /// What the primary knows of a client that is passed on (server/dispatch/relay_notes.h).
+  /// What the primary knows of a client that is passed on (server/network/relay_notes.h).
   struct Reported {
     uint64_t flags = 0;
     const CommandSpec* command = nullptr;

@@ -1,6 +1,6 @@
 // GuestPort: serves, on one I/O thread of a primary, the clients that other members of its replica set pass
-// on (relay_port.h). Such a *guest* is a Connection without a socket. It is *placeless* until its first request:
-// it shows the client to administrators, and doesn't count against maxclients.
+// on (relay_port.h). Such a *guest* is a Connection without a socket. It is *placeless* until its first
+// request: it shows the client to administrators, and doesn't count against maxclients.
 //
 // Thread safety: everything on the I/O thread, between its ticks unless a function says otherwise.
 #pragma once
@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "server/dispatch/relay_notes.h"
 #include "server/dispatch/turn.h"
 #include "server/execution/reply_gate.h"
 #include "server/network/admin_notes.h"
 #include "server/network/connection.h"
+#include "server/network/relay_notes.h"
 #include "server/network/relay_outbox.h"
 
 namespace syntropy {

@@ -9,8 +9,8 @@
 #include "server/cluster/sets/relay_links.h"
 #include "server/commands/scripting/script_loading.h"
 #include "server/config/config_store.h"
-#include "server/dispatch/relay_notes.h"
 #include "server/dispatch/ties.h"
+#include "server/network/relay_notes.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -63,8 +63,8 @@ void RelayPort::on_mark(uint64_t link, const LeaderMark& mark) {
 }
 
 void RelayPort::update_members() {
-  guests_.share_scripts();
   notes_.update_members();
+  guests_.share_scripts();
 }
 
 void RelayPort::on_batch(uint64_t link, std::string_view batch) {

@@ -36,7 +36,7 @@ class Formed(E2ETest):
     def log_in_everywhere(self, *rules):
         self.primary.text("ACL", "SETUSER", "ann", "on", ">pw", *rules)
         clients = [self.connect(node.server) for node in self.members.nodes]
-        for node, client in zip(self.members.nodes, clients):
+        for client in clients:
             client.text("AUTH", "ann", "pw")
         return clients
 
@@ -52,7 +52,7 @@ class Formed(E2ETest):
         lines = listed(self.replica, "USER", "ann")
         self.assertEqual([int(lines[address_of(client)]["id"]) for client in clients], ids)
         self.primary.text("ACL", "SETUSER", "ann", "off")
-        self.assertEqual(self.primary.call("CLIENT", "KILL", "USER", "ann"), (":", 3))
+        self.assertEqual(self.primary.call("CLIENT", "KILL", "USER", "ann"), (":", b"3"))
         self.assertEqual([client.expect_close() for client in clients], [[], [], []])
 
     def test_deluser_closes_them_too(self):
@@ -69,7 +69,7 @@ class Formed(E2ETest):
         self.await_listed([silent])
         self.await_listed([listener], "TYPE", "pubsub")
         self.await_listed([reader], "FLAGS", "r")
-        wait_until(lambda: listed(self.other)[address_of(reader)]["cmd"] == "get", 30, "it has read")
+        wait_until(lambda: listed(self.other)[address_of(reader)]["cmd"] == "get", 30, "its GET")
         self.assertEqual(int(self.primary.fields("INFO")["connected_clients"]),
                          len(listed(self.primary)))
         self.other.text("CLIENT", "KILL", address_of(silent))
@@ -84,7 +84,7 @@ class Formed(E2ETest):
         self.await_listed([victim, bystander])
         os.kill(self.replica.server.pid(), signal.SIGSTOP)
         wait_until(lambda: address_of(victim) not in listed(self.primary), 60, "its link has ended")
-        self.assertEqual(self.primary.call("CLIENT", "KILL", "USER", "ann"), (":", 2))
+        self.assertEqual(self.primary.call("CLIENT", "KILL", "USER", "ann"), (":", b"2"))
         os.kill(self.replica.server.pid(), signal.SIGCONT)
         self.assertEqual(victim.expect_close(), [])
         self.assertEqual(bystander.call("SET", "k", 1), OK)
@@ -94,8 +94,8 @@ class Formed(E2ETest):
         waiter_id, listener_id = (one.integer("CLIENT", "ID") for one in (waiter, listener))
         self.members.demote(self.primary)
         waiter.send("BLPOP", "none", 0)
-        wait_until(lambda: self.other.call("CLIENT", "UNBLOCK", waiter_id, "ERROR") == (":", 1), 30,
-                   "it waits")
+        wait_until(lambda: self.other.call("CLIENT", "UNBLOCK", waiter_id, "ERROR") == (":", b"1"),
+                   30, "it waits")
         self.assertIn(b"UNBLOCKED", waiter.read()[1])
         listener.call("SUBSCRIBE", "__redis__:invalidate")
         tracker.text("CLIENT", "TRACKING", "ON", "REDIRECT", listener_id)
@@ -112,9 +112,9 @@ class Formed(E2ETest):
         wanted = ["k0", "k1", "k2"]
         wait_until(lambda: denied_objects(self.replica) == wanted, 30, "the log has all three")
         # The log goes out on the timer that also sends scripts.
-        sha = self.primary.text("SCRIPT", "LOAD", "return 1")
-        for node in self.members.nodes:
-            wait_until(lambda: node.fields("INFO")["number_of_cached_scripts"] == "1", 30, sha)
+        self.primary.text("SCRIPT", "LOAD", "return 1")
+        wait_until(lambda: all(node.fields("INFO")["number_of_cached_scripts"] == "1"
+                               for node in self.members.nodes), 30, "the timer has run")
         self.members.demote(self.primary)
         self.assertEqual(denied_objects(self.replica), wanted)
         self.replica.text("ACL", "LOG", "RESET")
@@ -140,7 +140,7 @@ class Formed(E2ETest):
         self.members.demote(self.primary)
         writer.send("SET", "k", 1)
         self.await_listed([writer], "FLAGS", "b")
-        self.assertEqual(self.other.call("EXISTS", "k"), (":", 0))
+        self.assertEqual(self.other.call("EXISTS", "k"), (":", b"0"))
         self.primary.text("CLIENT", "UNPAUSE")
         self.assertEqual(writer.read(), OK)
 
@@ -160,6 +160,12 @@ class Formed(E2ETest):
         self.assertEqual(client.call("PING"), PONG)
         self.assertNotIn("cmdstat_ping", self.primary.fields("INFO", "commandstats"))
 
+    def test_a_transaction_at_a_member_changes_the_listed_client(self):
+        client = self.connect(self.replica.server)
+        client.text("CLIENT", "CAPA", "redirect")
+        client.pipeline([("MULTI",), ("SELECT", 3), ("EXEC",)])
+        self.assertIn(" db=3 ", client.text("CLIENT", "INFO"))
+
     def test_a_sentinel_subscriber_uses_data_in_resp3(self):
         client = self.connect(self.other.server)
         client.call("HELLO", 3)
@@ -169,20 +175,21 @@ class Formed(E2ETest):
         self.primary.text("FAILOVER", "TO", "127.0.0.1", self.replica.port)
         self.assertEqual(client.read()[1][1], ("$", b"+switch-master"))
         self.assertEqual(client.call("GET", "k"), ("$", b"v"))
-        self.assertEqual(client.call("UNSUBSCRIBE")[1][2], (":", 0))
+        self.assertEqual(client.call("UNSUBSCRIBE")[1][2], (":", b"0"))
 
     def test_a_sentinel_subscriber_gets_other_messages_too(self):
         for protocol in (2, 3):
             client = self.connect(self.other.server)
             client.pipeline([("HELLO", protocol), ("SUBSCRIBE", "+switch-master")])
-            self.assertEqual(client.call("SUBSCRIBE", f"news{protocol}")[1][2], (":", 2))
-            self.assertEqual(self.replica.call("PUBLISH", f"news{protocol}", "m"), (":", 1))
+            self.assertEqual(client.call("SUBSCRIBE", f"news{protocol}")[1][2], (":", b"2"))
+            self.assertEqual(self.replica.call("PUBLISH", f"news{protocol}", "m"), (":", b"1"))
             self.assertEqual(client.read()[1][2], ("$", b"m"))
 
     def test_reset_ends_all_of_a_sentinel_subscriber(self):
         client = self.connect(self.other.server)
-        client.pipeline([("SELECT", 3), ("SET", "k", 1), ("SUBSCRIBE", "+switch-master"), ("RESET",)])
-        self.assertEqual(client.call("EXISTS", "k"), (":", 0))
+        client.pipeline([("SELECT", 3), ("SET", "k", 1), ("SUBSCRIBE", "+switch-master")])
+        client.text("RESET")
+        self.assertEqual(client.call("EXISTS", "k"), (":", b"0"))
 
 
 if __name__ == "__main__":

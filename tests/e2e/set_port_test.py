@@ -70,22 +70,21 @@ class Formed(E2ETest):
             replies = [client.pipeline([("PING",), ("SET", "k", 1), ("GET", "k"), ("GET", "none"),
                                         ("LPOP", "k"), ("GET",), ("SELECT", 0), ("ECHO", "a"),
                                         ("SLOWLOG", "RESET"), ("CONFIG", "GET", "databases")])
-                       for client in clients[:6]]
+                       for client in clients[:6]]  # the last three send nothing
             clients[0].call("SUBSCRIBE", "news")
-            # The last three have sent nothing. This is asked of another port, so that no count moves.
             return admin, replies
 
         redis = self.start_redis()
         expected, expected_replies = work([redis] * 3)
         self.members.disconnect()
-        admin, replies = work([self.ports[node] for node in (self.replica, self.other, self.primary)])
+        nodes = (self.replica, self.other, self.primary)
+        admin, replies = work([self.ports[node] for node in nodes])
         self.assertEqual(replies, expected_replies)
 
-        def agree():
-            self.seen = counts(admin), counts(expected)  # each gets the same INFOs
-            return self.seen[0]["connected_clients"] == self.seen[1]["connected_clients"] == "10"
-        wait_until(agree, 30, "the idle clients are counted")
-        self.assertEqual(*self.seen)
+        def counts_if_all_are_there():
+            both = counts(admin), counts(expected)  # so each server gets as many INFOs
+            return {one["connected_clients"] for one in both} == {"10"} and both
+        self.assertEqual(*wait_until(counts_if_all_are_there, 30, "the idle clients are counted"))
 
     def test_each_member_is_the_same_primary(self):
         run_id = self.primary.fields("INFO")["run_id"]
@@ -123,22 +122,36 @@ class Formed(E2ETest):
         self.other.kill()
         self.assertEqual(client.read()[1][0], ("$", b"master"))
 
-    def test_a_redis_and_a_backup_take_it_for_one_server(self):
-        redis, client = self.connect(self.start_redis()), self.at(self.replica)
+    def run_cli(self, *args):
+        code, text, error = cli(*args, "-p", self.ports[self.replica].port)
+        self.assertEqual(code, 0, text + error)
+
+    def test_the_tools_take_it_for_one_server(self):
+        client = self.at(self.replica)
         fill(client, 100)
-        port = self.ports[self.replica].port
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        for args in (("backup", "create", folder), None, ("restore", folder)):
-            if args is None:
-                client.text("FLUSHALL")
-                continue
-            code, text, error = cli(*args, "-p", port)
-            self.assertEqual(code, 0, text + error)
-        redis.text("REPLICAOF", "127.0.0.1", port)
-        wait_until(lambda: redis.call("DBSIZE") == (":", 100), 60, "it has the copy")
-        self.members.demote(self.primary)
+        self.run_cli("status")
+        self.run_cli("backup", "create", folder)
+        client.text("FLUSHALL")
+        self.run_cli("restore", folder)
+        self.assertEqual(client.integer("DBSIZE"), 100)
+
+    def test_a_follower_goes_on_at_the_next_primary(self):
+        redis, client = self.connect(self.start_redis()), self.at(self.replica)
+        client.text("SET", "first", 1)
+        redis.text("REPLICAOF", "127.0.0.1", self.ports[self.replica].port)
+        wait_until(lambda: redis.call("GET", "first") == ("$", b"1"), 60, "it has the copy")
+        self.primary.text("FAILOVER", "TO", "127.0.0.1", self.other.port)
+        wait_until(self.other.is_primary, 60, "it has handed over")
         client.text("SET", "later", 1)
-        wait_until(lambda: redis.call("EXISTS", "later") == (":", 1), 50, "it follows the next one")
+        wait_until(lambda: redis.call("GET", "later") == ("$", b"1"), 50, "it follows the next one")
+
+    def test_a_failover_closes_the_connection_of_a_backup(self):
+        clients = [self.at(node) for node in self.members.nodes]
+        for client in clients:
+            self.assertEqual(client.call("BACKUP", "OPEN")[0], "*")
+        self.members.demote(self.primary)
+        self.assertEqual([client.expect_close() for client in clients], [[], [], []])
 
 
 class Alone(E2ETest):

@@ -157,6 +157,7 @@ struct Client {
 
   /// What RECONCILE has begun on this connection.
   std::shared_ptr<ReconcileConversation> reconcile;
+  bool has_opened_backup = false;  // by BACKUP OPEN
 
   bool close_after_reply = false;
   bool close_unanswered = false;  // with close_after_reply: what was answered isn't sent either

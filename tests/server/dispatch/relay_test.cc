@@ -4,8 +4,8 @@
 
 #include <vector>
 
-#include "server/dispatch/relay_notes.h"
 #include "server/execution/access_checks.h"
+#include "server/network/relay_notes.h"
 #include "server/protocol/resp/request_writer.h"
 #include "storage/base/random.h"
 

@@ -1,5 +1,5 @@
-// The notes of a relay link (relay_message.h), by which the administration of a replica set covers all its
-// members. A reader ignores what follows the fields that it knows.
+// The notes of a relay link (server/dispatch/relay_message.h). By them, the administration of a replica
+// set covers all its members. A reader ignores what follows the fields that it knows.
 //
 //   report  := id:varint flags:varint age_ms:varint idle_ms:varint uncovered_ms:varint command:text
 //   denials := count:varint (reason:u8 at_ms:varint created_ms:varint count:varint id:varint text*4)*

@@ -1,4 +1,4 @@
-#include "server/dispatch/relay_notes.h"
+#include "server/network/relay_notes.h"
 
 #include <algorithm>
 
