@@ -65,6 +65,7 @@ namespace {
 // `handler`, or an error outside of cluster mode.
 template <CommandHandler handler>
 void in_cluster(Call& call) {
+  if (call.client.uses_set_port) return call.reply.error(kClusterDisabled);
   if (cluster_of(call) != nullptr) handler(call);
 }
 
@@ -264,11 +265,12 @@ constexpr CommandSpec kClusterSpecs[] = {
      .summary = "Lets the next command use a slot that this node is importing.",
      .complexity = "O(1)",
      .categories = "@fast @connection"},
-    container_spec("cluster", "3.0.0", "Cluster commands.", kClusterSubcommands),
+    container_spec("cluster", "3.0.0", "Cluster commands.", kClusterSubcommands, kRunsAtMember),
     {.name = "readonly",
      .arity = 1,
      .flags = kLoading | kStale | kFast | kNoRows,
      .handler = in_cluster<set_readonly_command<true>>,
+     .placement = kRunsAtMember,
      .since = "3.0.0",
      .summary = "Lets this connection read possibly stale data from a replica.",
      .complexity = "O(1)",
@@ -277,6 +279,7 @@ constexpr CommandSpec kClusterSpecs[] = {
      .arity = 1,
      .flags = kLoading | kStale | kFast | kNoRows,
      .handler = in_cluster<set_readonly_command<false>>,
+     .placement = kRunsAtMember,
      .since = "3.0.0",
      .summary = "Takes READONLY back.",
      .complexity = "O(1)",

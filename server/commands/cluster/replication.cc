@@ -372,6 +372,7 @@ constexpr CommandSpec kReplicaOf = {
     .arity = 3,
     .flags = kAdmin | kNoScript | kStale | kNoAsyncLoading | kNoRows | kWorker,
     .handler = replicaof_command,
+    .placement = kRunsAtMember,
     .since = "5.0.0",
     .summary = "Starts or stops following a redis-server; in a cluster use CLUSTER REPLICATE.",
     .complexity = "O(1)",
@@ -389,6 +390,7 @@ constexpr CommandSpec kReplicationSpecs[] = {
      .arity = -1,
      .flags = kAdmin | kNoScript | kStale | kNoRows | kWorker | kAsksLoop,
      .handler = failover_command,
+     .placement = kRunsAtMember,
      .since = "6.2.0",
      .summary = "Makes the primary of a replica set hand over to a replica.",
      .complexity = "O(1)",
@@ -398,6 +400,7 @@ constexpr CommandSpec kReplicationSpecs[] = {
      .arity = 1,
      .flags = kNoScript | kLoading | kStale | kFast | kNoRows,
      .handler = role_command,
+     .placement = kDescribesMember,
      .since = "2.8.12",
      .summary = "Returns the node's replication role.",
      .complexity = "O(1)",
@@ -474,7 +477,8 @@ void info_replication(const Call& call, InfoSection& out) {
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
   if (const auto routing = call.server.cluster ? call.server.cluster->gate().routing() : nullptr) {
-    if (config.is_set()) out.field("replica_set", config.replica_set);
+    // A tool that finds this field looks for the members, which replica-set-port hides.
+    if (config.is_set() && !call.client.uses_set_port) out.field("replica_set", config.replica_set);
     if (config.is_witness) out.flag("replica_set_witness", true);
     out.field("shard_consistency", consistency_name(routing->quorum.mode));
   }

@@ -54,7 +54,8 @@ Status SettingsKeeper::open(Await await) {
   SettingValues last_digests = stored->file_digests;
   // An older version read more into that line. The upgrade is no edit, and must not undo a password.
   const std::string default_key = user_key(kDefaultUser);
-  if (last_digests[default_key] == sha256_hex(default_rules_as_once_read(*config, access_.catalog())))
+  if (last_digests[default_key] ==
+      sha256_hex(default_rules_as_once_read(*config, access_.catalog())))
     last_digests[default_key] = file_digests_[default_key];
   table_.merge(
       edited_settings(settings_in_force(stored->table, is_set_), last_digests, files_, opened_ms_));
