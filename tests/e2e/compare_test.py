@@ -247,6 +247,25 @@ class Options(CompareTest):
             self.assertRegex(error, "NOAUTH|WRONGPASS")
             self.assertNotIn("wrong@", error)
 
+    def test_a_user_who_may_only_read_compares_the_keys_and_is_told_what_is_skipped(self):
+        redis, server = self.start_redis(), self.start_server()
+        for one in (redis, server):
+            self.connect(one).pipeline([
+                ("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@read"), ("SET", "k", "v"),
+                ("HSET", "h", "b", 1, "a", 2), ("XADD", "x", 1, "f", "v"),
+                ("XGROUP", "CREATE", "x", "g", 0)])
+        for name, sides in (("A", (url(redis, "reader:pw@"), url(server))),
+                            ("B", (url(redis), url(server, "reader:pw@"))),
+                            ("A", (url(redis, "reader:pw@"), url(server, "reader:pw@")))):
+            databases, functions = self.assert_equal(*sides)["skipped"]
+            self.assertRegex(databases, f"^databases 1, 2, .*the user of {name} needs .select")
+            self.assertEqual(functions, f"functions: the user of {name} needs +function|list")
+            self.assertIn("skipped        functions", cli("compare", *sides)[1])
+            self.assertEqual(cli("compare", *sides, "--all-databases")[0], 2)
+            self.assertEqual(cli("compare", *sides, "--db", 3)[0], 2)
+        self.connect(server).text("SET", "k", "w")
+        self.assertEqual(self.found(self.compare(*sides)[1]), {"different": ["k"]})
+
     def test_limits_slow_down(self):
         redis, server = self.start_redis(), self.start_server()
         for each in (redis, server):
@@ -300,6 +319,26 @@ class Servers(CompareTest):
         self.assertEqual((code, self.found(report)), (1, {"different": ["h", "l", "s", "x", "z"]}))
         self.assertEqual(self.compare(url(one), url(other), command="repair")[0], 0)
         self.assert_equal(url(one), url(other))
+
+    def test_collections_share_their_round_trips(self):
+        redis, server = self.start_redis("--rename-command", "DUMP", ""), self.start_server()
+        commands = [("RPUSH", "long", *range(12_000)), ("SADD", "middle", *range(3000)),
+                    ("XADD", "groups", 1, "f", "v"),
+                    *(("XGROUP", "CREATE", "groups", group, 0) for group in range(35))]
+        for n in range(300):
+            commands += [("HSET", f"h{n}", "b", n, "a", 1), ("SADD", f"s{n}", "b", "a", n),
+                         ("ZADD", f"z{n}", n, "a"), ("RPUSH", f"l{n}", n, "a"),
+                         ("XADD", f"x{n}", 1, "f", n), ("XGROUP", "CREATE", f"x{n}", "g", 0)]
+        for one in (redis, server):
+            self.connect(one).pipeline(commands)
+        report = self.assert_equal(url(redis), node(server))
+        self.assertLess(max(report["round_trips_a"], report["round_trips_b"]), 250)
+        self.connect(server).pipeline([
+            ("HSET", "h7", "a", 2), ("SADD", "s8", "c"), ("ZINCRBY", "z9", 1, "a"),
+            ("LSET", "l10", 1, "b"), ("XGROUP", "SETID", "x11", "g", 1), ("LSET", "long", -1, "x"),
+            ("SREM", "middle", 2999), ("XGROUP", "SETID", "groups", 9, 1)])
+        self.assertEqual(self.found(self.compare(url(redis), node(server))[1]),
+                         {"different": ["groups", "h7", "l10", "long", "middle", "s8", "x11", "z9"]})
 
     def test_hashes_and_sets_are_copied_and_other_types_named(self):
         redis, server = self.start_redis(), self.start_server()

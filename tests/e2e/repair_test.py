@@ -213,8 +213,29 @@ class KeyByKey(RepairCase):
             code, text, _ = cli("compare", url(a), url(b), "--recheck-delay", 1)
             self.assertEqual(code, 1, text)
             self.assertRegex(text, f'"{name}"  {why}.*\n(  .*\n)*DIFFERENT: 1 key')
-            self.assertEqual(cli("repair", url(a), url(b), "--delete", "--recheck-delay", 1)[0], 0)
+            self.assertEqual(cli("repair", url(a), url(b), "--delete", "--all-databases",
+                                 "--recheck-delay", 1)[0], 0)
         self.assert_holds(b, expected)
+
+    def test_delete_reaches_one_database_unless_all_are_asked_for(self):
+        a, b = self.start_server(), self.start_server()
+        self.connect(a).pipeline([("SET", "k", "a"), ("SELECT", 3), ("SET", "both", "a")])
+        self.connect(b).pipeline([("FUNCTION", "LOAD", LIBRARY.format("theirs")), ("SELECT", 3),
+                                  ("SET", "both", "b"), ("SELECT", 5), ("SET", "theirs", "b")])
+        expected = {**read_contents(b.port), (0, b"k"): read_contents(a.port)[0, b"k"]}
+        for arguments in ((url(a), node(b)), (node(a), node(b)), (node(a), node(b), "--cluster"),
+                          (url(b), url(a), "--direction", "pull"),
+                          (url(a), url(b), "--match", "*"), (url(a), url(b), "--slots", "0-16383")):
+            self.connect(b).text("SET", "extra", "b")
+            code, text, _ = cli("repair", *arguments, "--delete", "--recheck-delay", 1)
+            self.assertEqual(code, 0, text)
+            self.assertRegex(text, "skipped +other databases and functions.*--all-databases")
+            self.assert_holds(b, expected)
+        self.assertEqual(cli("repair", url(a) + "/5", url(b), "--all-databases")[0], 2)
+        self.assertGreater(cli("repair", url(a), url(b), "--all-databases", "--db", 5)[0], 100)
+        report = self.compare(url(a), url(b), "--delete", "--all-databases", command="repair")[1]
+        self.assertEqual((report["repair"]["deleted_at_b"], report["skipped"]), (2, []))
+        self.assert_holds(b, read_contents(a.port))
 
     def test_a_database_that_the_target_lacks_is_named(self):
         a, b = self.start_server(), self.start_server("--databases", 1)

@@ -22,7 +22,8 @@ constexpr char kCompareFooter[] =
     "Nodes and directories are compared row by row, including versions. This uses their Merkle\n"
     "trees and takes a few round trips. With a redis:// side, or --match, --db, --ignore-ttl,\n"
     "--ttl-tolerance or --delete, all keys are scanned and compared by type, value and expiry.\n"
-    "That covers all databases and the functions, unless a URL or --db names one database.\n\n"
+    "That covers all databases and the functions, unless a URL or --db names one database.\n"
+    "What the user may not read of those is skipped with a notice.\n\n"
     "A key that seems to differ is checked again, so that writes in flight cause no false\n"
     "alarms. Differences are reported as\n"
     "  only in B       missing from A\n"
@@ -56,8 +57,10 @@ constexpr char kRepairFooter[] =
     "  --direction pull    A becomes like B\n"
     "  --direction both    each side gets the keys that it lacks; keys that are on both sides and\n"
     "                      differ are skipped, because it is unknown which is newer\n"
-    "Nothing is deleted without --delete. A key that is written at the target while it is being\n"
-    "copied loses that write: let only one side take writes, or none.\n\n"
+    "Nothing is deleted without --delete. With it, only one database is repaired: 0, or the one\n"
+    "that is named. --all-databases extends it to all databases and the functions.\n"
+    "A key that is written at the target while it is being copied loses that write: let only one\n"
+    "side take writes, or none.\n\n"
     "Exit code: 0 no differences remain, 1 some remain (with --dry-run: something would\n"
     "be done), 2 failed.\n\n"
     "Examples:\n"
@@ -100,7 +103,7 @@ void add_repair_command(CLI::App& app, int* exit_code) {
         options->direction_chosen = true;
       });
   command->add_flag("--delete", options->repair->erase,
-                    "Delete keys that the other side does not have");
+                    "Delete keys that the other side does not have, in one database");
   command->add_flag("--dry-run", options->repair->dry_run,
                     "Show what would be done, without changing anything");
   add_backup_side_options(*command, options.get());

@@ -32,7 +32,8 @@ struct CompareOptions {
   std::string slots;  // "0-100,200"; empty: all
   ScanOptions scan;
   uint32_t database = 0;         // where a URL names none
-  bool database_chosen = false;  // else all are compared, unless a URL names one
+  bool database_chosen = false;  // else all are compared, but for a URL with one, or a deletion
+  bool all_databases = false;    // also if keys are deleted; what can't be read is then an error
   ComparisonOptions comparison;
   uint64_t limit_keys_per_second = 0;   // 0: no limit, as below
   uint64_t limit_bytes_per_second = 0;  // of both sides together

@@ -101,11 +101,17 @@ class FakeKeyServer final : public KeyServer {
     return found;
   }
 
-  Result<CollectionFacts> facts(const std::string& key, const KeyOutline&) override {
-    if (!keys.contains(key)) return CollectionFacts();
-    CollectionFacts found = more_facts[key];
-    found.elements = std::hash<std::string>()(keys[key].value);
-    return found;
+  Result<FactsOfEach> facts(Keys names, std::span<const KeyOutline>) override {
+    FactsOfEach each;
+    for (const std::string& key : names) {
+      CollectionFacts found;
+      if (keys.contains(key)) {
+        found = more_facts[key];
+        found.elements = std::hash<std::string>()(keys[key].value);
+      }
+      each.emplace_back(found);
+    }
+    return each;
   }
 
   Status spell(const KeyCopy&, const std::string&, const CommandSink&) override {

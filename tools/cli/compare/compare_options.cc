@@ -23,6 +23,10 @@ void add_selection_options(CLI::App& command, CompareOptions* options) {
       .add_option("--db", options->database,
                   "Only this database, on each side whose URL names none; default: all")
       ->each([options](const std::string&) { options->database_chosen = true; });
+  command
+      .add_flag("--all-databases", options->all_databases,
+                "All databases and the functions, also with --delete; fail if one can't be read")
+      ->excludes("--db");
   command.add_flag("--ignore-ttl", options->comparison.ignore_ttl, "Don't compare expiries");
   command
       .add_option(
@@ -46,6 +50,8 @@ std::string_view option_of_keys(const CompareOptions& options) {
 Result<CompareWay> way_of(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
   using Kind = Endpoint::Kind;
   const bool directory = a.kind == Kind::kDirectory || b.kind == Kind::kDirectory;
+  if (options.all_databases && (a.database || b.database))
+    return Status::invalid_argument("with --all-databases, a URL must not name a database");
   if (a.kind == Kind::kRedis || b.kind == Kind::kRedis) {
     if (!directory) return CompareWay::kKeys;
     return Status::invalid_argument(

@@ -1,8 +1,10 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -107,12 +109,8 @@ class KeyRun {
     if (has_keys)
       status =
           compare(*a_.server, *b_.server, [](std::string_view why) { return std::string(why); });
-    if (!options_.database_chosen && !a_.endpoint.database && !b_.endpoint.database) {
-      if (status.ok() && has_keys) status = compare_other_databases();
-      if (status.ok() && options_.slots.empty() && options_.scan.match.empty()) {
-        status = compare_libraries();
-      }
-    }
+    if (status.ok() && !options_.database_chosen && !a_.endpoint.database && !b_.endpoint.database)
+      status = compare_beyond_first_database(has_keys);
     add_traffic(*a_.server, *b_.server);
     report_.elapsed_us += clock_.monotonic_us() - started_us;
     return status;
@@ -151,6 +149,35 @@ class KeyRun {
         [refusal](const std::string&, const std::optional<std::string>&) { return refusal; }));
   }
 
+  Status compare_beyond_first_database(bool has_keys) {
+    // A target may hold the databases and functions of other applications. Only an explicit flag
+    // lets a deletion reach them.
+    if (options_.repair && options_.repair->erase && !options_.all_databases) {
+      if (may_hold_more(a_) || may_hold_more(b_)) {
+        report_.skipped.emplace_back(
+            "other databases and functions: --delete covers only database 0, unless you add "
+            "--all-databases");
+      }
+      return {};
+    }
+    const Status status = has_keys ? compare_other_databases() : Status();
+    const bool has_libraries = options_.slots.empty() && options_.scan.match.empty();
+    return status.ok() && has_libraries ? compare_libraries() : status;
+  }
+
+  /// Whether the side may have functions, or keys outside database 0.
+  static bool may_hold_more(const KeySide& side) {
+    if (!side.survey.used || side.survey.used->size() != side.survey.used->count(0)) return true;
+    const auto libraries = load_libraries(side.server->router());
+    return !libraries.ok() || !libraries->empty();
+  }
+
+  /// Whether the user lacks a right, and the run goes on without the part that needs it.
+  bool is_skipped(const Status& refusal) const {
+    return !options_.all_databases && refusal.is(StatusCode::kInvalidArgument) &&
+           refusal.message().find("NOPERM") != std::string::npos;
+  }
+
   Status compare_other_databases() {
     constexpr uint32_t kUsualDatabases = 16;  // are tried where a server doesn't tell
     std::set<uint32_t> databases;
@@ -159,15 +186,24 @@ class KeyRun {
       for (uint32_t db = 0; !side->survey.used && db < kUsualDatabases; ++db) databases.insert(db);
     }
     databases.erase(0);
+    std::map<std::string_view, std::vector<uint32_t>> forbidden;  // by the name of the side
     for (const uint32_t db : databases) {
       const auto at_a = open_database(a_, db);
-      if (!at_a.ok()) return at_a.status();
-      const auto at_b = open_database(b_, db);
-      if (!at_b.ok()) return at_b.status();
+      const auto at_b = at_a.ok() ? open_database(b_, db) : at_a.status();
+      if (!at_b.ok()) {
+        if (!is_skipped(at_b.status())) return at_b.status();
+        forbidden[at_a.ok() ? b_.name : a_.name].push_back(db);
+        continue;
+      }
       const Status status =
           compare(**at_a, **at_b, [db](std::string_view why) { return in_database(db, why); });
       add_traffic(**at_a, **at_b);
       if (!status.ok()) return status;
+    }
+    for (const auto& [side, numbers] : forbidden) {
+      report_.skipped.push_back(fmt::format("database{} {}: the user of {} needs +select",
+                                            numbers.size() == 1 ? "" : "s",
+                                            fmt::join(numbers, ", "), side));
     }
     return {};
   }
@@ -176,6 +212,11 @@ class KeyRun {
     for (const KeySide* const side : {&a_, &b_}) {
       const Status listed = load_libraries(side->server->router()).status();
       if (listed.ok()) continue;
+      if (is_skipped(listed)) {
+        report_.skipped.push_back(
+            fmt::format("functions: the user of {} needs +function|list", side->name));
+        return {};
+      }
       return {listed.code(),
               fmt::format("the functions of {} cannot be compared: {}. With --match '*', only "
                           "keys are compared",

@@ -38,10 +38,11 @@ void mix(uint64_t value, uint64_t* fingerprint) {
 
 uint64_t hash(std::string_view text) { return std::hash<std::string_view>()(text); }
 
-std::vector<std::string> picked(Keys keys, std::span<const size_t> indexes) {
-  std::vector<std::string> some;
+template <class Item>
+std::vector<Item> picked(std::span<const Item> items, std::span<const size_t> indexes) {
+  std::vector<Item> some;
   some.reserve(indexes.size());
-  for (const size_t index : indexes) some.push_back(keys[index]);
+  for (const size_t index : indexes) some.push_back(items[index]);
   return some;
 }
 
@@ -236,7 +237,7 @@ Result<std::vector<Comparison::Look>> Comparison::look(Keys keys) {
     if (a.form == Form::kAbsent || !may_be_equal(a, b)) continue;
     open.push_back(i);
     states.push_back(a);
-    states.back().memory_bytes = std::max(a.memory_bytes, b.memory_bytes);
+    states.back().memory_bytes = std::max(assumed_bytes(a), assumed_bytes(b));
   }
   for (size_t begin = 0, end = 0; begin < open.size(); begin = end) {
     end = fetch_end(states, begin);
@@ -288,6 +289,7 @@ Status Comparison::look_at_others(Keys keys, std::span<const KeyOutline> at_a,
   });
   if (!of_a.ok()) return of_a.status();
   if (!of_b.ok()) return of_b.status();
+  std::vector<size_t> open;  // whose elements decide
   for (size_t i = 0; i < keys.size(); ++i) {
     const KeyContents& a = (*of_a)[i];
     const KeyContents& b = (*of_b)[i];
@@ -298,35 +300,43 @@ Status Comparison::look_at_others(Keys keys, std::span<const KeyOutline> at_a,
       mix(hash(b.type), &looks[i]->fingerprint);
       continue;
     }
-    if (!a.payload.empty() && a.payload == b.payload) continue;
     // Equal payloads are equal keys; of different ones it may be but the encoding that differs.
-    const Status status = look_at_elements(keys[i], at_a[i], at_b[i], looks[i]);
-    if (!status.ok()) return status;
+    if (a.payload.empty() || a.payload != b.payload) open.push_back(i);
   }
+  if (open.empty()) return {};
+  return look_at_elements(picked(keys, open), picked(at_a, open), picked(at_b, open),
+                          picked(looks, open));
+}
+
+Status Comparison::look_at_elements(Keys keys, std::span<const KeyOutline> at_a,
+                                    std::span<const KeyOutline> at_b,
+                                    std::span<Look* const> looks) {
+  const auto [of_a, of_b] = ask_both(
+      a_, b_, [&](KeyServer& server) { return server.facts(keys, &server == &a_ ? at_a : at_b); });
+  if (!of_a.ok()) return of_a.status();
+  if (!of_b.ok()) return of_b.status();
+  for (size_t i = 0; i < keys.size(); ++i)
+    look_at_facts(at_a[i].type, (*of_a)[i], (*of_b)[i], looks[i]);
   return {};
 }
 
-Status Comparison::look_at_elements(const std::string& key, const KeyOutline& at_a,
-                                    const KeyOutline& at_b, Look* look) {
-  const auto [of_a, of_b] = ask_both(
-      a_, b_, [&](KeyServer& server) { return server.facts(key, &server == &a_ ? at_a : at_b); });
+void Comparison::look_at_facts(const std::string& type, const Result<CollectionFacts>& of_a,
+                               const Result<CollectionFacts>& of_b, Look* look) const {
   for (const Result<CollectionFacts>* const facts : {&of_a, &of_b}) {
     if (facts->ok()) continue;
-    if (!facts->status().is(StatusCode::kInvalidArgument)) return facts->status();
     look->equal = false;
     look->why = facts->status().message();
-    return {};
+    return;
   }
   const std::string what = what_differs(
       *of_a, *of_b, options_.ignore_ttl ? std::nullopt : std::optional(options_.ttl_tolerance_ms));
-  if (what.empty()) return {};
+  if (what.empty()) return;
   look->equal = false;
-  look->why = what + " of a " + at_a.type;
+  look->why = what + " of a " + type;
   for (const CollectionFacts* const facts : {&*of_a, &*of_b}) {
     mix(facts->elements, &look->fingerprint);
     mix(facts->groups, &look->fingerprint);
   }
-  return {};
 }
 
 void Comparison::put_in_question(std::string key, uint64_t fingerprint) {

@@ -135,8 +135,10 @@ class Comparison {
   Status look_at_strings(Keys keys, std::span<Look* const> looks);
   Status look_at_others(Keys keys, std::span<const KeyOutline> at_a,
                         std::span<const KeyOutline> at_b, std::span<Look* const> looks);
-  Status look_at_elements(const std::string& key, const KeyOutline& at_a, const KeyOutline& at_b,
-                          Look* look);
+  Status look_at_elements(Keys keys, std::span<const KeyOutline> at_a,
+                          std::span<const KeyOutline> at_b, std::span<Look* const> looks);
+  void look_at_facts(const std::string& type, const Result<CollectionFacts>& of_a,
+                     const Result<CollectionFacts>& of_b, Look* look) const;
 
   void put_in_question(std::string key, uint64_t fingerprint);
   /// Looks again at the keys whose time has come; with `all`, waits until none is in question.

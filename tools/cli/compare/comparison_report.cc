@@ -229,6 +229,7 @@ std::string report_text(const ComparisonReport& report) {
                   with_separators(report.traffic_b.round_trips)),
       &out);
   if (report.proof) add_proof(report, &out);
+  for (const std::string& skipped : report.skipped) add_line("skipped", bare_text(skipped), &out);
   add_differences(report, &out);
   if (report.repair) {
     add_repair(*report.repair, report.dry_run, report.proof.has_value(), &out);
@@ -243,6 +244,7 @@ nlohmann::json report_json(const ComparisonReport& report) {
                          {"keys_compared", report.counts.compared},
                          {"keys_different", report.counts.total()},
                          {"exact", report.counts.exact},
+                         {"skipped", report.skipped},
                          {"bytes_a", report.traffic_a.bytes},
                          {"bytes_b", report.traffic_b.bytes},
                          {"round_trips_a", report.traffic_a.round_trips},

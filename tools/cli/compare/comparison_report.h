@@ -34,6 +34,7 @@ struct ComparisonReport {
   std::string b;
   ComparisonCounts counts;
   std::map<Difference::Kind, std::vector<Difference>> first;  // of each kind, the first of them
+  std::vector<std::string> skipped;  // what was not compared though nobody excluded it, and why
   WireTraffic traffic_a;
   WireTraffic traffic_b;
   uint64_t elapsed_us = 0;

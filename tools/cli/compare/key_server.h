@@ -50,6 +50,8 @@ struct CollectionFacts {
   std::map<std::string, std::string> counters = {};
 };
 
+using FactsOfEach = std::vector<Result<CollectionFacts>>;
+
 /// What differs between two collections: "value", "expiry of fields"; empty: nothing. Expiries may be
 /// `tolerance_ms` apart; without it, they aren't compared.
 std::string what_differs(const CollectionFacts& a, const CollectionFacts& b,
@@ -98,8 +100,17 @@ using Keys = std::span<const std::string>;
 
 /// How much is fetched at once. Bounds what a pipeline takes of memory, here and at the server.
 inline constexpr uint64_t kFetchBytes = uint64_t{16} << 20;
-/// What a key that is no string is counted as, at least: not every server says how long it is.
-inline constexpr uint64_t kAssumedOtherBytes = uint64_t{1} << 20;
+
+/// What the value of a key counts as in a fetch. A server estimates a collection's size from a few
+/// elements, or not at all, so a collection counts as at least 1 KiB for each element, up to 1 MiB.
+inline uint64_t assumed_bytes(const KeyOutline& state) {
+  constexpr uint64_t kElementBytes = 1024;
+  constexpr uint64_t kMaxElements = 1024;
+  if (state.form != KeyOutline::Form::kOther) return state.length;
+  const uint64_t elements =
+      state.memory_bytes == 0 ? kMaxElements : std::min(state.elements, kMaxElements);
+  return std::max(elements * kElementBytes, state.memory_bytes);
+}
 
 /// The end of the keys from `begin` on whose values are fetched at once: at least one, then up to
 /// kFetchBytes.
@@ -107,9 +118,7 @@ inline size_t fetch_end(std::span<const KeyOutline> states, size_t begin) {
   uint64_t bytes = 0;
   size_t end = begin;
   while (end < states.size()) {
-    const KeyOutline& state = states[end];
-    const bool is_other = state.form == KeyOutline::Form::kOther;
-    bytes += is_other ? std::max(kAssumedOtherBytes, state.memory_bytes) : state.length;
+    bytes += assumed_bytes(states[end]);
     if (end > begin && bytes > kFetchBytes) break;
     ++end;
   }
@@ -139,9 +148,10 @@ class KeyServer {
   /// `states`: what look() told of them.
   virtual Result<std::vector<KeyContents>> contents(Keys keys,
                                                     std::span<const KeyOutline> states) = 0;
-  /// Reads a collection in pages. kInvalidArgument says why it can't be read that way.
-  virtual Result<CollectionFacts> facts(const std::string& key, const KeyOutline& state) = 0;
-  /// Lists a collection in pages. Errors as facts().
+  /// Reads the elements of collections that fit into one fetch (fetch_end()). The error of a single
+  /// collection is kInvalidArgument, and says why it can't be read that way.
+  virtual Result<FactsOfEach> facts(Keys keys, std::span<const KeyOutline> states) = 0;
+  /// Lists a collection in pages. kInvalidArgument says why it can't be read that way.
   virtual Status elements(const std::string& /*key*/, const KeyOutline& state, const ElementSink&) {
     return Status::invalid_argument("a " + state.type + " can't be listed");
   }
@@ -155,7 +165,7 @@ class KeyServer {
   virtual Result<std::vector<std::string>> write(std::span<const KeyCopy> keys,
                                                  bool only_absent) = 0;
   /// Gives `sink` the commands that build the value at the key `name`, a few at a time. Errors as
-  /// facts(), and the sink's.
+  /// elements(), and the sink's.
   virtual Status spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) = 0;
   /// Writes a key of `from` by ordinary commands, whole or not at all. Empty, or why not.
   virtual Result<std::string> rebuild(const KeyCopy& copy, KeyServer& from, bool only_absent) = 0;

@@ -8,6 +8,7 @@
 #include <charconv>
 #include <cstdlib>
 #include <set>
+#include <utility>
 
 #include "storage/row/score.h"
 
@@ -15,6 +16,10 @@ namespace syntropy {
 namespace {
 
 constexpr uint64_t kPageElements = 1000;
+// A shorter collection is read as one page, in a pipeline with others.
+constexpr uint64_t kPipelinedElements = 10'000;
+// Each round replays the earlier ones, so a stream with very many groups is read alone.
+constexpr size_t kMaxPipelineRounds = 64;
 constexpr uint64_t kPageBytes = uint64_t{4} << 20;
 // Elements share a command up to this size. No server has a lower limit for a request than 1 MiB.
 constexpr size_t kFullCommandBytes = size_t{256} << 10;
@@ -104,18 +109,61 @@ std::string_view count_command(std::string_view type) {
   return type == "stream" ? "XLEN" : "";
 }
 
+Result<FactsOfEach> RespCollection::facts_of_each(std::span<RespCollection> collections) {
+  FactsOfEach each(collections.size(), Status::incomplete("it has not been read"));
+  std::vector<size_t> waiting;
+  for (size_t i = 0; i < collections.size(); ++i) {
+    if (collections[i].state_.elements >= kPipelinedElements) continue;
+    collections[i].replay_.emplace();
+    waiting.push_back(i);
+  }
+  for (size_t round = 0; round < kMaxPipelineRounds && !waiting.empty(); ++round) {
+    std::vector<RespCommand> commands;
+    for (const size_t i : std::exchange(waiting, {})) {
+      Replay& replay = *collections[i].replay_;
+      replay.used = 0;
+      each[i] = collections[i].facts();
+      if (!each[i].status().is(StatusCode::kIncomplete)) continue;
+      commands.push_back(std::move(replay.wanted));
+      waiting.push_back(i);
+    }
+    Result<std::vector<RespReply>> replies = collections.front().router_.ask(commands);
+    if (!replies.ok()) return replies.status();
+    for (size_t n = 0; n < waiting.size(); ++n)
+      collections[waiting[n]].replay_->replies.push_back(std::move((*replies)[n]));
+  }
+  for (size_t i = 0; i < collections.size(); ++i) {
+    collections[i].replay_.reset();
+    if (!each[i].status().is(StatusCode::kIncomplete)) continue;
+    each[i] = collections[i].facts();
+    if (!each[i].ok() && !each[i].status().is(StatusCode::kInvalidArgument))
+      return each[i].status();
+  }
+  return each;
+}
+
 Result<RespReply> RespCollection::ask(const RespCommand& command) {
-  Result<std::vector<RespReply>> replies = router_.ask({command});
-  if (!replies.ok()) return replies.status();
-  RespReply& reply = replies->front();
-  if (reply.is_array()) return std::move(reply);
+  RespReply reply;
+  if (!replay_) {
+    Result<std::vector<RespReply>> replies = router_.ask({command});
+    if (!replies.ok()) return replies.status();
+    reply = std::move(replies->front());
+  } else if (replay_->used < replay_->replies.size()) {
+    reply = replay_->replies[replay_->used++];
+  } else {
+    replay_->wanted = command;
+    return Status::incomplete("a reply has yet to come");
+  }
+  if (reply.is_array()) return reply;
   return Status::invalid_argument(
       command[0] + (reply.is_error() ? " is refused: " + reply.text : " has an unexpected reply"));
 }
 
 Status RespCollection::for_each_page(const PageVisitor& visit) {
   const uint64_t element_bytes = state_.memory_bytes / std::max<uint64_t>(state_.elements, 1) + 1;
-  const uint64_t size = std::clamp<uint64_t>(kPageBytes / element_bytes, 1, kPageElements);
+  // A page that isn't full is known to be the last one.
+  const uint64_t max_size = std::max(kPageElements, replay_ ? state_.elements + 1 : 0);
+  const uint64_t size = std::clamp<uint64_t>(kPageBytes / element_bytes, 1, max_size);
   const std::string count = std::to_string(size);
   if (state_.type == "list") {
     for (uint64_t first = 0;; first += size) {

@@ -10,6 +10,8 @@
 
 #include <functional>
 #include <map>
+#include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -30,8 +32,11 @@ class RespCollection {
                  bool fields_expire)
       : router_(router), key_(key), state_(state), fields_expire_(fields_expire) {}
 
+  /// KeyServer::facts() of collections that have one router. They share their round trips, and all
+  /// their replies are held until the collection is read. A long collection is read alone, in pages.
+  static Result<FactsOfEach> facts_of_each(std::span<RespCollection> collections);
+
   // Errors: the router's, and kInvalidArgument if the server refuses a command.
-  Result<CollectionFacts> facts();
   /// KeyServer::elements().
   Status list(const ElementSink& sink);
   /// KeyServer::spell().
@@ -58,6 +63,16 @@ class RespCollection {
     std::map<std::string, Group> groups;
   };
 
+  /// Lets facts() run without asking the server. facts() gets the replies that have come so far, in
+  /// order, and stops with kIncomplete at the first command without a reply. It is run again from
+  /// its start when that reply has come.
+  struct Replay {
+    std::vector<RespReply> replies;
+    size_t used = 0;     // of `replies`
+    RespCommand wanted;  // after kIncomplete
+  };
+
+  Result<CollectionFacts> facts();
   Result<RespReply> ask(const RespCommand& command);
   /// Pages of flat elements; those of a stream are its entries.
   Status for_each_page(const PageVisitor& visit);
@@ -75,6 +90,7 @@ class RespCollection {
   const std::string& key_;
   const KeyOutline& state_;
   const bool fields_expire_;
+  std::optional<Replay> replay_;  // nullopt: ask() asks the server
 };
 
 }  // namespace syntropy

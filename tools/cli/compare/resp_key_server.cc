@@ -262,9 +262,20 @@ Result<std::vector<KeyContents>> RespKeyServer::contents(Keys keys,
   return contents;
 }
 
-Result<CollectionFacts> RespKeyServer::facts(const std::string& key, const KeyOutline& state) {
-  if (count_command(state.type).empty()) return unreadable(state.type);
-  return RespCollection(router_, key, state, has_field_expiry_).facts();
+Result<FactsOfEach> RespKeyServer::facts(Keys keys, std::span<const KeyOutline> states) {
+  FactsOfEach each;
+  std::vector<RespCollection> collections;
+  std::vector<size_t> indexes;  // of `collections` in `keys`
+  for (size_t i = 0; i < keys.size(); ++i) {
+    each.emplace_back(unreadable(states[i].type));
+    if (count_command(states[i].type).empty()) continue;
+    collections.emplace_back(router_, keys[i], states[i], has_field_expiry_);
+    indexes.push_back(i);
+  }
+  Result<FactsOfEach> read = RespCollection::facts_of_each(collections);
+  if (!read.ok()) return read;
+  for (size_t i = 0; i < indexes.size(); ++i) each[indexes[i]] = std::move((*read)[i]);
+  return each;
 }
 
 Status RespKeyServer::elements(const std::string& key, const KeyOutline& state,
@@ -407,9 +418,15 @@ Status RespKeyServer::build(StagedCopy& staged, const KeyCopy& copy, KeyServer& 
     if (!length.ok()) return length.status();
     if (static_cast<size_t>(length->front().integer) != copy.value.size()) differs = "length";
   } else {
-    const Result<CollectionFacts> original = from.facts(copy.key, copy.state);
+    const auto facts_at = [&](KeyServer& server,
+                              const std::string& key) -> Result<CollectionFacts> {
+      Result<FactsOfEach> each = server.facts({&key, 1}, {&copy.state, 1});
+      if (!each.ok()) return each.status();
+      return std::move(each->front());
+    };
+    const Result<CollectionFacts> original = facts_at(from, copy.key);
     if (!original.ok()) return original.status();
-    const Result<CollectionFacts> arrived = facts(name, copy.state);
+    const Result<CollectionFacts> arrived = facts_at(*this, name);
     if (!arrived.ok()) return arrived.status();
     differs = what_differs(*original, *arrived, 0);
   }

@@ -39,7 +39,7 @@ class RespKeyServer final : public KeyServer {
   Result<std::vector<KeyOutline>> look(Keys keys) override;
   Result<std::vector<std::optional<std::string>>> values(Keys keys) override;
   Result<std::vector<KeyContents>> contents(Keys keys, std::span<const KeyOutline> states) override;
-  Result<CollectionFacts> facts(const std::string& key, const KeyOutline& state) override;
+  Result<FactsOfEach> facts(Keys keys, std::span<const KeyOutline> states) override;
   Status elements(const std::string& key, const KeyOutline& state,
                   const ElementSink& sink) override;
   Result<std::vector<std::optional<KeyCopy>>> copies(Keys keys,

@@ -49,7 +49,7 @@ Result<std::vector<KeyContents>> TextServer::contents(Keys /*keys*/,
   return no_collection();
 }
 
-Result<CollectionFacts> TextServer::facts(const std::string& /*key*/, const KeyOutline& /*state*/) {
+Result<FactsOfEach> TextServer::facts(Keys /*keys*/, std::span<const KeyOutline> /*states*/) {
   return no_collection();
 }
 

@@ -33,7 +33,7 @@ class TextServer final : public KeyServer {
   Result<std::vector<KeyOutline>> look(Keys keys) override;
   Result<std::vector<std::optional<std::string>>> values(Keys keys) override;
   Result<std::vector<KeyContents>> contents(Keys keys, std::span<const KeyOutline> states) override;
-  Result<CollectionFacts> facts(const std::string& key, const KeyOutline& state) override;
+  Result<FactsOfEach> facts(Keys keys, std::span<const KeyOutline> states) override;
   Result<std::vector<std::optional<KeyCopy>>> copies(Keys keys,
                                                      std::span<const KeyOutline> states) override;
   Status spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) override;
