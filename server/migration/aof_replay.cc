@@ -2,14 +2,47 @@
 
 #include <fmt/format.h>
 
+#include <charconv>
 #include <fstream>
 #include <vector>
 
+#include "server/config/text_file.h"
 #include "server/protocol/rdb/rdb_reader.h"
 #include "server/protocol/resp/parser.h"
 
 namespace syntropy {
 namespace {
+
+constexpr std::string_view kAofLineEnd = "\r\n";
+
+/// What stands where the first command of `bytes` needs a CR LF; empty if all its line ends are
+/// right as far as `bytes` go. The request parser skips line ends unseen, or waits for a CR, as Redis
+/// does with clients. So a whole file could pass for one truncated command.
+std::string_view wrong_line_end(std::string_view bytes) {
+  std::string_view wrong;
+  const auto take_line_end = [&] {
+    const std::string_view end = bytes.substr(0, kAofLineEnd.size());
+    // A crash can leave zeros in the place of the last bytes.
+    if (!kAofLineEnd.starts_with(end) && end.back() != '\0') wrong = end;
+    bytes.remove_prefix(end.size());
+    return end == kAofLineEnd;
+  };
+  const auto take_header = [&](uint64_t* number) {
+    if (bytes.empty()) return false;
+    const auto [end, error] =
+        std::from_chars(bytes.data() + 1, bytes.data() + bytes.size(), *number);
+    bytes.remove_prefix(static_cast<size_t>(end - bytes.data()));
+    return take_line_end() && error == std::errc();
+  };
+  uint64_t arguments = 0;
+  if (!take_header(&arguments)) return wrong;
+  for (uint64_t length = 0; arguments != 0; --arguments) {
+    if (!take_header(&length) || length > bytes.size()) break;
+    bytes.remove_prefix(length);
+    if (!take_line_end()) break;
+  }
+  return wrong;
+}
 
 class AofFile {
  public:
@@ -21,6 +54,7 @@ class AofFile {
   Result<AofEnd> replay() {
     if (!file_.is_open()) return Status::io_error("it can't be read");
     Status done = read_more();
+    if (input_.starts_with(kByteOrderMark)) input_.erase(0, position_ = kByteOrderMark.size());
     if (done.ok() && (input_.starts_with('R') || input_.starts_with('V'))) done = replay_dump();
     if (done.ok()) done = store_.end_copy();
     whole_to_ = position_;
@@ -65,7 +99,7 @@ class AofFile {
       }
     }
     input_ = dump.rest();
-    position_ = dump.position();
+    position_ += dump.position();
     return {};
   }
 
@@ -73,6 +107,16 @@ class AofFile {
     return Status::corruption(
         fmt::format("at byte {}: {}. 'redis-check-aof --fix' cuts a file off where it is damaged",
                     position_, what));
+  }
+
+  // Line ends within values were probably converted too, so the file is not read with other ends.
+  Status refuse_line_end(std::string_view end) const {
+    if (!end.starts_with('\n') && !end.starts_with('\r'))
+      return damaged("a line of this command doesn't end where it must");
+    return Status::corruption(fmt::format(
+        "at byte {}: a line ends in {}, but the line ends of an AOF are CRLF. An editor or a "
+        "transfer in text mode has changed the file: import the original",
+        position_, end.starts_with('\n') ? "LF" : "CR"));
   }
 
   // All that are whole in input_.
@@ -83,6 +127,9 @@ class AofFile {
       size_t consumed = 0;
       if (rest.front() == '#') {
         const size_t end = rest.substr(0, RequestParser::kMaxLineBytes).find('\n');
+        const std::string_view line = rest.substr(0, end);
+        if (const size_t cr = line.find('\r'); cr != line.npos && cr + 1 != line.size())
+          return refuse_line_end(line.substr(cr));
         if (end == std::string_view::npos && rest.size() < RequestParser::kMaxLineBytes) break;
         if (end == std::string_view::npos) return damaged("an annotation doesn't end");
         consumed = end + 1;
@@ -90,6 +137,8 @@ class AofFile {
         // The parser would take any other line for an inline command, and skip an empty array.
         if (rest.front() != '*' || (rest.size() > 1 && (rest[1] < '1' || rest[1] > '9')))
           return damaged("this is neither a command of an AOF nor an RDB file");
+        if (const std::string_view end = wrong_line_end(rest); !end.empty())
+          return refuse_line_end(end);
         const ParseResult parsed = parser_.parse(rest, &consumed, &command);
         if (parsed == ParseResult::kError) return damaged(parser_.message());
         if (parsed == ParseResult::kNeedMore) break;

@@ -2,7 +2,8 @@
 //
 //   file := [dump] *(command / "#" annotation LF)       dump: server/protocol/rdb/rdb_reader.h
 //
-// A command is an array of bulk strings. Each file begins in database 0. As with Redis'
+// A command is an array of bulk strings, whose lines end in CR LF. A byte order mark is skipped.
+// Each file begins in database 0. As with Redis'
 // `aof-load-truncated yes`, the last file may end within a command or a transaction, which is then
 // left out. Memory holds one piece of the dump, or one transaction.
 //

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 
+#include "server/config/text_file.h"
 #include "server/migration/redis_files.h"
 #include "storage/base/clock.h"
 #include "tools/cli/commands.h"
@@ -139,7 +140,8 @@ Result<ImportSource> open_source(const ImportOptions& options, int64_t now_ms,
   if (!files.ok()) return files.status();
   const int first = std::ifstream(files->front(), std::ios::binary).peek();
   const bool is_empty_aof = first == EOF && files->front().extension() == ".aof";
-  if (files->size() == 1 && first != '*' && first != '#' && !is_empty_aof) {
+  const bool is_text = first == '*' || first == '#' || first == (kByteOrderMark.front() & 0xFF);
+  if (files->size() == 1 && !is_text && !is_empty_aof) {
     Result<ImportSource> source = survey_dump(files->front(), now_ms);
     if (!source.ok() || !source->survey.has_commands) return source;
   }

@@ -427,6 +427,25 @@ TEST_F(UpstreamStoreTest, AnAofIsReplayedBehindItsPreambleUpToItsLastWholeTransa
   EXPECT_EQ(ask("GET n"), "6 ");
 }
 
+TEST_F(UpstreamStoreTest, AnAofWithOtherLineEndsIsNotTakenForATruncatedOne) {
+  for (const char* const text :
+       {"*1\n$4\nPING\n", "*1\r\n$4\nPING\n", "*1\r\n$4\r\nPING\n", "*1\r$4\rPING\r",
+        "*1\r\r\n$4\r\r\nPING\r\r\n", "#TS:1\r*1\r$4\rPING\r"}) {
+    EXPECT_THAT(std::string(replay(write_file("a.aof", text)).status().message()),
+                HasSubstr("the line ends of an AOF are CRLF"))
+        << text;
+  }
+}
+
+TEST_F(UpstreamStoreTest, AnAofMayBeTruncatedAtAnyByte) {
+  const std::string whole = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$10\r\na\nb\rc\r\n*1\n\r\n";
+  for (size_t size = 1; size <= whole.size(); ++size) {
+    const Result<AofEnd> end = replay(write_file("a.aof", whole.substr(0, size)));
+    ASSERT_TRUE(end.ok()) << size << ": " << end.status().message();
+    EXPECT_EQ(end->truncation.empty(), size == whole.size());
+  }
+}
+
 TEST_F(UpstreamStoreTest, OnlyTheLastFileOfAnAofMayBeTruncated) {
   write_file("a.manifest", "file 2 seq 1 type i\nfile 1 seq 1 type b\n");
   const auto base = write_file("1", "*2\r\n$4\r\nINCR\r\n");
