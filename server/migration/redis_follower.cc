@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
+#include <sys/stat.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "server/config/config_store.h"
@@ -20,6 +22,7 @@ namespace {
 constexpr int kPollMs = 100;  // how soon a stop is noticed
 constexpr uint64_t kAckIntervalMs = 1000;
 constexpr uint64_t kProvenAfterMs = 5000;  // a link that lasts so long behind its copy
+constexpr uint64_t kCauseCheckMs = 1000;   // a multiple of kPollMs
 constexpr size_t kReadBytes = size_t{1} << 18;
 
 std::string record_key() { return meta_key("redis/upstream"); }
@@ -60,6 +63,21 @@ Result<std::string_view> receive_upstream(SocketStream& stream, std::string* buf
   if (got.ok() && *got == 0 && stream.wait(kPollMs)) got = stream.read_some(*buffer);
   if (!got.ok()) return broken(got.status());
   return std::string_view(*buffer).substr(0, *got);
+}
+
+/// The bytes that the files in `dir` take, and those that are free on its volume.
+uint64_t room_of_store(const std::string& dir) {
+  constexpr uint64_t kStatBlockBytes = 512;
+  std::error_code error;
+  const std::filesystem::space_info space = std::filesystem::space(dir, error);
+  uint64_t bytes = error ? 0 : space.available;
+  for (std::filesystem::directory_iterator at(dir, error), end; !error && at != end;
+       at.increment(error)) {
+    struct stat file {};
+    if (::stat(at->path().c_str(), &file) == 0)
+      bytes += static_cast<uint64_t>(file.st_blocks) * kStatBlockBytes;
+  }
+  return bytes;
 }
 
 uint64_t monotonic_ms(const ServerContext& server) { return server.clock.monotonic_us() / 1000; }
@@ -185,35 +203,60 @@ void RedisFollower::run() {
   while (!stopping_) {
     set_link(Link::kConnecting, view().error);
     const RedisUpstream::Place begun = place_;
-    is_copying_ = false;
+    const auto config = server_.config.current();
+    copy_ = Copy::kNone;
     const Status ended = serve();
     store_->abandon();
     if (stopping_) return;
+    const bool is_disk_fault = ended.is(StatusCode::kNoSpace) || !server_.engine.health().ok();
+    if (is_disk_fault) failed_copies_.note_room(room_of_store(config->storage.dir));
     const bool useless = ended.is(StatusCode::kInvalidArgument);
     spdlog::error("following {}:{}{}: {}", view().host, view().port,
                   useless ? " has ended" : " is interrupted", ended.message());
     set_link(useless ? Link::kFailed : Link::kConnecting, std::string(ended.message()));
     if (useless) return;
-    const uint64_t long_pause_ms = is_copying_ ? failed_copies_.after(ended.message()) : 0;
-    if (long_pause_ms != 0) {
-      spdlog::error(
-          "the copy has failed {} times for this reason; the next try is in {} s, or at the next "
-          "REPLICAOF",
-          failed_copies_.count(), long_pause_ms / 1000);
-    }
-    {
-      const std::lock_guard lock(view_mutex_);
-      view_.failed_copies = failed_copies_.count();
-      retry_at_ms_ = monotonic_ms(server_) + long_pause_ms;
-    }
-    wait(std::max(long_pause_ms, pause.after(place_ != begun)));
+    wait(std::max(count_failed_copy(ended), pause.after(place_ != begun)), [&] {
+      if (is_disk_fault) return failed_copies_.is_more_room(room_of_store(config->storage.dir));
+      return server_.config.current()->clients.proto_max_bulk_len >
+             config->clients.proto_max_bulk_len;
+    });
+    const std::lock_guard lock(view_mutex_);
+    retry_at_ms_ = 0;
   }
 }
 
+uint64_t RedisFollower::count_failed_copy(const Status& ended) {
+  uint64_t pause_ms = 0;
+  switch (copy_) {
+    case Copy::kNone:
+      break;
+    case Copy::kUnfinished:
+      pause_ms = failed_copies_.after(ended.message());
+      break;
+    case Copy::kUnproven:
+      pause_ms = failed_copies_.after_unproven();
+      break;
+  }
+  if (pause_ms != 0) {
+    spdlog::error(
+        "the copy has failed {} times for this reason; the next try is in {} s, or at the next "
+        "REPLICAOF",
+        failed_copies_.count(), pause_ms / 1000);
+  }
+  const std::lock_guard lock(view_mutex_);
+  view_.failed_copies = failed_copies_.count();
+  retry_at_ms_ = monotonic_ms(server_) + pause_ms;
+  return pause_ms;
+}
+
 // What the disk doesn't take now would only be sent again and again.
-void RedisFollower::wait(uint64_t pause_ms) const {
+void RedisFollower::wait(uint64_t pause_ms, const std::function<bool()>& ends_early) const {
   for (uint64_t waited = 0; !stopping_ && (waited < pause_ms || !server_.engine.health().ok());
        waited += kPollMs) {
+    if (waited != 0 && waited % kCauseCheckMs == 0 && waited < pause_ms && ends_early()) {
+      spdlog::warn("the pause ends early, because the cause of the failure may be gone");
+      pause_ms = 0;
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(kPollMs));
   }
 }
@@ -255,8 +298,8 @@ Status RedisFollower::serve() {
     } else if (now_ms - heard_ms > timeout_ms) {
       return broken("it was silent for " + std::to_string(timeout_ms / 1000) + " s");
     }
-    if (is_copying_ && upstream.is_streaming() && now_ms >= copied_ms_ + kProvenAfterMs) {
-      is_copying_ = false;
+    if (copy_ == Copy::kUnproven && now_ms >= copied_ms_ + kProvenAfterMs) {
+      copy_ = Copy::kNone;
       failed_copies_ = {};
     }
     if (mode() == Mode::kFollowing && now_ms - acknowledged_ms >= kAckIntervalMs) {
@@ -270,7 +313,7 @@ Status RedisFollower::serve() {
 Status RedisFollower::take(RedisUpstream& upstream) {
   while (!stopping_) {
     const Result<RedisUpstream::Event> event = upstream.next();
-    is_copying_ |= upstream.is_copying();
+    if (upstream.is_copying()) copy_ = Copy::kUnfinished;
     if (!event.ok()) return event.status();
     if (*event == RedisUpstream::Event::kMore) break;
     const Status taken = on_event(upstream, *event);
@@ -292,7 +335,10 @@ Status RedisFollower::on_event(RedisUpstream& upstream, RedisUpstream::Event eve
       set_mode(Mode::kCopying);
       place_ = {};
       set_link(Link::kCopying);
-      spdlog::warn("copying all keys of {}:{}", view().host, view().port);
+      spdlog::warn(
+          "copying all keys of {}:{}, which then counts this node as a replica, also for WAIT and "
+          "min-replicas-to-write",
+          view().host, view().port);
       return store_->begin_copy();
     }
     case RedisUpstream::Event::kKey:
@@ -305,6 +351,8 @@ Status RedisFollower::on_event(RedisUpstream& upstream, RedisUpstream::Event eve
       const Status ended = store_->end_copy(upstream.stream_database());
       if (!ended.ok()) return ended;
       copied_ms_ = monotonic_ms(server_);
+      copy_ = Copy::kUnproven;
+      failed_copies_.forget_unfinished();
       spdlog::warn(
           "all keys are copied, {}; writes follow{}", store_->counts().keys,
           store_->counts().left_out.empty() ? "" : "; left out: " + store_->left_out_text());

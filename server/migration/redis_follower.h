@@ -12,13 +12,15 @@
 // What there is no place for (upstream_store.h), or a database that isn't here, ends it, so that
 // somebody has to look: INFO replication says why. Until another REPLICAOF clients still can't write,
 // nor read a copy that isn't whole. A copy that has failed twice for one reason is tried again only
-// after a long pause (retry_pause.h), or at the next REPLICAOF.
+// after a long pause (retry_pause.h). The pause ends early at the next REPLICAOF, when a disk that was
+// full has more room, and when proto-max-bulk-len is raised.
 //
 // Thread safety: any thread.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -49,14 +51,24 @@ class RedisFollower final : public Follower {
   View view() const override;
 
  private:
+  enum class Copy : uint8_t {
+    kNone,        // until the redis-server announces a dump
+    kUnfinished,  // until all of the dump is in the store
+    // Until the link has lasted some seconds more. A redis-server that has dropped the writes behind
+    // the dump closes the link, and has nothing but the next copy to give.
+    kUnproven,
+  };
+
   void end_thread();
   void start(std::string host, uint16_t port);
   void run();
   /// One connection, until it breaks; the error says why, kInvalidArgument that there is no use in
   /// another one.
   Status serve();
-  /// For so long, and until the disk is well.
-  void wait(uint64_t pause_ms) const;
+  /// Counts the copy that `ended` has failed, if there was one. Returns the long pause; 0: none.
+  uint64_t count_failed_copy(const Status& ended);
+  /// For so long or until `ends_early`, which is asked once a second; and until the disk is well.
+  void wait(uint64_t pause_ms, const std::function<bool()>& ends_early) const;
   Status take(RedisUpstream& upstream);
   Status commit();
   Status on_event(RedisUpstream& upstream, RedisUpstream::Event event);
@@ -73,9 +85,7 @@ class RedisFollower final : public Follower {
   // Of the thread.
   RedisUpstream::Place place_;  // all up to there is in the store; no id: nothing
   std::unique_ptr<UpstreamStore> store_;
-  // Of this connection. A copy counts as failed unless the link outlasts it by some seconds: a
-  // redis-server that has dropped the writes behind the dump has nothing but the next copy to give.
-  bool is_copying_ = false;
+  Copy copy_ = Copy::kNone;  // of this connection
   uint64_t copied_ms_ = 0;  // monotonic
   FailedCopies failed_copies_;
 

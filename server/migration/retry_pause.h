@@ -33,19 +33,42 @@ class RetryPause {
 
 class FailedCopies {
  public:
-  /// Counts one, and returns the pause. Reasons that differ only in their numbers are the same. Two
-  /// reasons that take turns both count up.
+  /// Counts an unfinished copy, and returns the pause. Reasons that differ only in their numbers are
+  /// the same. Two reasons that take turns both count up.
   uint64_t after(std::string_view reason) {
     std::string kind(reason);
     std::erase_if(kind, [](char c) { return c >= '0' && c <= '9'; });
     count_ = ++by_reason_[kind];
     return copy_pause_ms(count_);
   }
-  /// Since the last whole copy, for the last reason.
+  /// A copy is whole, so the reasons of the unfinished ones are gone.
+  void forget_unfinished() {
+    by_reason_.clear();
+    count_ = 0;
+    max_room_bytes_ = 0;
+  }
+  /// Counts a whole copy behind which the link broke at once, and returns the pause.
+  uint64_t after_unproven() {
+    count_ = ++unproven_;
+    return copy_pause_ms(count_);
+  }
+  /// Of the kind that failed last.
   uint64_t count() const { return count_; }
 
+  /// The disk has failed a copy while the store had so much room: its own files and the free space.
+  void note_room(uint64_t bytes) { max_room_bytes_ = std::max(max_room_bytes_, bytes); }
+  /// Whether that is clearly more room than any failed copy had. Free space alone says nothing: the
+  /// store frees some after each failure, and a disk that is too small would get copy after copy.
+  bool is_more_room(uint64_t bytes) const {
+    return bytes > max_room_bytes_ + std::max(kMinMoreRoomBytes, max_room_bytes_ / 100);
+  }
+
  private:
+  static constexpr uint64_t kMinMoreRoomBytes = uint64_t{1} << 20;
+
   std::map<std::string, uint64_t> by_reason_;
+  uint64_t unproven_ = 0;
+  uint64_t max_room_bytes_ = 0;
   uint64_t count_ = 0;
 };
 

@@ -179,6 +179,22 @@ class DiskFull(E2ETest):
                                                     there.pipeline(reads)) if a != b]
             self.assertEqual(differ, [])
 
+    def test_the_pause_between_copies_ends_when_the_disk_has_more_room(self):
+        target = self.start("everysec", "1mb")
+        if target.is_redis or not find_redis_server():
+            self.skipTest("needs a Syntropy and a redis-server")
+        source = self.start_server("--repl-diskless-sync-delay", 0, binary=find_redis_server())
+        here, there = self.connect(target), self.connect(source)
+        there.pipeline([("SET", number, self.random.randbytes(MIB // 8)) for number in range(200)])
+        here.call("REPLICAOF", "127.0.0.1", source.port)
+        target.await_log("is interrupted")
+        self.give_room()  # enough to recover, and too little for the copy
+        wait_until(lambda: "redis_retry_in_seconds" in info(here), RESUME_TIMEOUT_S, "it pauses")
+        os.remove(self.ballast)
+        target.await_log("the pause ends early")
+        wait_until(lambda: info(here)["master_link_status"] == "up", RESUME_TIMEOUT_S, "the copy")
+        self.assertEqual((here.integer("DBSIZE"), info(here)["redis_failed_copies"]), (200, "0"))
+
     def write_everywhere(self, connection, number):
         """Writes that show when they are done twice, or elsewhere."""
         commands = [("SET", f"filler:{number}", self.random.randbytes(MAX_VALUE_BYTES))]

@@ -110,6 +110,16 @@ class Files(MovingCase):
         self.assert_refused(self.write("a.aof", aof("SET a 1") + b"junk\r\n" + aof("SET b 1")),
                             "a.aof: at byte 27", "redis-check-aof")
 
+    def test_an_aof_with_converted_line_ends_is_refused_and_a_byte_order_mark_is_skipped(self):
+        commands = aof("SET a 1", "SET b 2")
+        for before in (b"", EMPTY_DUMP, aof("SET c 3")):
+            self.assert_refused(self.write("a.aof", before + commands.replace(b"\r\n", b"\n")),
+                                f"at byte {len(before)}: a line ends in LF")
+        self.assert_refused(self.write("a.aof", commands.replace(b"\r\n", b"\r")), "ends in CR")
+        self.assertEqual(self.run_import(self.write("a.aof", b"\xef\xbb\xbf" + commands))[::2],
+                         (0, ""))
+        self.assertEqual(self.values(), {(0, "a"): b"1", (0, "b"): b"2"})
+
     def test_unknown_commands_are_named_and_can_be_skipped(self):
         path = self.write("a.aof", aof("SET a 1", "JSON.SET doc $ 1"))
         self.assert_refused(path, "'json.set' \"doc\"", "--skip-types")
@@ -226,6 +236,16 @@ class WithRedis(MovingCase):
         node.await_log("the copy has failed 2 times")
         client.text("FLUSHALL")
         self.follow(node, source)
+        self.assertEqual(self.info(node)["redis_failed_copies"], "0")
+
+    def test_the_pause_ends_when_the_limit_is_raised(self):
+        source, node = self.start_redis(), self.start_server("--proto-max-bulk-len", "1mb")
+        self.connect(source).text("SET", os.urandom(2 << 20), "a key that is too long")
+        self.connect(node).text("REPLICAOF", "127.0.0.1", source.port)
+        self.wait_for_field(node, "redis_retry_in_seconds")
+        self.connect(node).text("CONFIG", "SET", "proto-max-bulk-len", "4mb")
+        node.await_log("the pause ends early")
+        self.catch_up(node, source)
         self.assertEqual(self.info(node)["redis_failed_copies"], "0")
 
     def test_a_second_copy_behind_which_the_link_breaks_at_once_brings_a_pause_too(self):

@@ -79,5 +79,28 @@ TEST(FailedCopies, TheSecondForOneReasonBringsALongPause) {
   EXPECT_EQ(copies.after("it closed the connection"), 1'920'000u);
 }
 
+TEST(FailedCopies, UnfinishedOnesDoNotCountAfterAWholeOne) {
+  FailedCopies copies;
+  EXPECT_EQ(copies.after("the disk is full"), 0u);
+  copies.forget_unfinished();
+  EXPECT_EQ(copies.count(), 0u);
+  EXPECT_EQ(copies.after_unproven(), 0u);
+  EXPECT_EQ(copies.after("the disk is full"), 0u);
+  copies.forget_unfinished();
+  EXPECT_EQ(copies.after_unproven(), 30'000u);
+}
+
+TEST(FailedCopies, OnlyMoreRoomThanAnyOfThemHadIsNews) {
+  constexpr uint64_t kMiB = uint64_t{1} << 20;
+  FailedCopies copies;
+  copies.note_room(30 * kMiB);
+  copies.note_room(5 * kMiB);
+  EXPECT_FALSE(copies.is_more_room(30 * kMiB + 4096));
+  EXPECT_TRUE(copies.is_more_room(32 * kMiB));
+  copies.forget_unfinished();
+  copies.note_room(5 * kMiB);
+  EXPECT_TRUE(copies.is_more_room(30 * kMiB));
+}
+
 }  // namespace
 }  // namespace syntropy
