@@ -202,6 +202,16 @@ class FromOneServer(FollowCase):
         self.await_equal(replica, target)
         self.assert_ends(self.follow(sentinel, target, "--switch"), 0, "SWITCHED")
 
+    def test_it_warns_once_that_the_source_counts_it_as_a_replica(self):
+        source, target = self.start_redis(), self.start_server()
+        self.follow(source, target)
+        self.await_output("the copy is complete")
+        self.assertNotIn("min-replicas-to-write", self.log.read_text())
+        run(self.connect(source), "CONFIG SET min-replicas-to-write 1")
+        self.await_output("counts this tool as a replica for its min-replicas-to-write")
+        self.await_saved()
+        self.assertEqual(self.log.read_text().count("min-replicas-to-write"), 1)
+
     def test_refusals_say_why(self):
         source, target = self.start_redis(), self.start_server("--databases", 2)
         self.assert_ends(self.follow(target, source), 2, "the target is not Syntropy")

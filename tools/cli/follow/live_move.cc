@@ -117,6 +117,16 @@ Status LiveMove::survive(const Status& status) {
   return {};
 }
 
+// Redis counts each reader of its stream that acknowledges, and disconnects one that doesn't.
+void LiveMove::warn_if_counted(bool wants_replicas) {
+  if (!wants_replicas || source_.topology().is_syntropy || std::exchange(has_warned_, true)) return;
+  host_.tell(
+      "warning: the source counts this tool as a replica for its min-replicas-to-write, so it "
+      "takes "
+      "writes with one real replica too few. Raise that option by 1 while the tool follows, and "
+      "lower it again before the tool stops, or the source refuses writes");
+}
+
 Status LiveMove::read_offsets() {
   const Result<std::vector<RespReply>> infos = source_.ask_primaries({"INFO", "replication"});
   if (!infos.ok()) return infos.status();
@@ -125,6 +135,7 @@ Status LiveMove::read_offsets() {
   size_t found = 0;
   for (const RespReply& reply : *infos) {
     const InfoFields info = parse_info(reply.text);
+    warn_if_counted(info.contains("min_slaves_good_slaves"));
     // A cluster node of Syntropy has a log of its own beside this stream.
     const std::string prefix = info.contains("redis_repl_offset") ? "redis" : "master";
     for (Shard& shard : shards_) {

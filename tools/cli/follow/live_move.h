@@ -92,6 +92,7 @@ class LiveMove {
   Status survive(const Status& status);
   Status look_around();
   void match_streams(std::vector<StreamPosition> positions);
+  void warn_if_counted(bool wants_replicas);
   Status read_offsets();
   Status take_event(Shard& shard, RedisUpstream::Event event, const RedisUpstream& upstream);
   Status take_dumped(Shard& shard, RedisUpstream::Event event, const RedisUpstream& upstream);
@@ -114,8 +115,9 @@ class LiveMove {
   SlotRanges being_checked_;
   bool are_libraries_stale_ = true;
   bool is_urgent_ = false;
-  bool is_broken_ = false;  // the ends must be looked at before anything is copied
-  std::string told_;        // the reason of the present break
+  bool has_warned_ = false;  // of min-replicas-to-write
+  bool is_broken_ = false;   // the ends must be looked at before anything is copied
+  std::string told_;         // the reason of the present break
   uint64_t breaks_ = 0;
   uint64_t changes_ = 0;
   uint64_t stream_numbers_ = 0;

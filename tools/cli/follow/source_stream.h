@@ -2,6 +2,7 @@
 // never waits for bytes.
 //
 // It acknowledges the offset 0. So the source's WAIT never counts the tool as a copy of the data.
+// Its min-replicas-to-write does count the tool, and LiveMove warns of that.
 //
 // Thread safety: one thread.
 #pragma once
