@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstring>
 #include <optional>
@@ -15,6 +16,9 @@ namespace syntropy {
 namespace {
 
 constexpr std::size_t kLongestSecret = size_t{64} * 1024;
+
+/// What an editor doesn't show: space, tab, no-break space and zero-width space.
+constexpr std::array<std::string_view, 4> kSecretBlanks = {" ", "\t", "\xc2\xa0", "\xe2\x80\x8b"};
 
 /// A secret that is no text, as from /dev/urandom, may hold any byte but LF. Nullopt: it is text.
 std::optional<std::string_view> random_bytes(std::string_view bytes) {
@@ -46,10 +50,34 @@ Result<std::string> read_secret_file(const std::string& path) {
   TextLine secret;
   lines.next(&secret);
   for (TextLine more; lines.next(&more);) {
-    if (!more.text.empty()) return Status::invalid_argument("the file holds more than one line");
+    if (more.text.find_first_not_of(" \t") != std::string_view::npos)
+      return Status::invalid_argument("the file holds more than one line");
   }
   if (secret.text.empty()) return Status::invalid_argument("the file holds no secret");
   return std::string(secret.text);
+}
+
+std::optional<std::string> secret_blank_warning(std::string_view path, std::string_view secret) {
+  for (const std::string_view blank : kSecretBlanks) {
+    if (!secret.starts_with(blank) && !secret.ends_with(blank)) continue;
+    return fmt::format(
+        "the secret in {} {} with a blank, and that blank is part of the secret. If that is a "
+        "mistake, remove the blank at all nodes and clients that have it",
+        path, secret.ends_with(blank) ? "ends" : "begins");
+  }
+  return std::nullopt;
+}
+
+std::vector<std::string> secret_file_warnings(const Config& config) {
+  std::vector<std::string> warnings;
+  for (const Option& secret : all_options()) {
+    const Option* const file = secret.sensitive ? find_option(secret.name + "-file") : nullptr;
+    const std::string path = file == nullptr ? "" : file->get(config);
+    if (path.empty()) continue;
+    if (const std::optional<std::string> warning = secret_blank_warning(path, secret.get(config)))
+      warnings.push_back(fmt::format("'{}': {}", file->name, *warning));
+  }
+  return warnings;
 }
 
 void hide_secret_arguments(int argc, char** argv) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <cstring>
 #include <string_view>
 #include <utility>
@@ -40,6 +41,8 @@ void add_password_options(CLI::App& command, std::string* password, const std::s
         if (!secret.ok()) {
           throw CLI::ValidationError(file, path + ": " + std::string(secret.status().message()));
         }
+        if (const std::optional<std::string> warning = secret_blank_warning(path, *secret))
+          std::fprintf(stderr, "warning: %s\n", warning->c_str());
         *password = std::move(*secret);
       },
       "File that holds the password" + of);
