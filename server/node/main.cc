@@ -6,7 +6,6 @@
 
 #include <csignal>
 #include <exception>
-#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <string>
@@ -26,6 +25,7 @@
 #include "server/services/upkeep/descriptors.h"
 #include "server/services/version.h"
 #include "server/system/sd_notify.h"
+#include "storage/engine/private_files.h"
 
 namespace syntropy {
 namespace {
@@ -95,8 +95,7 @@ Status open_log_of(const Config& config) {
   LogConfig log = config.log;
   log.file = locate_file(config, log.file);
   // The log may lie in `dir`. If that can't be made, opening the log or the store says why.
-  std::error_code ignored;
-  if (!log.file.empty()) std::filesystem::create_directories(config.storage.dir, ignored);
+  if (!log.file.empty()) (void)create_private_folder(config.storage.dir);
   return open_log(log);
 }
 
@@ -148,6 +147,8 @@ int check(const Invocation& invocation) {
     fmt::print("options of Redis that have no effect here: {}\n",
                fmt::join(invocation.without_effect, ", "));
   }
+  for (const std::string& warning : secret_file_warnings(invocation.config))
+    fmt::print(stderr, "warning: {}\n", warning);
   fmt::print("the configuration is valid\n");
   return 0;
 }

@@ -12,6 +12,7 @@
 #include "server/services/follower.h"
 #include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/snapshots.h"
+#include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_segment_files.h"
 #include "storage/upkeep/discard.h"
 
@@ -40,8 +41,7 @@ SiteFacts site_facts(const ServerContext& server) {
 // If the folder can't be made, the first file says so.
 std::shared_ptr<SegmentFiles> site_log_files(const Config& config) {
   const std::string dir = config.storage.dir + "/site-log";
-  std::error_code ignored;
-  std::filesystem::create_directory(dir, ignored);
+  (void)create_private_folder(dir);
   return segment_files_in(dir);
 }
 

@@ -4,6 +4,7 @@ syntropy_library(
           durability.cc
           engine.cc
           memory_divider.cc
+          private_files.cc
           logged/chain_writer.cc
           logged/commit_encoder.cc
           logged/dirty_iterator.cc
@@ -39,4 +40,4 @@ syntropy_library(
           rocks/wal_audit.cc
   LINK syntropy_row syntropy::xxhash syntropy::lz4 syntropy::rocksdb Threads::Threads)
 syntropy_lump(syntropy_engine 16)
-syntropy_lump_apart(descriptor_pool.cc rocks/rocks_salvage.cc)
+syntropy_lump_apart(descriptor_pool.cc private_files.cc rocks/rocks_salvage.cc)

@@ -2,12 +2,12 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <set>
 
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/tree_file.h"
 #include "storage/base/thread_role.h"
+#include "storage/engine/private_files.h"
 #include "storage/row/local_keys.h"
 #include "server/cluster/trees/covered_rows.h"
 
@@ -25,9 +25,7 @@ bool holds_rows(Engine& engine) {
 Result<std::unique_ptr<RowTrees>> RowTrees::open(Keyspace& keyspace,
                                                  const RowTreesOptions& options) {
   if (!options.dir.empty()) {
-    std::error_code error;
-    std::filesystem::create_directories(options.dir, error);
-    if (error) {
+    if (const std::error_code error = create_private_folder(options.dir)) {
       return Status::io_error("cannot create the directory " + options.dir + ": " +
                               error.message());
     }

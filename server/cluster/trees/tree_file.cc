@@ -12,6 +12,7 @@
 
 #include "server/system/descriptor.h"
 #include "storage/base/coding.h"
+#include "storage/engine/private_files.h"
 
 namespace syntropy {
 namespace {
@@ -102,8 +103,9 @@ Result<StoredTree> decode_tree(std::string_view bytes) {
 
 Status write_tree_file(const std::string& path, std::string_view bytes) {
   const std::string fresh = path + ".new";
+  create_private_file(fresh);
   {
-    const Descriptor file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+    const Descriptor file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
     if (file.get() < 0) return failed("make", fresh);
     const Status written = write_all(file.get(), bytes, fresh);
     if (!written.ok()) return written;

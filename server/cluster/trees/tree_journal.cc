@@ -14,6 +14,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/text.h"
+#include "storage/engine/private_files.h"
 
 namespace syntropy {
 namespace {
@@ -204,7 +205,9 @@ void TreeJournal::append(const TreeCommit& commit) {
   }
   if (std::exchange(begin_file_, false)) {
     const std::string path = fmt::format("{}/{}{:016x}", dir_, kPrefix, commit.commit);
-    file_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+    // ext4 writes a file back when it is closed, if it was ever truncated.
+    const int truncation = create_private_file(path) ? 0 : O_TRUNC;
+    file_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | truncation | O_CLOEXEC, 0600));
     if (file_.get() < 0) return fail("cannot create " + path);
     // One that was begun for a commit that came to nothing has the same name.
     if (!files_.empty() && files_.back().first == commit.commit) files_.pop_back();

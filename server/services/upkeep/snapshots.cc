@@ -12,6 +12,7 @@
 #include <system_error>
 
 #include "storage/base/text.h"
+#include "storage/engine/private_files.h"
 
 namespace syntropy {
 
@@ -81,8 +82,7 @@ Snapshots::Snapshots(Engine& engine, const Clock& clock, SnapshotsOptions option
 Snapshots::~Snapshots() { wait(); }
 
 Status Snapshots::start() {
-  std::error_code error;
-  fs::create_directories(folder_, error);
+  std::error_code error = create_private_folder(folder_);
   if (error) return io_error("create", folder_, error);
   uint64_t last = 0;
   for (const std::string& name : names_in(folder_)) {

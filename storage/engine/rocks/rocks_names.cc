@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "storage/base/text.h"
+#include "storage/engine/rocks/private_file_system.h"
 
 namespace syntropy {
 namespace {
@@ -82,7 +83,8 @@ rocksdb::IOStatus StoreFiles::GetChildren(const std::string& dir, const rocksdb:
 
 rocksdb::Env& store_disk() {
   static rocksdb::Env* const kDisk =
-      rocksdb::NewCompositeEnv(std::make_shared<StoreFiles>(rocksdb::FileSystem::Default()))
+      rocksdb::NewCompositeEnv(std::make_shared<StoreFiles>(std::make_shared<PrivateFileSystem>(
+                                   rocksdb::FileSystem::Default())))
           .release();
   return *kDisk;
 }

@@ -10,6 +10,7 @@
 #include "storage/engine/logged/logged_engine.h"
 #include "storage/engine/rocks/deferred_deletion.h"
 #include "storage/engine/rocks/page_cache_reads.h"
+#include "storage/engine/rocks/private_file_system.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
 #include "storage/engine/rocks/rocks_file_system.h"
@@ -225,8 +226,12 @@ std::shared_ptr<rocksdb::FileSystem> store_layers(
     const RocksOptions& options, const std::shared_ptr<rocksdb::FileSystem>& file_system) {
   const size_t descriptors = most_descriptors(options);
   const size_t deleted_files = descriptors == 0 ? 64 : 4;
-  return std::make_shared<DeferredDeletion>(
-      std::make_shared<PageCacheReads>(file_system, descriptors), deleted_files);
+  std::shared_ptr<rocksdb::FileSystem> disk =
+      std::make_shared<PageCacheReads>(file_system, descriptors);
+  // The paths of another file system need not be those of this machine.
+  if (file_system == rocksdb::FileSystem::Default())
+    disk = std::make_shared<PrivateFileSystem>(disk);
+  return std::make_shared<DeferredDeletion>(disk, deleted_files);
 }
 
 LogDamagePolicy damage_policy(const RocksOptions& options, Mark mark) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/engine/rocks/private_file_system.h"
 #include "storage/engine/rocks/rocks_names.h"
 #include "storage/engine/rocks/rocks_setup.h"
 
@@ -142,7 +143,8 @@ class SegmentsInDirectory final : public SegmentFiles {
 
 std::shared_ptr<SegmentFiles> segment_files_in(std::string dir,
                                                std::shared_ptr<rocksdb::FileSystem> file_system) {
-  if (!file_system) file_system = rocksdb::FileSystem::Default();
+  if (!file_system)
+    file_system = std::make_shared<PrivateFileSystem>(rocksdb::FileSystem::Default());
   return std::make_shared<SegmentsInDirectory>(std::move(dir), std::move(file_system));
 }
 

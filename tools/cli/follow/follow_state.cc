@@ -15,6 +15,7 @@
 #include <thread>
 
 #include "server/config/rewrite.h"
+#include "storage/engine/private_files.h"
 #include "tools/cli/backup/local_store.h"
 #include "tools/cli/progress.h"
 
@@ -60,8 +61,8 @@ Result<FollowState> FollowState::open(std::string path, std::string name, bool t
   FollowState state;
   state.path_ = std::move(path);
   state.name_ = std::move(name);
-  std::error_code ignored;  // it shows below
-  std::filesystem::create_directories(std::filesystem::path(state.path_).parent_path(), ignored);
+  // A failure shows when the lock is created.
+  (void)create_private_folder(std::filesystem::path(state.path_).parent_path());
   const std::string lock = state.path_ + ".lock";
   const std::string request = state.path_ + ".handover";
   state.lock_ = Descriptor(::open(lock.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
@@ -76,6 +77,7 @@ Result<FollowState> FollowState::open(std::string path, std::string name, bool t
     std::ofstream(request).flush();
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
+  std::error_code ignored;
   std::filesystem::remove(request, ignored);
   if (!locked.ok()) return locked;
   return state;
