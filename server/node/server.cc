@@ -14,6 +14,7 @@
 #include "server/cluster/open_store.h"
 #include "server/commands/table.h"
 #include "server/config/options.h"
+#include "server/config/secrets.h"
 #include "server/execution/execution.h"
 #include "server/migration/commit_commands.h"
 #include "server/migration/redis_files.h"
@@ -29,6 +30,7 @@
 #include "server/sites/lost_deletions.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
+#include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
@@ -181,11 +183,14 @@ Result<std::unique_ptr<Server>> Server::open(const Config& config, const std::st
 
 Status Server::open_store() {
   const auto config = config_.current();
-  std::error_code error;
-  std::filesystem::create_directories(config->storage.dir, error);
-  if (error) {
+  if (const std::error_code error = create_private_folder(config->storage.dir)) {
     return Status::io_error("cannot create the directory " + config->storage.dir +
                             " ('dir'): " + error.message());
+  }
+  for (const std::string& warning : secret_file_warnings(*config)) spdlog::warn("{}", warning);
+  if (has_files_for_all_users(config->storage.dir, ".sst")) {
+    spdlog::warn("all users of this machine can read the store; to stop that, run: chmod o-rwx {}",
+                 config->storage.dir);
   }
   RocksOptions rocks = rocks_options(config->storage);
   rocks.max_open_files = descriptors_.max_open_files;
