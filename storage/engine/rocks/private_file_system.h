@@ -6,6 +6,7 @@
 
 #include <rocksdb/file_system.h>
 
+#include <filesystem>
 #include <memory>
 #include <string>
 
@@ -48,9 +49,12 @@ class PrivateFileSystem final : public rocksdb::FileSystemWrapper {
     return CreateDirIfMissing(path, options, dbg);
   }
 
-  rocksdb::IOStatus CreateDirIfMissing(const std::string& path,
-                                       const rocksdb::IOOptions& /*options*/,
-                                       rocksdb::IODebugContext* /*dbg*/) override {
+  rocksdb::IOStatus CreateDirIfMissing(const std::string& path, const rocksdb::IOOptions& options,
+                                       rocksdb::IODebugContext* dbg) override {
+    // RocksDB creates no parents, so a missing parent is an error too.
+    const std::string above = std::filesystem::path(path + "/..").lexically_normal();
+    if (!target()->FileExists(above, options, dbg).ok())
+      return target()->CreateDirIfMissing(path, options, dbg);
     const std::error_code error = create_private_folder(path);
     if (!error) return rocksdb::IOStatus::OK();
     return error == std::errc::no_space_on_device
