@@ -2,11 +2,15 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
+
 namespace syntropy {
 namespace {
 
 constexpr TimeMs kFormerTimeoutMs = 1000;
 constexpr TimeMs kElsewherePeriodMs = 1000;
+// The peers of a node that has moved know best which of its new addresses they reach.
+constexpr TimeMs kPeerNoticeWaitMs = 5000;
 constexpr TimeMs kDuplicateLogPeriodMs = 60'000;
 constexpr uint8_t kNoStream = 255;  // a purpose that no stream has
 
@@ -14,6 +18,7 @@ constexpr uint8_t kNoStream = 255;  // a purpose that no stream has
 
 void DuplicateNodeCheck::start(const NodeId& self, const AddressFact& former) {
   if (former.host.empty() || former.bus_port == 0) return;
+  check_host_at_ = transport_.now() + kPeerNoticeWaitMs;
   former_ = {former.host, former.bus_port};
   former_until_ = transport_.now() + kFormerTimeoutMs;
   dial(self, {former.host, former.bus_port});
@@ -29,12 +34,25 @@ void DuplicateNodeCheck::dial_next_own_host(const Membership& membership) {
   if (!host.empty()) dial(membership.self(), {host, membership.address().bus_port});
 }
 
+// Connections leave from the machine's first address, also if the node is bound to another one. Peers that
+// see it there have no reason for a notice, so the node itself must doubt a host that it isn't bound to.
+void DuplicateNodeCheck::check_bound_host(const Membership& membership, TimeMs now) {
+  const std::string& host = membership.address().host;
+  if (host == checked_host_ || now < check_host_at_ || !configured_host_.empty()) return;
+  if (!listening_.empty() && std::ranges::count(listening_, host) == 0) {
+    if (!own_address_.doubt(host, {}, listening_, now)) return;
+    dial_next_own_host(membership);
+  }
+  checked_host_ = host;
+}
+
 void DuplicateNodeCheck::on_ready(const Membership& membership, const MembershipReady& ready,
                                   TimeMs now) {
   if (!ready.seen_host.empty() && configured_host_.empty()) {
     own_address_.doubt(membership.address().host, ready.seen_host, listening_, now);
     dial_next_own_host(membership);
   }
+  check_bound_host(membership, now);
   if (!ready.elsewhere.host.empty() && now >= dial_elsewhere_at_) {
     dial_elsewhere_at_ = now + kElsewherePeriodMs;
     dial(membership.self(), {ready.elsewhere.host, ready.elsewhere.bus_port});

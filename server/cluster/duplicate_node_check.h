@@ -45,6 +45,7 @@ class DuplicateNodeCheck {
 
  private:
   void dial(const NodeId& self, const PeerAddress& address);
+  void check_bound_host(const Membership& membership, TimeMs now);
   void dial_next_own_host(const Membership& membership);
 
   Transport& transport_;
@@ -53,6 +54,8 @@ class DuplicateNodeCheck {
   OwnAddress own_address_;
   std::optional<PeerAddress> former_;  // while pending()
   TimeMs former_until_ = 0;
+  std::string checked_host_;      // the last one that check_bound_host() has dealt with
+  TimeMs check_host_at_ = 0;      // check_bound_host() does nothing earlier
   TimeMs dial_elsewhere_at_ = 0;  // MembershipReady::elsewhere is not dialed earlier
   TimeMs log_at_ = 0;             // a duplicate that yields is not logged earlier
 };

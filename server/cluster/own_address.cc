@@ -13,9 +13,9 @@ bool OwnAddress::is_loopback(const std::string& host) {
   return host.starts_with("127.") || host == "::1";
 }
 
-void OwnAddress::doubt(const std::string& told, const std::string& seen,
+bool OwnAddress::doubt(const std::string& told, const std::string& seen,
                        const std::vector<std::string>& listening, TimeMs now) {
-  if (now < next_at_) return;
+  if (now < next_at_) return false;
   next_at_ = now + kPauseMs;
   moved_ = false;
   hosts_ = {told};
@@ -25,6 +25,7 @@ void OwnAddress::doubt(const std::string& told, const std::string& seen,
   };
   add(seen);
   for (const std::string& host : listening) add(host);
+  return true;
 }
 
 std::string OwnAddress::answered(const std::string& host, bool itself) {

@@ -24,9 +24,9 @@ class OwnAddress {
   static bool is_loopback(const std::string& host);
 
   /// A peer sees this node at `seen` (empty: it isn't known where), and was told `told`. `listening`:
-  /// hosts at which it listens, without those that stand for all. Nothing happens where that was
-  /// looked into lately.
-  void doubt(const std::string& told, const std::string& seen,
+  /// hosts at which it listens, without those that stand for all. False: nothing happens, because
+  /// that was looked into lately.
+  bool doubt(const std::string& told, const std::string& seen,
              const std::vector<std::string>& listening, TimeMs now);
   /// The host to dial, to see who answers there; empty: none.
   std::string question() const { return hosts_.empty() ? std::string() : hosts_.front(); }
