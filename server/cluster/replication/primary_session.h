@@ -97,6 +97,8 @@ class PrimarySession {
   uint64_t applied() const { return ack_.following ? ack_.applied : 0; }
   /// The replica has synced this much of the log, as far as request_sync() has found out.
   uint64_t synced() const { return ack_.following ? ack_.synced : 0; }
+  /// Where the log began that this session sends. 0 until the session has decided that.
+  uint64_t first_offset() const { return begin_ ? begin_->log_offset : 0; }
   bool following() const { return ack_.following; }
   /// The replica's latest. acknowledged() counts for no other term.
   const Promise& promise() const { return ack_.promise; }

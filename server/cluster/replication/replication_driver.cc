@@ -404,7 +404,7 @@ void ReplicationDriver::pump(Downstream& replica, uint64_t log_end, TimeMs now) 
     ++(copied ? full_syncs_ : partial_syncs_);
     spdlog::info("replica {} {} offset {}", events_.name(replica.node),
                  copied ? "was compared and follows from" : "continues from",
-                 replica.session->acknowledged());
+                 replica.session->first_offset());
   }
 }
 
