@@ -51,6 +51,7 @@ syntropy_library(
           formation/declaration.cc
           formation/formation.cc
           formation/placement.cc
+          formation/seed_list.cc
           formation/shard_upkeep.cc
           given_slots.cc
   LINK syntropy_storage_base syntropy::xxhash)

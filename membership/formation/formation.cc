@@ -20,10 +20,10 @@ constexpr TimeMs kMemberIntervalMs = 1000;
 constexpr TimeMs kIntervalMsPerMember = 250;
 constexpr TimeMs kFounderWaitMs = 1500;
 constexpr TimeMs kHeardLifeMs = 3000;
-constexpr TimeMs kMinOrphanWaitMs = 5000;
+constexpr TimeMs kMinMoveWaitMs = 5000;
+// A node that restarts, or is cut off for a moment, returns sooner than another node could copy its shard.
+constexpr TimeMs kGoneAfterMs = 10'000;
 constexpr size_t kMaxHeard = 4096;
-
-uint64_t hash_of_text(std::string_view text) { return XXH3_64bits(text.data(), text.size()) | 1; }
 
 std::string group_name(const DeclaredShape& shape) {
   return shape.is_set() ? "the replica set '" + shape.set_name + "'" : "a cluster";
@@ -38,8 +38,7 @@ auto founder_rank(const NodeId& node, const Declaration& declaration) {
 
 void Formation::set_options(const FormationOptions& options) {
   if (std::exchange(options_, options).seeds == options.seeds) return;
-  seeds_.clear();
-  for (const Seed& seed : options.seeds) seeds_.push_back({seed, random_.next() | 1});
+  seeds_.set(options.seeds, random_);
 }
 
 Declaration Formation::declare(const NodeId& to) const {
@@ -69,15 +68,12 @@ void Formation::step(const NodeId& from, const std::string& host, const Declarat
     Declaration answer = declare(from);
     answer.is_answer = true;
     answer.token = message.token;
-    if (!message.shard && answer.knows_you) answer.assignment = assignment_of(from, now);
+    if (!message.shard && answer.knows_you) answer.assignment = assignment_of(from, message, now);
     return sends_.push_back({from, {}, std::move(answer)});
   }
-  for (SeedState& state : seeds_) {
-    if (state.token != message.token) continue;
-    state.node = from;
-    state.error.clear();
-  }
   if (seeds_.empty()) return;
+  seeds_.on_answer(message.token, from);
+  update_seat(now);
   if (from == membership_.slots().owner(0)) take_place(message.assignment, now);
   // The member that this node has met may have lost that news before it told the others. Then no member
   // answers this node's probes, and only another meeting ends that.
@@ -85,20 +81,19 @@ void Formation::step(const NodeId& from, const std::string& host, const Declarat
                            membership_.members().find(from) != nullptr &&
                            membership_.liveness(from) != Liveness::kAlive;
   if (is_stranger && !has_place() && membership_.pending_meets().empty() && !objection(from, heard))
-    (void)membership_.meet(host, message.bus_port, now);
+    meet(from, heard, now);
 }
 
 bool Formation::on_dial_failed(const std::string& host, uint16_t bus_port, const Status& why,
                                TimeMs now) {
-  bool is_seed = false;
-  for (SeedState& state : seeds_) {
-    if (state.seed.host != host || state.seed.bus_port != bus_port) continue;
-    is_seed = true;
-    state.node = why.ok() ? membership_.self() : NodeId();
-    state.error = why.message();
-    if (why.ok()) membership_.set_seed(hash_of_text(state.seed.text()), now);
-  }
-  return is_seed;
+  if (!seeds_.on_dial_failed(host, bus_port, why)) return false;
+  update_seat(now);
+  return true;
+}
+
+void Formation::update_seat(TimeMs now) {
+  const uint64_t present = membership_.place_of(membership_.self()).seed;
+  if (const uint64_t seat = seeds_.seat(present); seat != present) membership_.set_seed(seat, now);
 }
 
 void Formation::on_other_node(const std::string& host, uint16_t bus_port) {
@@ -109,7 +104,10 @@ void Formation::tick(TimeMs now) {
   if (!started_at_) started_at_ = now;
   tick_at_ = now + (has_place() || seeds_.empty() ? kMemberIntervalMs : kEagerIntervalMs);
   std::erase_if(heard_, [now](const auto& heard) { return now > heard.second.at + kHeardLifeMs; });
-  ask_seeds(now);
+  for (const SeedList::Question& question : seeds_.take_questions(pace(now), now)) {
+    sends_.push_back({{}, question.to, declare({})});
+    sends_.back().message.token = question.token;
+  }
   if (has_place()) return keep_shape(now);
   if (seeds_.empty()) return;
   const NodeId& first_owner = membership_.slots().owner(0);
@@ -117,28 +115,30 @@ void Formation::tick(TimeMs now) {
   sends_.push_back({first_owner, {}, declare(first_owner)});
 }
 
-void Formation::ask_seeds(TimeMs now) {
-  const bool is_calm = has_place() && membership_.health(now) == ClusterHealth::kOk;
-  for (SeedState& state : seeds_) {
-    const bool is_self = state.node == membership_.self();
-    if (now < state.ask_at && (is_calm || is_self)) continue;
-    // A name may have led here only because its record was out of date.
-    state.ask_at =
-        now + (is_self ? kHeardLifeMs : kIntervalMsPerMember * membership_.members().size());
-    sends_.push_back({{}, state.seed, declare({})});
-    sends_.back().message.token = state.token;
-  }
+SeedList::Pace Formation::pace(TimeMs now) const {
+  return {.has_joined = has_joined(),
+          .is_calm = has_place() && membership_.health(now) == ClusterHealth::kOk,
+          .interval_ms = kIntervalMsPerMember * membership_.members().size()};
 }
 
 // --- joining and founding ------------------------------------------------------------------------
 
+// On a machine with several addresses, a node may connect from an address at which it doesn't listen.
+void Formation::meet(const NodeId& node, const Heard& heard, TimeMs now) {
+  const std::string dialed = seeds_.ip_of(node);
+  (void)membership_.meet(dialed.empty() ? heard.host : dialed, heard.declaration.bus_port, now);
+}
+
 void Formation::join_or_found(TimeMs now) {
   if (stands_by_ || sees_two_sets() || !membership_.pending_meets().empty()) return;
+  NodeId member;  // a seed if there is one, because its address is known to work
   for (const auto& [node, heard] : heard_) {
     if (!heard.declaration.shard || objection(node, heard)) continue;
-    sends_.push_back({node, {}, declare(node)});
-    (void)membership_.meet(heard.host, heard.declaration.bus_port, now);
-    return;
+    if (!member || seeds_.ip_of(member).empty()) member = node;
+  }
+  if (member) {
+    sends_.push_back({member, {}, declare(member)});
+    return meet(member, heard_.at(member), now);
   }
   // A node with keys was serving before its restart, and must not wait.
   if (!is_founder() || (now < *started_at_ + kFounderWaitMs && !has_keys_())) return;
@@ -147,41 +147,46 @@ void Formation::join_or_found(TimeMs now) {
 }
 
 uint64_t Formation::roster() const {
-  std::set<NodeId> nodes;
-  for (const SeedState& state : seeds_) {
-    if (!nodes.insert(state.node).second) return 0;
-    if (state.node == membership_.self()) continue;
-    const auto heard = heard_.find(state.node);
-    if (heard == heard_.end() || objection(state.node, heard->second)) return 0;
+  const std::optional<std::set<NodeId>> nodes = seeds_.all_nodes();
+  if (!nodes) return 0;
+  for (const NodeId& node : *nodes) {
+    if (node == membership_.self()) continue;
+    const auto heard = heard_.find(node);
+    if (heard == heard_.end() || objection(node, heard->second)) return 0;
   }
   const auto is_of_group = [this](const auto& heard) {
     return heard.second.declaration.has_joined && mismatch(heard.second.declaration).empty();
   };
   if (has_joined() || std::ranges::any_of(heard_, is_of_group)) return 0;
   std::string ids;
-  for (const NodeId& node : nodes) ids += node.bytes();
-  return hash_of_text(ids);
+  for (const NodeId& node : *nodes) ids += node.bytes();
+  return XXH3_64bits(ids.data(), ids.size()) | 1;
 }
 
 bool Formation::is_founder() const {
   const NodeId& self = membership_.self();
   const Declaration own = declare({});
-  const auto agrees = [&](const SeedState& state) {
-    if (state.node == self) return true;
-    const Declaration& theirs = heard_.at(state.node).declaration;
-    return theirs.roster == own.roster &&
-           founder_rank(self, own) < founder_rank(state.node, theirs);
+  if (options_.shape.shards == 0 || own.roster == 0 || membership_.place_of(self).is_witness)
+    return false;
+  const auto agrees = [&](const NodeId& node) {
+    if (node == self) return true;
+    const Declaration& theirs = heard_.at(node).declaration;
+    return theirs.roster == own.roster && founder_rank(self, own) < founder_rank(node, theirs);
   };
-  return options_.shape.shards != 0 && own.roster != 0 && !membership_.place_of(self).is_witness &&
-         std::ranges::count(seeds_, self, &SeedState::node) != 0 &&
-         std::ranges::all_of(seeds_, agrees);
+  const std::set<NodeId> nodes = seeds_.all_nodes().value_or(std::set<NodeId>());
+  return nodes.contains(self) && std::ranges::all_of(nodes, agrees);
 }
 
-Assignment Formation::assignment_of(const NodeId& node, TimeMs now) {
+Assignment Formation::assignment_of(const NodeId& node, const Declaration& theirs, TimeMs now) {
   if (options_.shape.shards == 0 || membership_.slots().owner(0) != membership_.self() ||
       membership_.is_listening() || membership_.health(now) == ClusterHealth::kCutOff) {
     return {};
   }
+  // While a set becomes a cluster, its primary must not take the nodes of the next shard as replicas.
+  if (!mismatch(theirs).empty()) return {};
+  DeclaredShape shape = options_.shape;
+  // So a cluster gets another shard without a restart of its members.
+  if (membership_.slots().complete()) shape.shards = std::max(shape.shards, theirs.shape.shards);
   std::erase_if(assigned_, [this](const auto& entry) {
     const std::optional<MemberView> member = membership_.member(entry.first);
     const std::optional<MemberView> primary = membership_.member(entry.second.primary);
@@ -189,7 +194,7 @@ Assignment Formation::assignment_of(const NodeId& node, TimeMs now) {
            (primary && (primary->role.primary || primary->liveness == Liveness::kFailed));
   });
   if (!assigned_.contains(node))
-    assigned_.merge(assign_members(membership_, options_.shape, assigned_));
+    assigned_.merge(assign_members(membership_, shape, assigned_, gone_members(now)));
   return assigned_.contains(node) ? assigned_.at(node) : Assignment();
 }
 
@@ -197,25 +202,58 @@ void Formation::take_place(const Assignment& assignment, TimeMs now) {
   if (has_place() || has_keys_() || membership_.is_listening()) return;
   if (!assignment.slots.empty()) {
     (void)membership_.add_slots(assignment.slots, now);
-  } else if (membership_.slots().owns_slots(assignment.primary)) {
+  } else if (membership_.slots().owns_slots(assignment.primary) ||
+             (assignment.primary && membership_.slots().complete())) {
+    // While slots have no owner, the primary may have yet to take its share. Later shards have none.
     (void)membership_.replicate(assignment.primary, now);
   }
 }
 
+// --- keeping the shape ---------------------------------------------------------------------------
+
+void Formation::note_failures(TimeMs now) {
+  std::map<NodeId, TimeMs> failed;
+  for (const MemberRecordPtr& member : membership_.members()) {
+    if (membership_.liveness(member->id) != Liveness::kFailed) continue;
+    failed[member->id] = failed_since_.contains(member->id) ? failed_since_.at(member->id) : now;
+  }
+  failed_since_ = std::move(failed);
+}
+
+std::set<NodeId> Formation::gone_members(TimeMs now) const {
+  std::set<NodeId> gone;
+  for (const auto& [node, since] : failed_since_) {
+    if (now >= since + kGoneAfterMs) gone.insert(node);
+  }
+  return gone;
+}
+
+NodeId Formation::primary_to_move_to(TimeMs now) const {
+  if (!membership_.primary() || !options_.migration_barrier) return {};
+  const NodeId needy = find_needy_primary(membership_, options_.shape, *options_.migration_barrier,
+                                          gone_members(now));
+  return needy || !last_move_ ? needy : find_primary_to_return_to(membership_, last_move_->from);
+}
+
 void Formation::keep_shape(TimeMs now) {
+  note_failures(now);
   const bool is_healthy = membership_.health(now) == ClusterHealth::kOk;
   if (is_healthy && !membership_.primary() && options_.shape.shards != 0) {
     const NodeId replaced = find_replaced_member(membership_, options_.shape);
     if (replaced) (void)membership_.forget(replaced, now);
   }
-  const bool may_move = is_healthy && membership_.primary() && options_.migration_barrier;
-  const NodeId orphan =
-      may_move ? find_orphaned_primary(membership_, *options_.migration_barrier) : NodeId();
-  if (!orphan) return orphan_since_.reset();
-  if (!orphan_since_) orphan_since_ = now;
-  if (now < *orphan_since_ + std::max(kMinOrphanWaitMs, 2 * options_.node_timeout_ms)) return;
-  orphan_since_.reset();
-  (void)membership_.replicate(orphan, now);
+  // An operator has chosen another shard for this node since.
+  if (last_move_ && last_move_->to != membership_.shard()) last_move_.reset();
+  const NodeId primary = is_healthy ? primary_to_move_to(now) : NodeId();
+  if (!primary) return wanted_since_.reset();
+  if (!wanted_since_) wanted_since_ = now;
+  if (now < *wanted_since_ + std::max(kMinMoveWaitMs, 2 * options_.node_timeout_ms)) return;
+  wanted_since_.reset();
+  const NodeId from = last_move_ ? last_move_->from : membership_.shard();
+  if (!membership_.replicate(primary, now).ok()) return;
+  last_move_.reset();
+  if (options_.shape.shards == 0 && from != membership_.shard())
+    last_move_ = ShardMove{from, membership_.shard()};
 }
 
 // --- what stands in the way ----------------------------------------------------------------------
@@ -224,7 +262,11 @@ std::string Formation::mismatch(const Declaration& theirs) const {
   const DeclaredShape& own = options_.shape;
   const DeclaredShape& other = theirs.shape;
   if (other.set_name != own.set_name) {
-    return "is configured for " + group_name(other) + ", and this node for " + group_name(own);
+    const bool drops_defaults = other.is_set() && !own.is_set() && !options_.has_set_defaults;
+    return "is configured for " + group_name(other) + ", and this node for " + group_name(own) +
+           (drops_defaults ? ". Without 'replica-set', this node lacks the set's defaults, such as "
+                             "its node timeout: keep that option beside 'cluster-enabled yes'"
+                           : "");
   }
   if (other.databases != own.databases) {
     return "has " + std::to_string(other.databases) + " databases, and this node has " +
@@ -274,8 +316,8 @@ bool Formation::sees_two_sets() const {
 }
 
 std::string Formation::name_of(const NodeId& node, const Heard& heard) const {
-  const auto state = std::ranges::find(seeds_, node, &SeedState::node);
-  return state != seeds_.end() ? "the seed " + state->seed.text() : "the node at " + heard.host;
+  const std::string seed = seeds_.name_of(node);
+  return seed.empty() ? "the node at " + heard.host : seed;
 }
 
 bool Formation::may_meet(const NodeId& node) const {
@@ -297,15 +339,8 @@ std::vector<FormationProblem> Formation::problems() const {
     found.push_back(
         {ProblemKind::kOtherGroup, "the seeds belong to two replica sets of the same name"});
   }
-  std::set<NodeId> nodes;
-  for (const SeedState& state : seeds_) {
-    const std::string name = "the seed " + state.seed.text();
-    if (!state.error.empty()) {
-      found.push_back({ProblemKind::kSilentSeed, name + " can't be reached: " + state.error});
-    } else if (state.node && !nodes.insert(state.node).second && !has_joined()) {
-      found.push_back({ProblemKind::kMismatch, name + " leads to the same node as another seed"});
-    }
-  }
+  for (FormationProblem& problem : seeds_.problems(has_joined()))
+    found.push_back(std::move(problem));
   return found;
 }
 

@@ -9,7 +9,7 @@
 namespace syntropy {
 
 struct Seed {
-  std::string host;   // a name or an IP address of one node
+  std::string host;   // an IP address, or a name of one node or of several
   uint16_t port = 0;  // for clients
   uint16_t bus_port = 0;
 

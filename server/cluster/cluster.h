@@ -27,7 +27,7 @@
 #include <vector>
 #include <optional>
 
-#include "membership/formation/formation.h"
+#include "membership/formation/formation_problem.h"
 #include "membership/membership.h"
 #include "rpc/node_login.h"
 #include "rpc/resolver.h"

@@ -70,7 +70,10 @@ void apply_declared_defaults(Config& config,
     config.network.bind = {{"*", false}, {"::*", true}};
   }
   if (declared.shards != 0 && !is_named("cluster-enabled")) config.cluster.enabled = true;
-  if (!declared.is_set()) return;
+  if (declared.replica_set.empty()) return;
+  // A set that has grown into a cluster keeps its databases, and all its other defaults.
+  if (declared.enabled && !is_named("cluster-databases"))
+    config.cluster.databases = static_cast<int>(config.general.databases);
   if (!is_named("cluster-consistency")) config.cluster.strict = true;
   if (!is_named("cluster-node-timeout")) config.cluster.node_timeout_ms = kSetNodeTimeoutMs;
   if (!is_named("cluster-write-acks-timeout")) config.cluster.write_acks_timeout_ms = kSetWaitMs;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "rpc/host_cache.h"
 #include "server/cluster/broadcasts.h"
 #include "server/cluster/holds_keys.h"
 
@@ -37,6 +38,7 @@ bool Seeding::on_unreachable(const Peer& peer, Unreachable kind, const Status& w
 
 void Seeding::tick(TimeMs now) {
   if (now < formation_->next_deadline()) return;
+  for (const std::string& host : formation_->take_lookups(now)) look_up(host, now);
   formation_->tick(now);
   send();
   std::vector<FormationProblem> found = formation_->problems();
@@ -45,6 +47,13 @@ void Seeding::tick(TimeMs now) {
     if (std::ranges::count(problems_, problem) == 0) spdlog::warn("seeds: {}", problem.text);
   }
   problems_ = std::move(found);
+}
+
+void Seeding::look_up(const std::string& host, TimeMs now) {
+  HostCache* const cache = transport_.host_cache();
+  if (cache == nullptr) return formation_->on_resolved(host, std::vector{host});
+  cache->resolve(host, now,
+                 [this, host](const ResolvedHost& ips) { formation_->on_resolved(host, ips); });
 }
 
 void Seeding::send() {

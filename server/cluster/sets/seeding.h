@@ -5,6 +5,7 @@
 
 #include <mutex>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -28,12 +29,13 @@ class Seeding {
   Status on_message(const Remote& from, std::string_view payload);
   /// Returns whether the dial was one to a seed.
   bool on_unreachable(const Peer& peer, Unreachable kind, const Status& why);
-  /// May be called before the Formation's deadline.
+  /// May be called before the Formation's deadline. The transport's alarm must be set afterwards.
   void tick(TimeMs now);
 
   std::vector<FormationProblem> problems() const;
 
  private:
+  void look_up(const std::string& host, TimeMs now);
   void send();
 
   Transport& transport_;
