@@ -7,6 +7,7 @@
 #include <set>
 
 #include "membership/formation/placement.h"
+#include "membership/shard/shard_config.h"
 #include "rpc/crypto.h"
 #include "server/services/health/cluster_problems.h"
 
@@ -80,7 +81,11 @@ OperationSteps join_steps(ClusterMembers members, const ClusterMember& entry,
                            .peer = entry,
                            .text = "Add " + added.address() + " to the cluster."},
                           meet_step(entry, added)};
-  members.push_back(added);
+  if (find_member(members, added.id).ok()) {
+    steps.clear();  // its seeds have led it here
+  } else {
+    members.push_back(added);
+  }
   await_members(members, &added, &steps);
   return steps;
 }
@@ -120,10 +125,38 @@ Status not_as_planned(const ClusterMember& node) {
                                   " is part of a cluster already, with another layout");
 }
 
+Status is_replica_already(const ClusterMember& node) {
+  return Status::invalid_argument(node.address() +
+                                  " has joined by its seeds, and is a replica of node " +
+                                  node.primary + ". To move it, send it CLUSTER REPLICATE");
+}
+
 // A new node may have the address of a lost one, so the id decides.
 bool still_answers(NodeCaller& nodes, const ClusterMember& node) {
   const Result<std::string> id = nodes.ask_text(node, {"CLUSTER", "MYID"});
   return id.ok() && *id == node.id;
+}
+
+// Whether a node that knows `known` is joining `members`, or has joined them.
+bool is_joining(const ClusterMembers& known, const ClusterMembers& members) {
+  const auto is_other = [](const ClusterMember& node) { return !node.myself && !node.handshake; };
+  const auto is_shared = [&](const ClusterMember& node) {
+    return is_other(node) && find_member(members, node.id).ok();
+  };
+  return std::ranges::none_of(known, is_other) || std::ranges::any_of(known, is_shared);
+}
+
+// A shard that gets its first slots may have formed by itself, and then has no functions yet.
+Result<OperationSteps> with_functions(Result<OperationSteps> moves) {
+  if (!moves.ok()) return moves;
+  OperationSteps steps;
+  std::set<std::string> served;
+  for (const OperationStep& move : *moves) {
+    if (move.peer.slots.empty() && served.insert(move.peer.id).second)
+      steps.push_back(copy_functions_step(move.node, move.peer));
+    steps.push_back(move);
+  }
+  return steps;
 }
 
 }  // namespace
@@ -159,14 +192,18 @@ Result<ClusterMember> find_empty_node(NodeCaller& nodes, const ClusterMembers& m
   if (!known.ok()) return known.status();
   const auto keys = nodes.ask_text(node, {"INFO", "keyspace"});  // DBSIZE may be forwarded
   if (!keys.ok()) return keys.status();
-  if (known->size() != 1 || !known->front().slots.empty() ||
-      find_member(members, known->front().id).ok()) {
+  const auto self = find_myself(*known);
+  if (!self.ok()) return self.status();
+  const bool is_alone = known->size() == 1 && !find_member(members, (*self)->id).ok();
+  if (!(*self)->slots.empty() ||
+      !(is_alone || (is_joining(*known, members) && !option_of(nodes, node, "seeds").empty()))) {
     return Status::invalid_argument(node.address() + " is part of a cluster already");
   }
-  if (keys->find("keys=") != std::string::npos)
+  node.primary = (*self)->primary;
+  if (node.primary.empty() && keys->find("keys=") != std::string::npos)
     return Status::invalid_argument(node.address() + " holds keys");
-  node.id = known->front().id;
-  node.bus_port = known->front().bus_port;
+  node.id = (*self)->id;
+  node.bus_port = (*self)->bus_port;
   return node;
 }
 
@@ -201,6 +238,11 @@ Result<std::map<std::string, ClusterMember>> find_founders(
 
 std::string zone_of(NodeCaller& nodes, const ClusterMember& node) {
   return parse_info(reply_text(nodes.ask(node, {"INFO", "server"})))["availability_zone"];
+}
+
+std::string option_of(NodeCaller& nodes, const ClusterMember& node, const std::string& option) {
+  const Result<RespReply> reply = nodes.ask(node, {"CONFIG", "GET", option});
+  return reply.ok() && reply->elements.size() == 2 ? reply->elements[1].text : std::string();
 }
 
 Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster& plan,
@@ -251,6 +293,7 @@ Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster&
 
 Result<const ClusterMember*> neediest_primary(NodeCaller& nodes, const ClusterMembers& members,
                                               const ClusterMember& added) {
+  if (!added.primary.empty()) return find_member(members, added.primary);
   std::vector<const ClusterMember*> primaries;
   std::vector<PlacedNode> placed;
   for (const ClusterMember& primary : members) {
@@ -272,6 +315,14 @@ Result<OperationSteps> add_operation(NodeCaller& nodes, const ClusterMembers& me
   const auto entry = find_myself(members);
   const Result<bool> serves = entry.ok() ? nodes.is_serving(**entry) : entry.status();
   if (!serves.ok()) return serves.status();
+  if (!added.primary.empty()) {
+    const auto present = find_member(members, added.primary);
+    if (!present.ok()) return present.status();
+    if (primary != nullptr && primary->id != added.primary) return is_replica_already(added);
+    primary = *present;
+  }
+  if (primary != nullptr && primary->id == added.id)
+    return Status::invalid_argument(added.address() + " can't be its own replica");
   OperationSteps steps = join_steps(members, **entry, added);
   if (primary != nullptr) steps.push_back(replicate_step(added, *primary));
   // A cluster that doesn't serve now won't do so because a node is added.
@@ -279,7 +330,7 @@ Result<OperationSteps> add_operation(NodeCaller& nodes, const ClusterMembers& me
     steps.push_back({.kind = StepKind::kAwaitServing, .node = added, .awaited = "it serves"});
   if (primary != nullptr) {
     steps.push_back({.kind = StepKind::kAwaitCopy, .node = added, .peer = *primary});
-  } else {
+  } else if (!waits_for_place(nodes, added)) {  // it takes no write; a rebalance copies them
     steps.push_back(copy_functions_step(**entry, added));
   }
   return steps;
@@ -315,6 +366,7 @@ Result<LostShard> find_lost_shard(NodeCaller& nodes, const ClusterMembers& membe
 Result<OperationSteps> replace_operation(const ClusterMembers& members, const ClusterMember& added,
                                          const LostShard& lost) {
   assert(!lost.slots.empty());
+  if (!added.primary.empty()) return is_replica_already(added);
   const auto entry = find_myself(members);
   if (!entry.ok()) return entry.status();
   OperationSteps steps = join_steps(members, **entry, added);
@@ -352,12 +404,30 @@ Result<OperationSteps> move_operation(const ClusterMembers& members,
   return steps;
 }
 
+bool waits_for_place(NodeCaller& nodes, const ClusterMember& node) {
+  if (!node.is_primary() || !node.slots.empty() || !can_be_asked(node)) return false;
+  // The node's problem `no-place` comes only a moment after it has joined.
+  if (option_of(nodes, node, "cluster-consistency") != "strict") return false;
+  const InfoFields info = parse_info(reply_text(nodes.ask(node, {"INFO", "replication"})));
+  return !info.empty() && field_text(info, "shard_consistency") != "strict" &&
+         field_number(info, "connected_slaves") + 1 < int64_t{kMinStrictMembers};
+}
+
+ClusterMembers placed_members(NodeCaller& nodes, ClusterMembers members) {
+  std::erase_if(members, [&](const ClusterMember& node) {
+    return waits_for_place(nodes, node) && !option_of(nodes, node, "seeds").empty();
+  });
+  return members;
+}
+
 Result<OperationSteps> rebalance_operation(NodeCaller& nodes, const ClusterMembers& members,
                                            SlotLoad by,
                                            const std::map<std::string, double>& weights,
                                            double threshold_percent) {
+  const ClusterMembers placed = placed_members(nodes, members);
   if (by == SlotLoad::kCount)
-    return move_operation(members, plan_rebalance(members, weights, threshold_percent));
+    return with_functions(
+        move_operation(placed, plan_rebalance(placed, weights, threshold_percent)));
   const auto ask = [&nodes](const ClusterMember& node,
                             const RespCommand& command) -> Result<std::vector<std::string>> {
     const Result<RespReply> reply = nodes.ask(node, command);
@@ -366,7 +436,8 @@ Result<OperationSteps> rebalance_operation(NodeCaller& nodes, const ClusterMembe
   };
   const auto loads = gather_slot_loads(members, by, ask);
   if (!loads.ok()) return loads.status();
-  return move_operation(members, plan_rebalance_of(*loads, members, weights, threshold_percent));
+  return with_functions(
+      move_operation(placed, plan_rebalance_of(*loads, placed, weights, threshold_percent)));
 }
 
 Result<OperationSteps> remove_operation(const ClusterMembers& members,
@@ -382,7 +453,8 @@ Result<OperationSteps> remove_operation(const ClusterMembers& members,
   if (other == nullptr)
     return Status::invalid_argument(
         "no other primary would be left. If it has a replica, promote that first");
-  Result<OperationSteps> steps = move_operation(members, plan_removal(members, leaving));
+  Result<OperationSteps> steps =
+      with_functions(move_operation(members, plan_removal(members, leaving)));
   if (!steps.ok()) return steps;
   // This also opens the dashboard's connection while the node still counts as a member.
   if (!leaving.failed)

@@ -54,7 +54,8 @@ Result<const ClusterMember*> live_member(const ClusterMembers& members, std::str
 Result<const ClusterMember*> live_primary(const ClusterMembers& members, std::string_view name);
 
 /// The node at that address, with its id and bus port. It must hold no keys and no slots, know no
-/// other node, and be none of `members`.
+/// other node, and be none of `members`. But a node with `seeds` may have joined `members` by
+/// itself. Then the result has the primary that it follows, if any.
 Result<ClusterMember> find_empty_node(NodeCaller& nodes, const ClusterMembers& members,
                                       const std::string& host, uint16_t port);
 
@@ -66,6 +67,9 @@ Result<std::map<std::string, ClusterMember>> find_founders(
 /// The node's `availability-zone`; empty if it has none, or can't be asked.
 std::string zone_of(NodeCaller& nodes, const ClusterMember& node);
 
+/// The value of that option at the node; empty also if the node can't be asked.
+std::string option_of(NodeCaller& nodes, const ClusterMember& node, const std::string& option);
+
 /// Makes a cluster, or completes it. `founders` is the result of find_founders(). No steps: the
 /// cluster exists already.
 Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster& plan,
@@ -75,7 +79,8 @@ Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster&
 Result<const ClusterMember*> neediest_primary(NodeCaller& nodes, const ClusterMembers& members,
                                               const ClusterMember& added);
 
-/// Adds an empty node as a replica of `primary`. If that is null, as a primary without slots.
+/// Adds an empty node as a replica of `primary`. If that is null, as a primary without slots. A node
+/// that follows a primary already stays with it, and another `primary` is refused.
 Result<OperationSteps> add_operation(NodeCaller& nodes, const ClusterMembers& members,
                                      const ClusterMember& added, const ClusterMember* primary);
 
@@ -98,13 +103,21 @@ Result<OperationSteps> replace_operation(const ClusterMembers& members, const Cl
 Result<OperationSteps> move_operation(const ClusterMembers& members,
                                       const Result<std::vector<PlannedMove>>& moves);
 
-/// Evens out the load `by`; see plan_rebalance(). No steps: every primary has its share.
+/// Whether the node must be strict, and has neither slots nor the replicas to serve any. False if it
+/// can't be asked.
+bool waits_for_place(NodeCaller& nodes, const ClusterMember& node);
+/// The members that may be given slots: all but those that have come by their seeds and wait for a
+/// place. An operator has added any other node on purpose.
+ClusterMembers placed_members(NodeCaller& nodes, ClusterMembers members);
+
+/// Evens out the load `by` over placed_members(); see plan_rebalance(). No steps: every primary has its share.
 Result<OperationSteps> rebalance_operation(NodeCaller& nodes, const ClusterMembers& members,
                                            SlotLoad by,
                                            const std::map<std::string, double>& weights,
                                            double threshold_percent);
 
-/// Moves the member's slots away, has the cluster forget it, and resets it unless it is down.
+/// Moves the member's slots away, has the cluster forget it, and resets it unless it is down. The slots go
+/// to `members`, which should be placed_members().
 Result<OperationSteps> remove_operation(const ClusterMembers& members,
                                         const ClusterMember& leaving);
 

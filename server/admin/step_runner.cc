@@ -133,6 +133,7 @@ class StepRun {
     const auto secret = nodes_.stored_secret(step_.peer);
     const auto present = secret.ok() ? nodes_.stored_secret(step_.node) : secret.status();
     if (!present.ok() || !present->has_value() || !secret->has_value()) return present.status();
+    if (*present == *secret) return {};  // a node that is joining by its seeds takes no secret
     return send({"CLUSTER", "SECRET", secret->value_or("")});
   }
 

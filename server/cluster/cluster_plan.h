@@ -27,8 +27,12 @@ struct ClusterMember {
   SlotRanges slots;
 
   bool is_primary() const { return primary.empty() && !handshake; }
-  /// "host:port".
-  std::string address() const { return host + ":" + std::to_string(port); }
+  /// False if another node has taken its address (Redis: noaddr).
+  bool has_address() const { return port != 0 || myself || handshake; }
+  /// "host:port", or else the beginning of its id. find_member() takes both.
+  std::string address() const {
+    return has_address() ? host + ":" + std::to_string(port) : id.substr(0, 8);
+  }
 };
 
 /// A node's CLUSTER NODES. kCorruption: that isn't what it answers.

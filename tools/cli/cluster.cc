@@ -47,7 +47,11 @@ std::string slots_text(const SlotRanges& slots) {
   return text;
 }
 
-void print_members(const std::vector<ClusterMember>& members) {
+void print_members(const std::vector<ClusterMember>& members,
+                   const std::vector<HealthProblem>& problems) {
+  const auto address = [](const ClusterMember& member) {
+    return member.has_address() ? member.address() : "no address";
+  };
   const auto state = [](const ClusterMember& member) {
     return member.handshake ? ", not met yet" : member.failed ? ", DOWN" : "";
   };
@@ -55,13 +59,16 @@ void print_members(const std::vector<ClusterMember>& members) {
   for (const ClusterMember& member : members) {
     if (!member.primary.empty()) continue;
     covered += member.slots.count();
-    std::printf("%s  %s  %u slots%s\n", member.id.substr(0, 8).c_str(), member.address().c_str(),
-                member.slots.count(), state(member));
+    const bool waits = std::ranges::any_of(problems, [&member](const HealthProblem& problem) {
+      return problem.kind == "no-place" && problem.node == member.address();
+    });
+    std::printf("%s  %s  %u slots%s\n", member.id.substr(0, 8).c_str(), address(member).c_str(),
+                member.slots.count(), waits ? ", waits for a place" : state(member));
     if (!member.slots.empty()) std::printf("    slots %s\n", slots_text(member.slots).c_str());
     for (const ClusterMember& replica : members) {
       if (replica.primary != member.id) continue;
       std::printf("    replica %s  %s%s\n", replica.id.substr(0, 8).c_str(),
-                  replica.address().c_str(), state(replica));
+                  address(replica).c_str(), state(replica));
     }
   }
   std::printf("%u of %u slots have an owner\n", covered, unsigned{kSlotCount});
@@ -212,6 +219,7 @@ int carry_out(const ClusterOptions& options, const ClusterMembers& planned_for,
   }
   std::fflush(stdout);
   ClusterClient cluster(options.entry);
+  if (!planned_for.empty()) cluster.learn_ports();
   if (!options.yes && !planned_for.empty()) {
     if (const Status same = check_unchanged(cluster, planned_for); !same.ok())
       return report_failure(same);
@@ -240,13 +248,13 @@ int show_cluster(const ClusterOptions& options) {
   ClusterClient cluster(options.entry);
   const auto members = cluster.members();
   if (!members.ok()) return report_failure(members.status());
-  print_members(*members);
+  const std::vector<HealthProblem> problems = cluster.problems(*members);
+  print_members(*members, problems);
   const Result<bool> serves = cluster.is_serving(ClusterClient::entry());
   if (!serves.ok()) return report_failure(serves.status());
   const bool ok = *serves;
   const bool down = std::any_of(members->begin(), members->end(),
                                 [](const ClusterMember& member) { return member.failed; });
-  const std::vector<HealthProblem> problems = cluster.problems(*members);
   const bool has_problems = print_problems(problems);
   const bool refuses = std::ranges::any_of(problems, [&](const HealthProblem& problem) {
     const auto node = find_member(*members, problem.node);
@@ -318,6 +326,18 @@ int replace_shard(const ClusterOptions& options, const ClusterMembers& members,
   return carry_out(options, members, ClusterClient::entry(), *steps);
 }
 
+// The nodes of a cluster must agree on these options, and a set changes their defaults.
+void print_other_settings(ClusterClient& cluster, const ClusterMember& added) {
+  for (const char* const option :
+       {"cluster-node-timeout", "cluster-consistency", "cluster-databases"}) {
+    const std::string theirs = option_of(cluster, added, option);
+    const std::string ours = option_of(cluster, ClusterClient::entry(), option);
+    if (theirs.empty() || ours.empty() || theirs == ours) continue;
+    std::printf("WARNING  %s has '%s %s', and the cluster has %s. Give all nodes the same options.\n",
+                added.address().c_str(), option, theirs.c_str(), ours.c_str());
+  }
+}
+
 int add_to_cluster(const ClusterOptions& options) {
   ClusterClient cluster(options.entry);
   const auto members = cluster.members();
@@ -325,6 +345,7 @@ int add_to_cluster(const ClusterOptions& options) {
   Result<ClusterMember> added = node_at(options.nodes.front());
   if (added.ok()) added = find_empty_node(cluster, *members, added->host, added->port);
   if (!added.ok()) return report_failure(added.status());
+  print_other_settings(cluster, *added);
   if (!options.lost.empty()) return replace_shard(options, *members, *added);
   const ClusterMember* primary = nullptr;
   if (!options.target.empty()) {
@@ -341,6 +362,10 @@ int add_to_cluster(const ClusterOptions& options) {
   }
   const Result<OperationSteps> steps = add_operation(cluster, *members, *added, primary);
   if (!steps.ok()) return report_failure(steps.status());
+  if (const auto present = find_member(*members, added->primary); present.ok()) {
+    primary = *present;
+    std::printf("%s has found its place by its seeds\n", added->address().c_str());
+  }
   std::printf("add %s as %s\n", added->address().c_str(),
               primary == nullptr ? "a primary without slots ('syntropy cluster rebalance' gives it "
                                    "its share)"
@@ -355,11 +380,13 @@ int remove_from_cluster(const ClusterOptions& options) {
   const auto found = find_member(*members, options.nodes.front());
   if (!found.ok()) return report_failure(found.status());
   const ClusterMember& leaving = **found;
-  const Result<OperationSteps> steps = remove_operation(*members, leaving);
+  const ClusterMembers placed = placed_members(cluster, *members);
+  const Result<OperationSteps> steps = remove_operation(placed, leaving);
   if (!steps.ok()) return report_failure(steps.status());
   print_moves(*steps);
-  std::printf("remove %s\n", leaving.address().c_str());
-  return carry_out(options, *members, *other_primary(*members, leaving), *steps);
+  std::printf("remove %s\n",
+              (leaving.has_address() ? leaving.address() : "node " + leaving.id).c_str());
+  return carry_out(options, *members, *other_primary(placed, leaving), *steps);
 }
 
 Result<std::map<std::string, double>> read_weights(const std::vector<ClusterMember>& members,
@@ -390,6 +417,14 @@ int rebalance(const ClusterOptions& options) {
   const Result<OperationSteps> steps =
       rebalance_operation(cluster, *members, options.by, *weights, options.threshold);
   if (!steps.ok()) return report_failure(steps.status());
+  for (const ClusterMember& member : *members) {
+    if (!waits_for_place(cluster, member)) continue;
+    const bool gets_slots = std::ranges::any_of(
+        *steps, [&member](const OperationStep& step) { return step.peer.id == member.id; });
+    std::printf("%s%s %s: a strict shard needs three nodes\n", gets_slots ? "WARNING  " : "",
+                member.address().c_str(),
+                gets_slots ? "will refuse its slots until it has two replicas" : "gets no slots");
+  }
   if (steps->empty()) {
     std::puts("every primary has its share already");
     return kExitOk;

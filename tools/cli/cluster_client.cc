@@ -21,9 +21,20 @@ ClusterMember ClusterClient::entry() {
   return member;
 }
 
+void ClusterClient::learn_ports() {
+  if (Result<NodeConnection> node = NodeConnection::open(entry_); node.ok()) ports_->learn(*node);
+}
+
+ClusterClient ClusterClient::through(const ClusterMember& member) const {
+  ClusterClient client(at(member));
+  client.ports_ = ports_;
+  return client;
+}
+
 Result<std::vector<ClusterMember>> ClusterClient::members() {
   Result<std::vector<ClusterMember>> members = members_at(entry());
   if (!members.ok()) return members;
+  learn_ports();
   for (ClusterMember& member : *members) {
     if (member.host.empty()) member.host = entry_.host;
   }
@@ -36,7 +47,7 @@ NodeAddress ClusterClient::at(const ClusterMember& member) const {
   address.socket.clear();
   address.host = member.host;
   address.port = member.port;
-  return address;
+  return ports_->reachable(address);
 }
 
 NodeReport ClusterClient::report_of(const ClusterMember& member) const {

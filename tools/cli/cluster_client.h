@@ -6,12 +6,14 @@
 // Thread safety: any thread; it holds no connection.
 #pragma once
 
+#include <memory>
 #include <utility>
 #include <vector>
 
 #include "server/admin/node_caller.h"
 #include "server/protocol/client/node_connection.h"
 #include "server/services/health/cluster_problems.h"
+#include "tools/cli/inner_ports.h"
 
 namespace syntropy {
 
@@ -23,10 +25,12 @@ class ClusterClient final : public NodeCaller {
 
   /// Stands for the entry in ask().
   static ClusterMember entry();
-  /// As the entry sees them.
+  /// Asks the entry for the ports on which the members listen (inner_ports.h).
+  void learn_ports();
+  /// As the entry sees them. It does learn_ports() too.
   Result<std::vector<ClusterMember>> members();
   /// A client whose entry is that member.
-  ClusterClient through(const ClusterMember& member) const { return ClusterClient(at(member)); }
+  ClusterClient through(const ClusterMember& member) const;
 
   /// Asks all members, several at a time, and returns cluster_problems().
   std::vector<HealthProblem> problems(const std::vector<ClusterMember>& members) const;
@@ -37,6 +41,7 @@ class ClusterClient final : public NodeCaller {
   NodeReport report_of(const ClusterMember& member) const;
 
   const NodeAddress entry_;
+  std::shared_ptr<InnerPorts> ports_ = std::make_shared<InnerPorts>();
 };
 
 }  // namespace syntropy

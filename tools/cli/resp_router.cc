@@ -38,6 +38,7 @@ Result<RespRouter> RespRouter::open(const NodeAddress& address, uint32_t databas
   // A server that has no such section, or lets nobody see it, is taken as one that stands alone.
   router.is_cluster_ = info.ok() && info->find("cluster_enabled:1") != std::string::npos;
   if (router.is_cluster_) {
+    router.ports_->learn(**first);
     Result<std::vector<Place>> slots = router.ask_slots();
     if (!slots.ok()) return slots.status();
     router.slots_ = std::move(*slots);
@@ -98,7 +99,7 @@ Result<NodeConnection*> RespRouter::connection(const Place& place) {
   const std::string_view port = std::string_view(place).substr(colon + 1);
   address.host = place.substr(0, colon);
   std::from_chars(port.data(), port.data() + port.size(), address.port);
-  Result<NodeConnection> opened = NodeConnection::open(address);
+  Result<NodeConnection> opened = NodeConnection::open(ports_->reachable(address));
   if (!opened.ok()) return opened.status();
   if (database_ != 0) {
     const auto selected = opened->call({"SELECT", std::to_string(database_)});

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "storage/base/slot.h"
 #include "storage/base/status.h"
 #include "tools/cli/compare/key_server.h"
+#include "tools/cli/inner_ports.h"
 
 namespace syntropy {
 
@@ -64,6 +66,7 @@ class RespRouter {
   std::array<uint16_t, kSlotCount> places_of_slots_{};  // index into places_; follows MOVED
   std::vector<Place> places_;
   std::map<Place, NodeConnection> connections_;
+  std::shared_ptr<InnerPorts> ports_ = std::make_shared<InnerPorts>();
 };
 
 }  // namespace syntropy

@@ -77,13 +77,15 @@ void TopologyFinder::add_seed(const NodeAddress& node) {
 Result<Topology> TopologyFinder::ask_cluster(const NodeAddress& seed, NodeConnection& connection) {
   const Result<RespReply> ranges = ask_about_nodes(connection, {"CLUSTER", "SLOTS"});
   if (!ranges.ok()) return ranges.status();
+  ports_->learn(connection);
   std::map<std::string, size_t> by_primary;
   Topology found{.shards = {}, .is_cluster = true};
   for (const RespReply& range : ranges->elements) {
     std::vector<NodeAddress> nodes;
     for (size_t i = 2; i < range.elements.size(); ++i) {
       const std::vector<RespReply>& place = range.elements[i].elements;
-      if (place.size() >= 2) nodes.push_back(address_beside(seed, place[0].text, place[1].integer));
+      if (place.size() < 2) continue;
+      nodes.push_back(ports_->reachable(address_beside(seed, place[0].text, place[1].integer)));
     }
     if (nodes.empty() || range.elements[0].integer < 0 || range.elements[1].integer >= kSlotCount ||
         range.elements[0].integer > range.elements[1].integer)
@@ -100,7 +102,7 @@ Result<Topology> TopologyFinder::ask_cluster(const NodeAddress& seed, NodeConnec
   for (size_t i = 0; members.ok() && i < members->size(); ++i) {
     const ClusterMember& member = (*members)[i];
     if (member.is_primary() && member.slots.empty() && !member.failed)
-      found.slotless.push_back(address_beside(seed, member.host, member.port));
+      found.slotless.push_back(ports_->reachable(address_beside(seed, member.host, member.port)));
   }
   seeds_ = {given_};
   for (const NodeAddress& node : found.all_nodes()) add_seed(node);
@@ -110,13 +112,16 @@ Result<Topology> TopologyFinder::ask_cluster(const NodeAddress& seed, NodeConnec
 Result<Topology> TopologyFinder::ask_set(const NodeAddress& seed, NodeConnection& connection) {
   const Result<std::vector<ClusterMember>> members = ask_members(connection);
   if (!members.ok()) return members.status();
+  ports_->learn(connection);
   std::optional<NodeAddress> primary;
   std::vector<NodeAddress> replicas;
   seeds_ = {given_};
   for (const ClusterMember& member : *members) {
-    const NodeAddress node = member.myself && !seed.socket.empty()
-                                 ? seed
-                                 : address_beside(seed, member.host, member.port);
+    if (!member.has_address() && member.slots.empty()) continue;
+    const NodeAddress node =
+        member.myself && !seed.socket.empty()
+            ? seed
+            : ports_->reachable(address_beside(seed, member.host, member.port));
     add_seed(node);
     if (!member.slots.empty()) primary = node;
     if (member.slots.empty() && !member.failed) replicas.push_back(node);

@@ -5,12 +5,14 @@
 // Thread safety: one thread.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "server/protocol/client/node_connection.h"
 #include "storage/base/slot_ranges.h"
+#include "tools/cli/inner_ports.h"
 
 namespace syntropy {
 
@@ -62,6 +64,7 @@ class TopologyFinder {
   const NodeAddress given_;
   const TopologyOptions options_;
   std::vector<NodeAddress> seeds_;
+  std::shared_ptr<InnerPorts> ports_ = std::make_shared<InnerPorts>();
   size_t turn_ = 0;
   bool was_reached_ = false;
   bool is_cluster_ = false;

@@ -65,7 +65,8 @@ Result<ActionPlan> failover_action(const ActionInput& input) {
 Result<ActionPlan> remove_action(const ActionInput& input) {
   const auto node = find_member(input.members, field_text(input.fields, "node"));
   if (!node.ok()) return node.status();
-  return plan_of(remove_operation(input.members, **node), (*node)->address());
+  return plan_of(remove_operation(placed_members(input.nodes, input.members), **node),
+                 (*node)->address());
 }
 
 Result<ClusterMember> empty_node_at(const ActionInput& input, const std::string& address) {
