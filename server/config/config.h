@@ -307,13 +307,13 @@ struct ClusterConfig {
   std::int64_t replica_priority = 100;
   std::string zone;  // availability-zone
 
-  std::string replica_set;  // its name; empty = none
+  std::string replica_set;  // its name; empty = none. In a cluster, the set that it has grown from
   bool is_witness = false;
   std::string seeds;  // as server/config/seeds.h reads them
   int shards = 0;     // 0 = the cluster is made by hand
   int replicas = 2;   // of each primary
 
-  bool is_set() const { return !replica_set.empty(); }
+  bool is_set() const { return !replica_set.empty() && !enabled; }
   /// Whether the node has a bus, and a log for other nodes.
   bool has_peers() const { return enabled || is_set(); }
   bool operator==(const ClusterConfig&) const = default;

@@ -46,6 +46,10 @@ Status complete_membership(const std::vector<ConfigStore::Pair>& pairs, const Co
     const Option& option = *find_option(name);
     return name == "bind" || names(pairs, name) || option.get(previous) != option.get(Config());
   });
+  if (next.cluster.enabled)
+    return Status::invalid_argument(
+        "a running node can't become part of a cluster: leave out 'cluster-enabled' and "
+        "'cluster-shards'");
   const std::vector<std::string> found = contradictions(next);
   return found.empty() ? Status() : Status::invalid_argument(found.front());
 }

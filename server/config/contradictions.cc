@@ -32,14 +32,18 @@ void add_of_formation(const Config& config, std::vector<std::string>* found) {
   const auto refuse_if = [found](bool is_wrong, const char* why) {
     if (is_wrong) found->emplace_back(why);
   };
-  refuse_if(cluster.is_set() && (cluster.enabled || cluster.shards != 0),
-            "a replica set is no cluster: leave out 'cluster-enabled' and 'cluster-shards'");
+  refuse_if(cluster.is_set() && cluster.shards != 0,
+            "'cluster-shards' makes a cluster of the replica set: leave out 'cluster-enabled no'");
   refuse_if(
       (cluster.is_set() || cluster.shards != 0) && cluster.seeds.empty(),
       "'replica-set' and 'cluster-shards' need 'seeds', such as a.example,b.example,c.example");
   refuse_if(!cluster.seeds.empty() && !cluster.has_peers(),
             "'seeds' needs 'replica-set NAME' or 'cluster-enabled yes'");
-  refuse_if(cluster.is_witness && !cluster.is_set(), "'replica-set-witness' needs 'replica-set'");
+  refuse_if(cluster.is_witness && cluster.replica_set.empty(),
+            "'replica-set-witness' needs 'replica-set'");
+  refuse_if(cluster.is_witness && cluster.enabled,
+            "a cluster has no witness: start this member with an empty 'dir', and without "
+            "'replica-set-witness'");
   refuse_if(cluster.databases > config.general.databases,
             "'cluster-databases' is above 'databases': raise that too");
 }

@@ -119,7 +119,8 @@ void add_formation(TableBuilder& table) {
   table.add("replica-set", kAtStart,
             "Run as a member of the replica set with this name. Clients see one standalone server. "
             "It changes these defaults: strict consistency, a node timeout of 2 s, a write-acks "
-            "timeout of 10 s, and the name for Sentinel clients.",
+            "timeout of 10 s, and the name for Sentinel clients. With cluster-shards or "
+            "cluster-enabled, the set becomes a cluster that keeps these and its databases.",
             string_option(SYNTROPY_FIELD(std::string, cluster.replica_set), "<name>",
                           check_declared_name));
   table.add("replica-set-witness", kAtStart, "This member votes, and keeps no data.",
@@ -130,7 +131,7 @@ void add_formation(TableBuilder& table) {
             seeds_option());
   table.add(
       "cluster-shards", kAtStart,
-      "With seeds, a new cluster forms by itself with so many primaries; 0 leaves that to you.",
+      "With seeds, empty nodes form so many shards by themselves; 0 leaves that to you.",
       integer_option(SYNTROPY_FIELD(std::int64_t, cluster.shards), "shards", 0, 16384));
   table.add("cluster-replicas", kAtStart, "Replicas of each primary, with cluster-shards.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replicas), "replicas", 0, 15));

@@ -45,6 +45,7 @@ FormationOptions formation_options(const Config& config) {
   FormationOptions options;
   if (auto seeds = parse_seeds(cluster.seeds, config); seeds.ok()) options.seeds = *seeds;
   options.node_timeout_ms = cluster.node_timeout_ms;
+  options.has_set_defaults = !cluster.replica_set.empty();
   if (cluster.is_set()) {
     const auto replicas = static_cast<uint32_t>(std::max<size_t>(options.seeds.size(), 1) - 1);
     options.shape = {cluster.replica_set, 1, replicas,
@@ -54,9 +55,8 @@ FormationOptions formation_options(const Config& config) {
   options.shape = {{}, static_cast<uint32_t>(cluster.shards),
                    static_cast<uint32_t>(cluster.replicas),
                    static_cast<uint32_t>(cluster.databases)};
-  // Replicas that the declared size or a majority needs are not spare.
-  const int64_t needed = std::max(cluster.shards != 0 ? cluster.replicas : 0,
-                                  cluster.write_acks != WriteAcks::kOne ? 2 : 0);
+  // Replicas that a majority needs are not spare.
+  const int64_t needed = cluster.write_acks != WriteAcks::kOne ? 2 : 0;
   if (cluster.allow_replica_migration)
     options.migration_barrier = static_cast<size_t>(std::max(cluster.migration_barrier, needed));
   return options;
