@@ -150,6 +150,20 @@ void append_messages(const TransportStats& traffic, std::string_view direction,
   *text += fmt::format("cluster_stats_messages_{}:{}\r\n", direction, sum);
 }
 
+// "id=port,...", of the members that announce another port than they listen on. It has no colon, at which
+// clients split the lines of CLUSTER INFO.
+std::string listening_ports_text(const ClusterView& view) {
+  std::string text;
+  for (const ClusterView::Member& member : view.members) {
+    const PlaceFact& place = member.place;
+    const uint16_t told = member.address.port;
+    const uint16_t port = told == place.announced.tls ? place.listening.tls : place.listening.plain;
+    if (port == 0 || port == told) continue;
+    text += fmt::format("{}{}={}", text.empty() ? "" : ",", member.id.hex(), port);
+  }
+  return text;
+}
+
 std::string_view reason_of(const ClusterView& view) {
   if (view.yields_to_twin) return "duplicate-node-id";
   return view.health == ClusterHealth::kUncovered ? "slots-not-covered" : "cut-off";
@@ -308,6 +322,8 @@ std::string info_text(const ClusterView& view, const TransportStats& traffic) {
   field("cluster_stats_bytes_sent", traffic.bytes.sent);
   field("cluster_stats_bytes_received", traffic.bytes.received);
   field("cluster_view_hash", fmt::format("{:016x}", view.hash));
+  if (const std::string ports = listening_ports_text(view); !ports.empty())
+    field("cluster_listening_ports", ports);
   if (!ok) field("cluster_fail_reason", reason_of(view));
   return text;
 }

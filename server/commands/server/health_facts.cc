@@ -113,6 +113,24 @@ std::string reason_not_to_count(ShardStanding::VoteState vote) {
   return {};
 }
 
+// A node that must be strict begins as a shard of one. Without slots, it has no request to refuse.
+bool waits_for_place(const Routing& routing) {
+  const auto is_own = [&routing](uint16_t owner) {
+    return owner < routing.nodes.size() && routing.nodes[owner].id == routing.self;
+  };
+  return !routing.primary && routing.quorum.mode == Consistency::kSwitching &&
+         !routing.quorum.obstacle.empty() && std::ranges::none_of(routing.owner, is_own);
+}
+
+HealthProblem no_place_problem(const Routing& routing, const std::string& address) {
+  return {Severity::kNotice,
+          "no-place",
+          {},
+          (address.empty() ? "This node" : address) + " has no slots, and waits for a place",
+          "Keep it as a spare, or start more nodes for a new shard. It can serve no slots while " +
+              routing.quorum.obstacle + "."};
+}
+
 void add_quorum_facts(const ServerContext& server, const Routing& routing,
                       const ShardStanding& standing, HealthFacts* facts) {
   const auto config = server.config.current();
@@ -180,7 +198,9 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
   }
   std::string primary = known_address(replication.primary);
   if (primary.empty()) primary = routing.primary.hex();
-  if (const std::shared_ptr<const ShardStanding> standing = server.cluster->standing()) {
+  if (!routing.is_set && waits_for_place(routing)) {
+    facts->of_seeds.push_back(no_place_problem(routing, facts->address));
+  } else if (const std::shared_ptr<const ShardStanding> standing = server.cluster->standing()) {
     add_quorum_facts(server, routing, *standing, facts);
     add_member_facts(routing, *standing, primary, facts);
   } else if (routing.is_set) {
