@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Members that announce names go on while DNS is down.
+"""Members that announce names go on while DNS is down, and one name stands for several seeds.
 
 The program runs in network and mount namespaces of its own. Its DNS is a mock in there."""
 
@@ -11,7 +11,8 @@ import tempfile
 import threading
 
 from harness.case import E2ETest, main, wait_until
-from harness.cluster import SETTLE_TIMEOUT_S
+from harness.cluster import SETTLE_TIMEOUT_S, Node
+from harness.replica_set import wait_formed
 
 INSIDE = "SYNTROPY_E2E_OWN_NAMESPACES"
 UNSHARE = ["unshare", "--map-root-user", "--mount", "--net"]
@@ -19,10 +20,11 @@ SKIPPED = 77
 
 
 class MockDns:
-    """Every name has the address 127.0.0.1. `state` is "up", "fails" or "hangs"."""
+    """Every name has the `addresses`. `state` is "up", "fails" or "hangs"."""
 
     def __init__(self):
         self.state = "up"
+        self.addresses = ["127.0.0.1"]
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(("127.0.0.1", 53))
         threading.Thread(target=self.serve, daemon=True).start()
@@ -33,9 +35,10 @@ class MockDns:
             question = query[12:query.index(b"\0", 12) + 5]
             has_answer = self.state == "up" and question[-4:-2] == b"\0\1"
             flags = b"\x81\x80" if self.state == "up" else b"\x81\x82"
-            reply = query[:2] + flags + bytes([0, 1, 0, has_answer, 0, 0, 0, 0]) + question
-            if has_answer:
-                reply += b"\xc0\x0c\0\1\0\1\0\0\0\0\0\4" + socket.inet_aton("127.0.0.1")
+            addresses = self.addresses if has_answer else []
+            reply = query[:2] + flags + bytes([0, 1, 0, len(addresses), 0, 0, 0, 0]) + question
+            for address in addresses:
+                reply += b"\xc0\x0c\0\1\0\1\0\0\0\0\0\4" + socket.inet_aton(address)
             if self.state != "hangs":
                 self.socket.sendto(reply, asker)
 
@@ -72,6 +75,25 @@ class DnsIsDown(E2ETest):
             members.start()
             self.assert_writes(members.replicas()[0], f"after the restart, while DNS {state}")
         members.primary().server.await_log("its last good answer is used")
+
+    def test_one_name_with_three_addresses_founds_one_set(self):
+        self.dns.state = "up"
+        self.addCleanup(setattr, self.dns, "addresses", self.dns.addresses)
+        self.dns.addresses = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
+        nodes = []
+        for host in self.dns.addresses:
+            server = self.new_server("--bind", host, "--replica-set", "shop",
+                                     "--seeds", "shop.test")
+            server.host, server.port = host, 7379
+            nodes.append(Node(server, 17379))
+            self.addCleanup(nodes[-1].disconnect)
+        # While the others are down, only this node answers at the name.
+        nodes[2].start()
+        nodes[2].server.await_log("has not joined its replica set yet")
+        nodes[2].server.await_log("the seed shop.test:7379 at 127.0.0.")
+        nodes[1].start()
+        nodes[0].start()
+        wait_formed(nodes)
 
     def test_the_proxy_reaches_another_shard(self):
         members = self.start_named("--cluster-replicas", 0, "--cluster-routing", "proxy",

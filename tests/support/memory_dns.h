@@ -29,7 +29,11 @@ class MemoryDns {
   explicit MemoryDns(MemoryNetwork& network) : network_(network) {}
 
   /// From now on, `name` is that host's.
-  void set(const std::string& name, const std::string& host) { hosts_[name] = host; }
+  void set(const std::string& name, const std::string& host) { hosts_[name] = {host}; }
+  /// From now on, `name` stands for all these hosts, which are at least one.
+  void set_all(const std::string& name, const std::vector<std::string>& hosts) {
+    hosts_[name] = hosts;
+  }
   /// For the lookups that begin from now on.
   void set_state(State state) {
     state_ = state;
@@ -45,7 +49,7 @@ class MemoryDns {
                std::function<void(const ResolvedHost&)> done) {
     const State state = states_.contains(asker) ? states_.at(asker) : state_;
     ResolvedHost answer = Status::unavailable("cannot resolve " + name);
-    if (state == State::kUp && hosts_.contains(name)) answer = std::vector{hosts_.at(name)};
+    if (state == State::kUp && hosts_.contains(name)) answer = hosts_.at(name);
     ++lookups_;
     if (!answer.ok()) ++failures_;
     network_.at(network_.now() + (state == State::kHangs ? kHangMs : 1),
@@ -54,7 +58,7 @@ class MemoryDns {
 
  private:
   MemoryNetwork& network_;
-  std::map<std::string, std::string> hosts_;  // by name
+  std::map<std::string, std::vector<std::string>> hosts_;  // by name
   State state_ = State::kUp;
   std::map<std::string, State> states_;  // by asker
   uint64_t lookups_ = 0;

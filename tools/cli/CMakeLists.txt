@@ -29,7 +29,8 @@ add_library(
   compare/explain/explanation_format.cc
   compare/explain/key_explanation.cc
   compare/explain/row_explanation.cc
-  topology.cc)
+  topology.cc
+  inner_ports.cc)
 target_link_libraries(
   syntropy_cli PUBLIC syntropy_flags syntropy_protocol syntropy_services syntropy_keyspace syntropy_trees
                       syntropy_routing syntropy_types

@@ -35,4 +35,5 @@ syntropy_test(
     forgotten_node_test.cc
     replaced_primary_test.cc
     moved_node_test.cc
+    forming_test.cc
   LINK simulation syntropy_services)
