@@ -69,8 +69,8 @@ SettingValues digests_of(const SettingValues& values) {
   return digests;
 }
 
-SettingTable settings_in_force(SettingTable table, bool is_set) {
-  if (is_set) return table;
+SettingTable settings_in_force(SettingTable table, bool has_set_name) {
+  if (has_set_name) return table;
   std::erase_if(table.by_key, [](const auto& one) { return one.second.stamp == kFoundingStamp; });
   return table;
 }

@@ -7,7 +7,8 @@
 //   3. No file removes a password. If the table has a user from a file that needs none, a member whose
 //      files protect that user replaces it.
 //
-// A cluster has no founding: each node goes by its own files, and by the changes.
+// A cluster that has grown from a set keeps that founding. In any other cluster, each node goes by its
+// own files, and by the changes.
 //
 // Thread safety: pure functions.
 #pragma once
@@ -39,8 +40,9 @@ SettingValues values_of(const Config& config);
 /// The SHA-256 of each value, which shows an edit and keeps no password.
 SettingValues digests_of(const SettingValues& values);
 
-/// The settings that hold at a node of this kind. In a founded set they name all users.
-SettingTable settings_in_force(SettingTable table, bool is_set);
+/// The settings that hold at a node with or without the option `replica-set`. If they are founded, they
+/// name all users.
+SettingTable settings_in_force(SettingTable table, bool has_set_name);
 
 /// Rule 1.
 SettingTable founding_settings(const SettingValues& files);

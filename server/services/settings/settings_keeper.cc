@@ -50,6 +50,7 @@ Status SettingsKeeper::open(Await await) {
   const Result<StoredSettings> stored = load_settings(config->storage.dir);
   if (!stored.ok()) return stored.status();
   is_set_ = config->cluster.is_set();
+  has_set_name_ = !config->cluster.replica_set.empty();
   table_.note_stored(table_.merge(stored->table));
   SettingValues last_digests = stored->file_digests;
   // An older version read more into that line. The upgrade is no edit, and must not undo a password.
@@ -57,8 +58,8 @@ Status SettingsKeeper::open(Await await) {
   if (last_digests[default_key] ==
       sha256_hex(default_rules_as_once_read(*config, access_.catalog())))
     last_digests[default_key] = file_digests_[default_key];
-  table_.merge(
-      edited_settings(settings_in_force(stored->table, is_set_), last_digests, files_, opened_ms_));
+  table_.merge(edited_settings(settings_in_force(stored->table, has_set_name_), last_digests,
+                               files_, opened_ms_));
   are_digests_stored_ = file_digests_ == stored->file_digests;
   has_table_ = true;
   apply();
@@ -71,7 +72,7 @@ void SettingsKeeper::share(const Config& config) {
   assert(!has_table_ && config.cluster.is_set());
   files_ = all_values(config, access_.users());
   are_digests_stored_ = false;
-  is_set_ = true;
+  is_set_ = has_set_name_ = true;
   has_table_ = true;
 }
 
@@ -148,9 +149,10 @@ Status SettingsKeeper::set_options(const std::vector<ConfigStore::Pair>& pairs) 
       if (option.name == "requirepass")
         values[user_key(kDefaultUser)] = access_.default_user()->text();
     }
-    // In a cluster, an option belongs to one node until the table has it.
-    const SettingTable in_force = settings_in_force(table_.snapshot().first, is_set_);
-    std::erase_if(values, [&](const auto& one) { return !is_set_ && !in_force.find(one.first); });
+    // In a plain cluster, an option belongs to one node until the table has it.
+    const SettingTable in_force = settings_in_force(table_.snapshot().first, has_set_name_);
+    std::erase_if(values,
+                  [&](const auto& one) { return !has_set_name_ && !in_force.find(one.first); });
     const Status recorded = record(values, is_alone);
     if (recorded.ok()) return recorded;
     // The option may be what mends a full disk, so it stays, and tend() stores it later.
@@ -253,7 +255,7 @@ void SettingsKeeper::apply() {
   // A user without a password must not hold here even for a moment, if this node's files have one.
   for (bool has_kept = true; has_kept;) {
     std::tie(in_force, version) = table_.snapshot();
-    in_force = settings_in_force(std::move(in_force), is_set_);
+    in_force = settings_in_force(std::move(in_force), has_set_name_);
     const SettingTable kept = kept_passwords(in_force, files_, clock_.wall_ms());
     has_kept = !kept.by_key.empty();
     if (has_kept) table_.merge(kept);

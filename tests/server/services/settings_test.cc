@@ -225,6 +225,21 @@ TEST_F(SharedSettingsTest, AnOptionOfAClusterStaysAtItsNode) {
   EXPECT_TRUE(accepts(1, "default", ""));
 }
 
+TEST_F(SharedSettingsTest, AClusterThatHasGrownFromASetKeepsItsSettings) {
+  files(0).security.require_pass = "first";
+  start(0);
+  start(1);
+  settle();
+  ASSERT_TRUE(set_option(1, "timeout", "7").ok());
+  for (SettingsNode& node : nodes_) node.files.cluster.enabled = true;
+  start_all();
+  ASSERT_TRUE(set_option(1, "maxclients", "99").ok());
+  settle();
+  EXPECT_FALSE(accepts(2, "default", "wrong"));
+  EXPECT_EQ(option(2, "timeout"), "7");
+  EXPECT_EQ(option(2, "maxclients"), "99");
+}
+
 TEST_F(SharedSettingsTest, AChangeWithoutAMajorityIsNoSuccess) {
   start_all();
   nodes_[1].is_cut = true;
