@@ -1,10 +1,18 @@
 // Ties: what binds a client to the primary of a replica set, as far as the next primary can take it up.
 //
-// Subscriptions go on, with the messages that the new primary has had before. Watched keys count as changed,
-// so a transaction that is open after WATCH needs no queue. Nothing can stand in for any other open
-// transaction, for tracking, MONITOR, or the events of the former primary.
+// Subscriptions go on, with the messages that the new primary has had before. Watched keys go on with their
+// versions, and so does the transaction that is open after WATCH. If those are too large or must not run
+// again, one watched key with the verdict kUnknown stands for them, and EXEC fails with an error. Nothing can
+// stand in for any other open transaction, for tracking, MONITOR, or the events of the former primary.
 //
-//   ties := watch:u8 (kind:u8 name:text)*      watch: 0 none, 1 before MULTI, 2 after it
+//   ties    := watch:u8 record*           watch: 0 none, 1 before MULTI, 2 after it
+//   record  := kind:u8 name:text          a subscription; kind is a Listening
+//            | 03 verdict:u8 db:u16 fingerprint:u64 since:u64 key:text       (little-endian)
+//            | 04 count:varint word:text*count                               a queued command
+//            | 05                                                            the transaction is aborted
+//
+// An older version sends no record of a watched key, which counts as kUnknown. When it gets such a record,
+// it closes the connection.
 //
 // Thread safety: on the client's thread.
 #pragma once
@@ -19,7 +27,8 @@
 
 namespace syntropy {
 
-/// By ClientShared::listening_bytes: about 200 names. The ties are sent again after each change.
+/// By ClientShared::listening_bytes, and by Transaction::Contents::bytes: about 200 names, or 300 watched
+/// keys. The ties are sent again after each change.
 inline constexpr size_t kMaxTiedBytes = size_t{64} << 10;
 
 /// Empty: nothing binds the client, or something that can't be taken up.

@@ -9,7 +9,7 @@ syntropy_lump(syntropy_admission 2)
 syntropy_library(
   syntropy_execution
   SOURCES access_checks.cc client_report.cc context.cc execution.cc key_positions.cc
-          unknown_command.cc
+          unknown_command.cc watch_check.cc
   LINK syntropy_admission syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_execution 8)

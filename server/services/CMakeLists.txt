@@ -32,7 +32,7 @@ syntropy_library(
     upkeep/disk_keeper.cc
     upkeep/disk_reserve.cc
   LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
-       spdlog::spdlog syntropy_health
+       spdlog::spdlog syntropy_health syntropy_types
   PRECOMPILED precompiled_logging)
 set_property(
   SOURCE version.cc

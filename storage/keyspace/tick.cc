@@ -183,6 +183,7 @@ void Tick::release_savepoints() {
 
 Status Tick::commit() {
   end_shared();
+  expired_.clear();
   const bool writes = lock_ == Lock::kExclusive && has_writes();
   const Result<bool> logged = writes ? commit_.write() : false;
   if (!key_changes().empty()) {

@@ -91,7 +91,8 @@ bool Tick::bury_expired_keys() {
   if (expired_.empty()) return false;
   begin_command(expiry_.now_ms(), ReadTier::kDisk);
   begin_write();
-  for (const auto& [row_key, found] : std::exchange(expired_, {})) {
+  // The notes stay until commit(), so a second call reports them again.
+  for (const auto& [row_key, found] : expired_) {
     const Result<RowPlace*> at = store_.locate_given(row_key);
     if (!at.ok() || !(*at)->row || (*at)->row->value() != found->value()) continue;
     if (shared_.spools->is_locked(decode_row_key(row_key)->key, /*for_writing=*/true)) continue;

@@ -26,6 +26,7 @@ syntropy_library(
           algebra/member_lookup.cc
           algebra/name_table.cc
           row_order.cc
+          watched_rows.cc
   LINK syntropy_upkeep
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_types 16)

@@ -149,7 +149,7 @@ class Resumption(E2ETest):
         self.members.start()
         self.assertEqual(self.primary.text("GET", "k"), "2")
 
-    def test_subscribers_miss_no_message_of_the_next_primary_and_watches_break(self):
+    def test_subscribers_miss_no_message_of_the_next_primary_and_watches_go_on(self):
         nodes = (self.entry, self.other)
         listeners, watchers = ([self.connect(node.server) for node in nodes] for _ in range(2))
         listeners[0].call("SUBSCRIBE", "news")
@@ -160,9 +160,8 @@ class Resumption(E2ETest):
         self.members.primary().text("PUBLISH", "news", "first")
         for listener, watcher in zip(listeners, watchers):
             self.assertEqual(listener.read()[1][-1][1], b"first")
-            transaction = [("MULTI",), ("INCR", "k"), ("EXEC",)]
-            self.assertIsNone(plain(watcher.pipeline(transaction)[-1]))
-            self.assertIsNotNone(plain(watcher.pipeline(transaction)[-1]))
+            transaction = [("MULTI",), ("GET", "k"), ("EXEC",)]
+            self.assertEqual(plain(watcher.pipeline(transaction)[-1]), ["1"])
         self.members.start().demote(self.members.primary())
         self.entry.text("PUBLISH", "news", "second")
         self.assertEqual([listener.read()[1][-1][1] for listener in listeners], [b"second"] * 2)

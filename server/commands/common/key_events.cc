@@ -48,6 +48,12 @@ void notify_store(Call& call, EventClass type, std::string_view name, std::strin
     notify(call, kGenericEvent, "del", key);
 }
 
+void touch_watched(Call& call, std::string_view key) {
+  // A command that misses rows is run again, and may find something else then.
+  if (call.tick.misses().empty() && call.tick.error().ok())
+    call.server.watch->watched().touch(call.db(), key);
+}
+
 void call_handler(Call& call) {
   const uint32_t flags = call.spec.flags;
   const bool has_rows = (flags & (kReadOnly | kWrite)) != 0 && (flags & kStaysWhereItMoves) == 0;

@@ -31,6 +31,9 @@ void notify_removal(Call& call, EventClass type, std::string_view name, std::str
 void notify_store(Call& call, EventClass type, std::string_view name, std::string_view key,
                   size_t size);
 
+/// Breaks the watches of the key. For a command that Redis counts as a write though it changes no row.
+void touch_watched(Call& call, std::string_view key);
+
 /// Runs the command's handler. Adds the events "keymiss" and "new", and tracks the keys that it reads.
 /// Its keys count as used, unless the handler turns Tick::set_touching() off.
 void call_handler(Call& call);

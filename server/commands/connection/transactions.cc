@@ -8,6 +8,7 @@
 #include "server/commands/common/arguments.h"
 #include "server/execution/context.h"
 #include "server/services/clients/key_watch.h"
+#include "storage/types/watched_rows.h"
 
 namespace syntropy {
 namespace {
@@ -26,28 +27,41 @@ void discard(Call& call) {
   call.reply.ok();
 }
 
-void add_watched(Call& call, const std::vector<KeyState>& added) {
+// Nullopt: the tick misses rows or has failed, so the command's reply doesn't count.
+std::optional<std::vector<KeyState>> states_of(Call& call, std::span<const std::string_view> keys) {
+  const auto read_states = [&] {
+    std::vector<KeyState> states;
+    const HlcStamp since = call.tick.watch_stamp();
+    for (const std::string_view key : keys) {
+      states.push_back(
+          {call.db(), std::string(key), watch_fingerprint(call.tick, call.db(), key, since), since});
+    }
+    return states;
+  };
+  std::vector<KeyState> states = read_states();
+  if (!call.tick.misses().empty() || !call.tick.error().ok()) return std::nullopt;
+  // A strict primary deletes the expired keys that it reads. That must not count as a write after WATCH.
+  if (call.tick.touched_uncommitted() && call.tick.bury_expired_keys()) states = read_states();
+  return states;
+}
+
+void add_watched(Call& call, const std::vector<KeyState>& added,
+                 std::optional<WatchList::Handover> handover = std::nullopt) {
   for (const KeyState& key : added) {
-    call.client.transaction.watch({key, call.server.watch->watched().add(key)});
+    call.client.transaction.watch({key, call.server.watch->watched().add(key, handover)});
   }
 }
 
 void watch(Call& call) {
   if (call.client.transaction.is_queueing()) return call.reply.error("ERR WATCH inside MULTI is not allowed");
-  std::vector<KeyState> added;
-  const HlcStamp since = call.tick.watch_stamp();
   // One pass over each list: comparing every key with all others takes minutes for a long WATCH.
   std::set<std::string_view> fresh(call.args.begin() + 1, call.args.end());
   for (const WatchedKey& watched : call.client.transaction.contents().watched) {
     if (watched.db == call.db()) fresh.erase(watched.key);
   }
-  for (std::string_view key : call.args.subspan(1)) {
-    if (fresh.erase(key) == 0) continue;
-    added.push_back(
-        {call.db(), std::string(key), call.tick.fingerprint(call.db(), key, since), since});
-  }
-  if (!call.tick.misses().empty()) return;  // it will be run again
-  add_watched(call, added);
+  const auto added = states_of(call, std::vector<std::string_view>(fresh.begin(), fresh.end()));
+  if (!added) return;
+  add_watched(call, *added);
   call.reply.ok();
 }
 
@@ -102,15 +116,13 @@ constexpr std::array<CommandSpec, 5> kTransactionsSpecs = {{
 
 // What a WATCH of these keys would note, as two numbers for each key.
 void client_watch_state_command(Call& call) {
-  std::vector<uint64_t> numbers;
-  const HlcStamp since = call.tick.watch_stamp();
-  for (const std::string_view key : call.args.subspan(2)) {
-    numbers.push_back(call.tick.fingerprint(call.db(), key, since));
-    numbers.push_back(since);
+  const auto states = states_of(call, call.args.subspan(2));
+  if (!states) return;
+  call.reply.array(2 * states->size());
+  for (const KeyState& state : *states) {
+    call.reply.integer(static_cast<int64_t>(state.fingerprint));
+    call.reply.integer(static_cast<int64_t>(state.since));
   }
-  if (!call.tick.misses().empty()) return;  // it will be run again
-  call.reply.array(numbers.size());
-  for (const uint64_t number : numbers) call.reply.integer(static_cast<int64_t>(number));
 }
 
 // Inside MULTI, where an error ends the transaction: it must not be executed unwatched.
@@ -128,7 +140,7 @@ void client_watch_at_command(Call& call) {
     call.client.transaction.abort();
     return call.reply.error("ERR CLIENT WATCH-AT takes keys, with two integers each");
   }
-  add_watched(call, added);
+  add_watched(call, added, WatchList::Handover{purge_watermark(call.tick)});
   call.reply.ok();
 }
 

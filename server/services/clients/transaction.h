@@ -21,7 +21,6 @@ struct CommandSpec;
 
 struct WatchedKey : KeyState {
   std::shared_ptr<const WatchList::Entry> entry = nullptr;  // if the key is on this node
-  bool is_lost = false;  // it stands for keys that were watched at a former primary
 };
 
 struct QueuedCommand {

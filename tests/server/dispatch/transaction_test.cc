@@ -1,6 +1,7 @@
 // MULTI, EXEC and WATCH over the dispatcher.
 #include <gtest/gtest.h>
 
+#include "storage/merge/row_purger.h"
 #include "tests/server/test_node.h"
 
 namespace syntropy {
@@ -116,6 +117,39 @@ TEST_F(TransactionTest, SwapThatLeavesAWatchedKeyMissingIsNoChange) {
     other(change);
     EXPECT_EQ(send("EXEC\r\n"), array({})) << change;
   }
+}
+
+TEST_F(TransactionTest, OnlyEntriesAndTheKeyItselfBreakTheWatchOfAStream) {
+  const auto breaks = [&](std::string_view change) {
+    send("DEL s\r\nXADD s 1-1 f v\r\nWATCH s\r\nMULTI\r\n");
+    other(change);
+    return send("EXEC\r\n") != array({});
+  };
+  EXPECT_FALSE(breaks("XGROUP CREATE s g 0\r\nXREADGROUP GROUP g c STREAMS s >\r\n"));
+  EXPECT_TRUE(breaks("XADD s 2-1 f v\r\nXDEL s 2-1\r\n"));
+  EXPECT_TRUE(breaks("EXPIRE s 100\r\nPERSIST s\r\n"));
+  EXPECT_TRUE(breaks("RENAME s t\r\nRENAME t s\r\n"));
+  EXPECT_TRUE(breaks("DEL s\r\nXADD s 1-1 f v\r\n"));
+}
+
+TEST_F(TransactionTest, PurgeBreaksOnlyTheWatchOfAKeyThatCameAndWent) {
+  Session& quiet = node_.connect();
+  node_.exchange(quiet, "WATCH j\r\nMULTI\r\n");
+  send("WATCH k\r\nMULTI\r\n");
+  other("SET k 1\r\n");
+  other("DEL k\r\n");
+  Tick tick(*node_.keyspace);
+  tick.begin_command(0, ReadTier::kDisk);
+  tick.begin_write();
+  std::string row_key;
+  encode_row_key(0, "k", {}, &row_key);
+  RowPurger(tick).raise_purge_watermark(tick.latest_stamp());
+  ASSERT_TRUE(*RowPurger(tick).purge_row(row_key, tick.latest_stamp()));
+  ASSERT_TRUE(tick.commit().ok());
+  EXPECT_EQ(send("EXEC\r\n"), "*-1\r\n");
+  EXPECT_EQ(node_.exchange(quiet, "EXEC\r\n"), array({}));
+  // This watch began at another node, before the purge.
+  EXPECT_TRUE(send("MULTI\r\nCLIENT WATCH-AT k 0 0\r\nEXEC\r\n").ends_with("with WATCH\r\n"));
 }
 
 TEST_F(TransactionTest, UnwatchForgives) {

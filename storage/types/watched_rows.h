@@ -1,0 +1,34 @@
+// What the rows tell WATCH about a key. All copies of a shard tell the same, so a key that was watched at
+// one node can be checked at another.
+//
+// Reads that fail or miss are handled as in CollectionReader.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "storage/base/hlc.h"
+
+namespace syntropy {
+
+class Tick;
+
+/// Tick::fingerprint(), without what is no change to a client that watches: the groups, producers and last
+/// id of a stream, as in Redis, and the purge's notes in the head of a large collection.
+uint64_t watch_fingerprint(Tick& tick, uint16_t db, std::string_view key, HlcStamp since);
+
+/// Whether a fingerprint is that of an absent key.
+constexpr bool is_of_absent_key(uint64_t fingerprint) { return (fingerprint & 2) == 0; }
+
+/// Whether the key has a first row, alive or dead. If not, it may have come, gone and been purged.
+bool has_first_row(Tick& tick, uint16_t db, std::string_view key);
+
+/// Keyspace::purged_up_to(), as the tick sees it.
+HlcStamp purge_watermark(Tick& tick);
+
+/// The stamp of the last SWAPDB in a replicated store. 0: none is known.
+HlcStamp last_swap_stamp(Tick& tick);
+
+}  // namespace syntropy
