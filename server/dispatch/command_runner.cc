@@ -10,6 +10,7 @@
 #include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/key_positions.h"
+#include "server/execution/watch_check.h"
 #include "server/services/monitor.h"
 #include "server/services/scripts/script_attempt.h"
 #include "server/services/stats/latency.h"
@@ -101,14 +102,6 @@ bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
   return tick.misses().empty() && !tick.is_too_long() && !tick.is_locked_out();
 }
 
-bool has_changed(const std::vector<WatchedKey>& watched, Tick& tick) {
-  return std::ranges::any_of(watched, [&](const WatchedKey& key) {
-    if (key.is_lost) return true;
-    return key.entry ? key.entry->has_changed(tick)
-                     : tick.fingerprint(key.db, key.key, key.since) != key.fingerprint;
-  });
-}
-
 }  // namespace
 
 Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
@@ -184,7 +177,11 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
   if (is_aborted) return reply.error("EXECABORT Transaction discarded because of previous errors.");
   // What was loaded may have been evicted again; from here on only scripts are tried twice.
   turn.tick.begin_command(turn.now_ms, exec.runs_scripts ? tier : ReadTier::kDisk);
-  if (has_changed(transaction.watched, turn.tick)) return reply.null_array();
+  const bool watches_slots = server_.has_slots() && !transaction.watched.empty();
+  const Routing* const slots = watches_slots ? turn.routing(*server_.cluster) : nullptr;
+  const WatchVerdict verdict = check_watched(transaction.watched, slots, turn.tick);
+  if (verdict == WatchVerdict::kChanged) return reply.null_array();
+  if (verdict == WatchVerdict::kUnknown) return reply.error(kWatchIsLost);
   // Reading the watched keys may have taken the lock.
   if ((transaction.flags & kAsksLoop) != 0) turn.tick.end_shared();
   client.in_transaction = true;

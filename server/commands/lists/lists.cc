@@ -97,6 +97,7 @@ void ltrim_command(Call& call) {
   if (!kept) return;
   call.reply.ok();
   if (list.size() == 0) return;
+  if (kept->size() == list.size()) touch_watched(call, call.args[1]);
   list.trim(*kept);
   notify_removal(call, kListEvent, "ltrim", call.args[1]);
 }

@@ -76,6 +76,8 @@ void set_with_options(Call& call) {
     if (old && options.keep_expiry) expires_at_ms = key_expiry(*old);
   }
   put_string(call, call.args[1], call.args[2], expires_at_ms);
+  // Redis 7 makes the key even if its time has passed.
+  if (expires_at_ms != 0 && expires_at_ms <= call.tick.now_ms()) touch_watched(call, call.args[1]);
   if (options.has_expiry()) notify(call, kGenericEvent, "expire");
   if (!options.get) call.reply.ok();
 }
