@@ -33,6 +33,20 @@ struct Primary {
   const Member* member;
 };
 
+/// The host of "host:port" or "[host]:port".
+std::string host_in(std::string_view address) {
+  const std::string_view host = address.substr(0, address.rfind(':'));
+  return std::string(host.starts_with('[') ? host.substr(1, host.size() - 2) : host);
+}
+
+/// The port that the client has dialed, with TLS or without. Over a Unix socket, the node's usual one.
+uint16_t dialed_port(const Call& call) {
+  const std::string_view address = call.client.local_address;
+  const int64_t port = parse_int64(address.substr(address.rfind(':') + 1)).value_or(0);
+  if (port == 0) return call.server.port;
+  return static_cast<uint16_t>(port);
+}
+
 /// The cluster as this node sees it; without one, this node alone.
 ClusterView view_of(Call& call) {
   ClusterView view;
@@ -42,7 +56,7 @@ ClusterView view_of(Call& call) {
   } else {
     Member self;
     self.id = view.self = *NodeId::parse(call.server.run_id);
-    self.address.port = call.server.port;
+    self.address.port = dialed_port(call);
     self.complete = true;
     self.slots = SlotRanges::all();
     view.members.push_back(std::move(self));
@@ -50,7 +64,7 @@ ClusterView view_of(Call& call) {
   // Nobody may have told this node its address; the client has one.
   for (Member& member : view.members) {
     if (member.id != view.self || !member.address.host.empty()) continue;
-    member.address.host = call.client.local_address.substr(0, call.client.local_address.rfind(':'));
+    member.address.host = host_in(call.client.local_address);
   }
   const bool prefers_hostnames = call.server.config.current()->cluster.prefers_hostnames;
   address_for_client(call.client.uses_tls, prefers_hostnames, &view);
@@ -87,7 +101,9 @@ void add_node(std::string name, const Member& member, std::string_view role, Fie
 }
 
 std::string node_name(const Member& member) {
-  return fmt::format("{}:{}", member.address.host, member.address.port);
+  const std::string& host = member.endpoint();
+  const bool is_ipv6 = host.find(':') != std::string::npos;
+  return fmt::format("{}:{}", is_ipv6 ? "[" + host + "]" : host, member.address.port);
 }
 
 /// Votes that replace a primary.

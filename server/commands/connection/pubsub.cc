@@ -6,10 +6,12 @@
 #include "rpc/publication.h"
 #include "rpc/transport.h"
 #include "server/cluster/cluster.h"
+#include "server/cluster/primary_watch.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/connection/pubsub.h"
 #include "server/commands/server/info.h"
+#include "server/config/config_store.h"
 #include "server/config/glob.h"
 #include "server/execution/context.h"
 #include "server/services/scripts/script_attempt.h"
@@ -93,9 +95,20 @@ void publish_later(Call& call, bool to_shard) {
   call.client.attempt->publish(std::move(send), call.args[1].size() + call.args[2].size());
 }
 
+// In a set, a member may answer as a Sentinel though its primary doesn't.
+bool is_for_sentinel_clients(const ServerContext& server, std::string_view channel) {
+  return channel == kSwitchMaster &&
+         (server.is_set || !server.config.current()->cluster.sentinel_master_name.empty());
+}
+
 // PUBLISH and SPUBLISH.
 template <bool to_shard>
 void publish_command(Call& call) {
+  if (!to_shard && is_for_sentinel_clients(call.server, call.args[1])) {
+    return call.reply.error(
+        "ERR only the node itself publishes on +switch-master, because Sentinel clients take the "
+        "primary's address from it. Use another channel");
+  }
   if (call.client.attempt != nullptr) return publish_later(call, to_shard);
   Cluster* const cluster = call.server.cluster;
   if (call.server.has_slots() &&

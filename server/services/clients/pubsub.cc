@@ -74,7 +74,9 @@ bool PubSub::resubscribe(const std::shared_ptr<Client>& client,
   const std::lock_guard lock(mutex_);
   if (!kept_) return false;
   for (const auto& [kind, name] : all) add(client, kind, name);
-  for (const auto& [channel, message] : *kept_) {
+  for (const auto& [channel, text, wording] : *kept_) {
+    const std::string worded = wording ? wording(*client) : std::string();
+    const std::string_view message = wording ? worded : text;
     for (const auto& [kind, name] : all) {
       if (kind == channel.kind && name == channel.name) {
         Push({message_word(kind), name, message}).send_to(*client);
@@ -134,12 +136,17 @@ void PubSub::forget(Client& client) {
   }
 }
 
-// With the lock held, so that the messages of one publisher stay in order. Pushing only queues.
-size_t PubSub::deliver(Listening kind, std::string_view channel, std::string_view message) {
+void PubSub::keep(Listening kind, std::string_view channel, std::string_view message,
+                  const Wording& wording) {
   constexpr size_t kMaxKeptBytes = size_t{4} << 20;
   kept_bytes_ += cost_of(channel) + message.size();
   if (kept_bytes_ > kMaxKeptBytes) kept_.reset();
-  if (kept_) kept_->push_back({{kind, std::string(channel)}, std::string(message)});
+  if (kept_) kept_->push_back({{kind, std::string(channel)}, std::string(message), wording});
+}
+
+// With the lock held, so that the messages of one publisher stay in order. Pushing only queues.
+size_t PubSub::deliver(Listening kind, std::string_view channel, std::string_view message) {
+  keep(kind, channel, message);
   const auto at = names(kind).find(channel);
   if (at == names(kind).end()) return 0;
   Push push({message_word(kind), channel, message});
@@ -157,6 +164,21 @@ size_t PubSub::publish(std::string_view channel, std::string_view message) {
     receivers += listeners.size();
   }
   return receivers;
+}
+
+void PubSub::announce(std::string_view channel, const Wording& wording) {
+  const std::lock_guard lock(mutex_);
+  keep(Listening::kChannel, channel, {}, wording);
+  const Names& channels = names(Listening::kChannel);
+  if (const auto at = channels.find(channel); at != channels.end()) {
+    for (const auto& [id, client] : at->second)
+      Push({"message", channel, wording(*client)}).send_to(*client);
+  }
+  for (const auto& [pattern, listeners] : names(Listening::kPattern)) {
+    if (!glob_match(pattern, channel)) continue;
+    for (const auto& [id, client] : listeners)
+      Push({"pmessage", pattern, channel, wording(*client)}).send_to(*client);
+  }
 }
 
 size_t PubSub::receivers(std::string_view channel) const {

@@ -54,6 +54,10 @@ class PubSub {
   /// once for each pattern.
   size_t publish(std::string_view channel, std::string_view message);
   size_t publish_to_shard(std::string_view channel, std::string_view message);
+  /// Makes the message for one listener. It runs under this object's lock, perhaps much later.
+  using Wording = std::function<std::string(const Client& listener)>;
+  /// publish() of a message that depends on its listener.
+  void announce(std::string_view channel, const Wording& wording);
   /// What publish() would return.
   size_t receivers(std::string_view channel) const;
   /// Ends all listening to shard channels that `served` doesn't hold for, and tells those who did.
@@ -78,12 +82,15 @@ class PubSub {
   struct Kept {
     Subscription channel;
     std::string message;
+    Wording wording = nullptr;  // if set, it stands for the message
   };
 
   Names& names(Listening kind) { return names_[static_cast<size_t>(kind)]; }
   const Names& names(Listening kind) const { return names_[static_cast<size_t>(kind)]; }
   void add(const std::shared_ptr<Client>& client, Listening kind, std::string_view name);
   void remove(Client& client, Listening kind, Names::iterator at);
+  void keep(Listening kind, std::string_view channel, std::string_view message,
+            const Wording& wording = nullptr);
   size_t deliver(Listening kind, std::string_view channel, std::string_view message);
 
   mutable std::mutex mutex_;  // guards all below

@@ -114,8 +114,15 @@ TEST_F(SentinelTest, OtherShardsAreKnownByTheirIds) {
 TEST_F(SentinelTest, AnotherPrimaryIsPublished) {
   join({kPrimary, kReplica});
   PrimaryWatch watch;
-  EXPECT_THAT(watch.changes(cluster_->membership(), "mymaster"), IsEmpty());
-  EXPECT_THAT(watch.changes(cluster_->membership(), "mymaster"), IsEmpty());
+  watch.set_master_name("mymaster");
+  const auto messages = [&] {
+    std::vector<std::string> all;
+    for (const auto& change : watch.changes(cluster_->membership(), cluster_->current_routing()))
+      all.push_back(change.message(/*uses_tls=*/false));
+    return all;
+  };
+  EXPECT_THAT(messages(), IsEmpty());
+  EXPECT_THAT(messages(), IsEmpty());
   FakeMember promoted = kReplica;
   promoted.primary = {};
   promoted.shard = node_id('1');
@@ -125,9 +132,8 @@ TEST_F(SentinelTest, AnotherPrimaryIsPublished) {
   former.slots = {};
   former.primary = node_id('2');
   join({promoted, former});
-  EXPECT_THAT(watch.changes(cluster_->membership(), "mymaster"),
-              ElementsAre("mymaster 127.0.0.1 7001 127.0.0.1 7002"));
-  EXPECT_THAT(watch.changes(cluster_->membership(), "mymaster"), IsEmpty());
+  EXPECT_THAT(messages(), ElementsAre("mymaster 127.0.0.1 7001 127.0.0.1 7002"));
+  EXPECT_THAT(messages(), IsEmpty());
 }
 
 }  // namespace
