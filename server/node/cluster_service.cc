@@ -249,13 +249,13 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
   options.listeners.published = [this](const Publication& publication) {
     if (publication.to_shard) {
       parts_.pubsub.publish_to_shard(publication.channel, publication.message);
-    } else {
+    } else if (publication.channel != kSwitchMaster || primaries_.master_name().empty()) {
       parts_.pubsub.publish(publication.channel, publication.message);
     }
   };
-  options.rerouted = [this, name = config.cluster.sentinel_master_name](
-                         const Membership& membership, const Routing& routing) {
-    rerouted(membership, routing, name);
+  primaries_.set_master_name(config.cluster.sentinel_master_name);
+  options.rerouted = [this](const Membership& membership, const Routing& routing) {
+    rerouted(membership, routing);
   };
   if (config.cluster.is_set()) options.relay = parts_.relay;
   options.listeners.hear_users = parts_.hear_users;
@@ -263,20 +263,21 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
   return options;
 }
 
-void ClusterService::rerouted(const Membership& membership, const Routing& routing,
-                              const std::string& name) {
+void ClusterService::rerouted(const Membership& membership, const Routing& routing) {
   // Shard channels are served where their slot is.
   const NodeId& primary = routing.primary ? routing.primary : routing.self;
   parts_.pubsub.end_shard_channels([&](std::string_view channel) {
     const Routing::Node* const owner = routing.owner_of(slot_of(channel));
     return owner == nullptr || owner->id == primary;
   });
-  for (const std::string& change : primaries_.changes(membership, name)) {
-    parts_.pubsub.publish(kSwitchMaster, change);
+  for (const PrimaryChange& change : primaries_.changes(membership, routing)) {
+    parts_.pubsub.announce(kSwitchMaster,
+                           [change](const Client& to) { return change.message(to.uses_tls); });
   }
   if (routing.is_set && routing.primary) parts_.pubsub.keep_messages();
   const bool demoted = std::exchange(was_primary_, !routing.primary) && routing.primary;
-  if (demoted && (!name.empty() || routing.is_set)) close_clients(routing.is_set);
+  if (demoted && (!primaries_.master_name().empty() || routing.is_set))
+    close_clients(routing.is_set);
 }
 
 // In a cluster, a client of Sentinel stays with a primary until the connection ends. A set passes its

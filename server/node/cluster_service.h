@@ -76,7 +76,7 @@ class ClusterService {
  private:
   explicit ClusterService(const Parts& parts);
   ClusterNodeOptions options(const Config& config);
-  void rerouted(const Membership& membership, const Routing& routing, const std::string& name);
+  void rerouted(const Membership& membership, const Routing& routing);
   void close_clients(bool is_set) const;
 
   const Parts parts_;
