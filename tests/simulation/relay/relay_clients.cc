@@ -84,7 +84,7 @@ void RelayClients::begin() {
   constexpr auto kMaxPausesMs = std::to_array<TimeMs>({20, 60, 200});
   for (uint64_t left = 2 + random_.below(3); left != 0; --left)
     act(nullptr, world_.mix().pause_factor * kMaxPausesMs[random_.below(kMaxPausesMs.size())]);
-  deliberate(nullptr, 0);
+  deliberate(nullptr);
   check_waits();
   relayed_at_.assign(servers_.size(), world_.now());
   probe_members();
@@ -114,22 +114,23 @@ void RelayClients::act(ConnectionPtr connection, TimeMs max_pause_ms) {
   world_.in(1 + random_.below(max_pause_ms), [=, this] { act(connection, max_pause_ms); });
 }
 
-// An application that takes long between WATCH and MULTI, so that a failover finds it idle. `connection`
-// has watched the journal of `round`.
-void RelayClients::deliberate(ConnectionPtr connection, uint64_t round) {
+// An application that takes long between WATCH and MULTI, or between MULTI and EXEC, so that a
+// failover finds it idle. `connection` has yet to send the rest of its transaction. Often no other client
+// knows the watched journal, so nothing excuses a conflict.
+void RelayClients::deliberate(ConnectionPtr connection) {
   if (!world_.troubled()) return;
-  if (connection != nullptr && connection->is_writable()) {
-    connection->add(RelayRequest::Kind::kTransaction, round, random_);
-    connection->finish();
-  }
+  if (connection != nullptr && connection->is_writable()) connection->finish();
   connection = connect(*servers_[random_.below(servers_.size())]);
-  round = next_round();
   if (connection != nullptr) {
+    const uint64_t round = random_.one_in(3) ? next_round() : new_round();
+    if (random_.one_in(2)) connection->add(RelayRequest::Kind::kAppend, round, random_);
     connection->watch(round);
     connection->flush();
+    connection->add(RelayRequest::Kind::kTransaction, round, random_);
+    connection->flush(random_.below(4));
   }
   world_.in(1 + random_.below(3 * world_.settings().node_timeout),
-            [=, this] { deliberate(connection, round); });
+            [=, this] { deliberate(connection); });
 }
 
 void RelayClients::send_requests(SimConnection& connection) {
@@ -145,9 +146,14 @@ void RelayClients::send_requests(SimConnection& connection) {
   connection.flush(random_.one_in(4) ? 1 + random_.below(4) : SIZE_MAX);
 }
 
-uint64_t RelayClients::next_round() {
-  if (requests_++ % kRequestsPerRound == 0) flushes_before_.push_back(world_.figures().flushes);
+uint64_t RelayClients::new_round() {
+  flushes_before_.push_back(world_.figures().flushes);
   return flushes_before_.size() - 1;
+}
+
+uint64_t RelayClients::next_round() {
+  if (requests_++ % kRequestsPerRound == 0) shared_round_ = new_round();
+  return shared_round_;
 }
 
 void RelayClients::receive(const SimServer& server) {

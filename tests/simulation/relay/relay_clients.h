@@ -3,7 +3,7 @@
 //
 // relay_history.h says what is checked at the end. All the time, this is checked too:
 //   1. Each reply fits its command, and no error reveals that the member isn't the primary. A transaction
-//      runs only if the key that it has watched is unchanged.
+//      runs only if the key that it has watched is unchanged, and gets nil only after a WATCH.
 //   2. While its member runs, a client that waits gets a reply or loses its connection in bounded time.
 //   3. While a majority is sound and connected (liveness.h), one of its members that isn't the primary
 //      passes on a write that is acknowledged, within five node timeouts.
@@ -47,8 +47,9 @@ class RelayClients {
 
   ConnectionPtr connect(SimServer& server);
   void act(ConnectionPtr connection, TimeMs max_pause_ms);
-  void deliberate(ConnectionPtr connection, uint64_t round);
+  void deliberate(ConnectionPtr connection);
   void send_requests(SimConnection& connection);
+  uint64_t new_round();
   uint64_t next_round();
   void receive(const SimServer& server);
   void check_waits();
@@ -64,6 +65,7 @@ class RelayClients {
   std::vector<ConnectionPtr> connections_;  // all that are open, and some that have just closed
   uint64_t next_connection_ = 1;
   uint64_t requests_ = 0;
+  uint64_t shared_round_ = 0;  // that next_round() has given last
   std::vector<uint64_t>
       flushes_before_;  // by round: the flushes of the run before its first request
   std::vector<TimeMs>

@@ -76,10 +76,25 @@ class Round {
            1;
   }
 
+  // Whether a write to the journal may have come between the transaction's WATCH and its EXEC. A write
+  // with an unknown outcome may come at any later time, or be lost after WATCH has seen it.
+  bool has_rival(const RelayRequest& transaction) const {
+    return std::ranges::any_of(requests_, [&](const RelayRequest& other) {
+      const bool may_write = (other.kind == Kind::kAppend || other.kind == Kind::kTransaction) &&
+                             other.outcome != Outcome::kRefused;
+      const bool precedes_watch = other.outcome == Outcome::kAnswered &&
+                                  (other.sent_before_end < transaction.broken_watch ||
+                                   other.connection == transaction.connection);
+      return may_write && !precedes_watch && other.number <= transaction.sent_before_end;
+    });
+  }
+
   std::string check_result(const RelayRequest& request) const {
     if (request.kind == Kind::kTransaction && count(journal_, request) != count(copy_, request))
       return " is a transaction, and has happened in part";
     if (count(all_jobs_, request) > 1) return " has offered a job that is in two places";
+    if (request.broken_watch != 0 && !has_rival(request))
+      return " got a conflict, though nobody has written its watched key";
     if (request.outcome != Outcome::kAnswered) return {};
     const uint64_t result = true_result(request);
     if (result == request.result) return {};
@@ -135,6 +150,11 @@ void RelayHistory::end(uint64_t number, Outcome outcome, uint64_t result) {
   request.outcome = outcome;
   request.result = result;
   request.sent_before_end = requests_.size();
+}
+
+void RelayHistory::end_in_conflict(uint64_t number, uint64_t watch) {
+  end(number, Outcome::kRefused);
+  requests_.at(number - 1).broken_watch = watch;
 }
 
 std::string RelayHistory::check(const ListReader& read, uint64_t first_linearizable) const {

@@ -12,6 +12,7 @@
 //     4. A transaction is whole or absent, and a job is in one place.
 //     5. A request comes after those that were answered before it was sent, and after the earlier ones
 //        of its connection.
+//     6. EXEC reports a conflict only if another request may have written the journal since WATCH.
 //
 // Thread safety: none. No I/O.
 #pragma once
@@ -45,6 +46,8 @@ struct RelayRequest {
   uint64_t result = 0;
   uint64_t sent_before_end =
       0;  // the number of the last request that was sent before this one ended
+  /// Of a transaction whose EXEC has answered nil: the request that was sent with its WATCH. 0: all others.
+  uint64_t broken_watch = 0;
 
   std::string journal_key() const { return "relay:journal:" + std::to_string(round); }
   std::string copy_key() const { return "relay:copy:" + std::to_string(round); }
@@ -62,6 +65,9 @@ class RelayHistory {
   RelayRequest send(RelayRequest::Kind kind, uint64_t round, uint64_t connection);
   /// Once for a request that got a reply. `number` is one that send() has given.
   void end(uint64_t number, RelayRequest::Outcome outcome, uint64_t result = 0);
+  /// In place of end(), for a transaction whose EXEC says that the watched journal has changed. `watch` is
+  /// the number of the request that was sent with WATCH.
+  void end_in_conflict(uint64_t number, uint64_t watch);
 
   /// The first violation in words, or nothing. The rounds from `first_linearizable` on are linearizable.
   std::string check(const ListReader& read, uint64_t first_linearizable) const;

@@ -43,6 +43,24 @@ TEST_F(RelayHistoryTest, RefusedWriteHasNoEffectInAnyMode) {
   EXPECT_EQ(check(false), "request 1 was refused, and has changed the data");
 }
 
+TEST_F(RelayHistoryTest, ConflictNeedsAWriteBetweenWatchAndExec) {
+  ask(Kind::kAppend, Outcome::kAnswered, 1);
+  journal() = {1};
+  const auto watch_and_fail = [this](Outcome of_rival) {
+    const RelayRequest watch = ask(Kind::kLength, Outcome::kAnswered, 1);
+    ask(Kind::kAppend, of_rival);
+    history_.end_in_conflict(history_.send(Kind::kTransaction, 0, watch.connection).number,
+                             watch.number);
+  };
+  watch_and_fail(Outcome::kRefused);
+  EXPECT_EQ(check(false), "");
+  EXPECT_EQ(check(), "request 4 got a conflict, though nobody has written its watched key");
+  history_ = {};
+  ask(Kind::kAppend, Outcome::kAnswered, 1);
+  watch_and_fail(Outcome::kUnknown);
+  EXPECT_EQ(check(), "");
+}
+
 TEST_F(RelayHistoryTest, AcknowledgedWriteIsWhereItsReplySays) {
   ask(Kind::kAppend, Outcome::kUnknown);
   ask(Kind::kAppend, Outcome::kAnswered, 2);

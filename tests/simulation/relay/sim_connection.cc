@@ -149,8 +149,13 @@ void SimConnection::take(const RespReply& reply) {
   if (!result && !watched_key_changed && !(reply.is_error() && is_expected_error(reply)))
     return fail("doesn't fit its command");
   check_watch(awaited.reply, result);
+  if (awaited.reply == Reply::kWatchedLength) watch_ = awaited.request;
+  const uint64_t watch = awaited.reply == Reply::kExec ? std::exchange(watch_, 0) : 0;
   if (awaited.request == 0) return;
-  if (watched_key_changed || (reply.is_error() && says_nothing_was_executed(reply))) {
+  if (watched_key_changed) {
+    if (watch == 0) return fail("reports a conflict without a WATCH");
+    history_.end_in_conflict(awaited.request, watch);
+  } else if (reply.is_error() && says_nothing_was_executed(reply)) {
     history_.end(awaited.request, Outcome::kRefused);
   } else if (result) {
     history_.end(awaited.request, Outcome::kAnswered, *result);
@@ -159,7 +164,7 @@ void SimConnection::take(const RespReply& reply) {
   if (answered_) close();
 }
 
-// In any mode, a watched key is lost with its primary.
+// This holds in any mode: only a strict set takes a watch to its next primary.
 void SimConnection::check_watch(Reply expected, std::optional<uint64_t> result) {
   const bool follows_ok = std::exchange(was_last_reply_ok_, expected == Reply::kOk && result);
   if (expected == Reply::kWatchedLength && follows_ok) watched_length_ = result;

@@ -80,6 +80,7 @@ class SimConnection {
   ReplyReader reader_;
   bool was_last_reply_ok_ = false;
   std::optional<uint64_t> watched_length_;  // that was read under WATCH; until the reply to EXEC
+  uint64_t watch_ = 0;  // the request that was sent with WATCH; 0 after the reply to EXEC
   TimeMs progress_at_ = 0;
   std::function<void()> answered_;  // empty: the connection stays after a reply
 };
