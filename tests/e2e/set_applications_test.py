@@ -2,10 +2,37 @@
 """Applications for one Redis server use a member of a replica set that isn't the primary, while
 the primary is killed and returns. Only `tools/test --applications` runs this."""
 
+import contextlib
+import os
+import subprocess
+
 import limits
 
-from harness.case import main
-from harness.jobs import ApplicationTest
+from anomalies.client import plain
+from harness.case import main, wait_until
+from harness.jobs import SOURCE, TIMEOUT_S, ApplicationTest, kill_with_children
+from harness.node import install
+from harness.replica_set import SET_NAME
+from harness.resp import Connection, ConnectionClosed
+from harness.server import free_port
+from harness.tls_set import TlsSet
+
+BALANCER = """
+listen set
+  mode tcp
+  bind 127.0.0.1:{port}
+  balance roundrobin
+  option redispatch
+  timeout connect 1s
+  timeout client 60s
+  timeout server 60s
+"""
+
+
+def answers(port):
+    with contextlib.suppress(OSError, ConnectionClosed), Connection(port) as connection:
+        return connection.text("PING") == "PONG"
+    return False
 
 
 class OnAReplicaSet(ApplicationTest):
@@ -58,6 +85,74 @@ class OnAReplicaSet(ApplicationTest):
             self.assertEqual(self.run_program("visits.php"), visits)
             self.assertEqual(sum(limiter.hit(limits.parse("25/hour")) for _ in range(20)), allowed)
             fail_over()
+
+
+class ThroughABalancer(ApplicationTest):
+    """HAProxy gives each connection to the next member's replica-set-port."""
+
+    def setUp(self):
+        super().setUp()
+        self.members, port = self.new_set(), free_port()
+        config = BALANCER.format(port=port)
+        for node in self.members.nodes:
+            set_port = free_port()
+            node.server.args += ["--replica-set-port", str(set_port)]
+            config += f"  server n{set_port} 127.0.0.1:{set_port} check inter 200\n"
+        self.members.start()
+        (self.folder / "haproxy.cfg").write_text(config)
+        balancer = subprocess.Popen(["haproxy", "-db", "-q", "-f", self.folder / "haproxy.cfg"],
+                                    start_new_session=True)
+        self.addCleanup(kill_with_children, balancer)
+        wait_until(lambda: answers(port), TIMEOUT_S, "the balancer answers")
+        self.environment.update(PORT=port, PAUSE=1)
+
+    def test_glide(self):
+        folder = os.environ["SYNTROPY_E2E_NODE"] + "-glide"
+        install(folder, SOURCE / "glide")
+        self.environment["NODE_PATH"] = os.path.join(folder, "node_modules")
+        process = self.launch("glide.js", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.assertEqual(process.stdout.readline(), "halfway\n")
+        self.members.primary().kill()
+        self.members.primary()
+        process.communicate("\n", timeout=TIMEOUT_S)
+        self.assertEqual(process.returncode, 0)
+
+
+class SentinelClientsOverTls(ApplicationTest):
+    def setUp(self):
+        super().setUp()
+        self.tls = TlsSet(self)
+        self.members = self.tls.members
+        self.environment.update(SENTINELS=",".join(map(str, self.tls.ports.values())), PAUSE=1,
+                                CERTIFICATE=self.tls.certificate.cert, MASTER_NAME=SET_NAME)
+
+    def check_follows_the_primary(self, program):
+        process = self.launch(program, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.assertEqual(int(process.stdout.readline()), self.members.primary().server.pid())
+        self.assertEqual(process.stdout.readline(), "halfway\n")
+        self.members.primary().kill()
+        primary = self.members.primary()
+        self.assertEqual(int(process.communicate("\n", timeout=TIMEOUT_S)[0]), primary.server.pid())
+        self.assertEqual(process.returncode, 0)
+
+    def test_redis_py(self):
+        self.check_follows_the_primary("sentinel_tls.py")
+
+    def test_ioredis(self):
+        self.install_packages()
+        self.check_follows_the_primary("sentinel_tls.js")
+
+    def test_a_client_that_dials_what_the_switch_names(self):
+        """So does Jedis, which neither Debian nor npm has."""
+        listeners = [self.tls.connect(node) for node in self.members.replicas()]
+        for listener in listeners:
+            listener.call("SUBSCRIBE", "+switch-master")
+        self.members.primary().kill()
+        for count, listener in enumerate(listeners, 1):
+            host, port = plain(listener.read())[-1].split()[3:]
+            with Connection(int(port), host=host, tls=self.tls.certificate.context()) as primary:
+                self.assertEqual(primary.integer("INCR", "count"), count)
+                self.assertEqual(plain(primary.call("ROLE"))[0], "master")
 
 
 if __name__ == "__main__":
