@@ -20,7 +20,9 @@ bool is_printable_word(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= '!' && c <= '~'; });
 }
 
-void client_id_command(Call& call) { call.reply.integer(static_cast<int64_t>(call.client.id)); }
+void client_id_command(Call& call) {
+  call.reply.integer(static_cast<int64_t>(public_id(call.client)));
+}
 
 void client_getname_command(Call& call) {
   const std::string name = call.client.shared.copy_name();
@@ -135,25 +137,30 @@ constexpr std::string_view kFilterSyntax = kKillSyntax.substr(kKillSyntax.find('
 const CommandSpec kClientSubcommands[] = {
     own_connection_spec("caching", 3, client_caching_command, "6.0.0",
                         "Sets whether the keys of the next command are tracked.", "YES|NO"),
-    own_connection_spec("capa", -3, client_capa_command, "8.0.0",
-                        "With REDIRECT, a member of a replica set names its primary in an error.",
-                        "capability [capability ...]"),
-    own_connection_spec("getname", 2, client_getname_command, "2.6.9",
-                        "Returns the connection's name."),
+    placed(kRunsAtMember,
+           own_connection_spec("capa", -3, client_capa_command, "8.0.0",
+                               "With REDIRECT, a member of a replica set names its primary in an error.",
+                               "capability [capability ...]")),
+    placed(kRunsAtEither,
+           own_connection_spec("getname", 2, client_getname_command, "2.6.9",
+                               "Returns the connection's name.")),
     own_connection_spec("getredir", 2, client_getredir_command, "6.0.0",
                         "Returns the id of the connection that receives this one's invalidations."),
     help_spec("5.0.0"),
-    own_connection_spec("id", 2, client_id_command, "5.0.0",
-                        "Returns the unique id of the connection."),
-    tipped(own_connection_spec("info", 2, client_info_command, "6.2.0",
-                               "Describes the connection in the form of CLIENT LIST."),
-           "nondeterministic_output"),
+    placed(kRepeatable,
+           own_connection_spec("id", 2, client_id_command, "5.0.0",
+                               "Returns the unique id of the connection.")),
+    placed(kRepeatable,
+           tipped(own_connection_spec("info", 2, client_info_command, "6.2.0",
+                                      "Describes the connection in the form of CLIENT LIST."),
+                  "nondeterministic_output")),
     client_admin_spec("kill", -3, client_kill_command, "2.4.0", "Closes connections.", kPerClient,
                       kKillSyntax),
-    tipped(
-        client_admin_spec("list", -2, client_list_command, "2.4.0",
-                          "Lists the open connections, one per line.", kPerClient, kFilterSyntax),
-        "nondeterministic_output"),
+    placed(kRepeatable,
+           tipped(
+               client_admin_spec("list", -2, client_list_command, "2.4.0",
+                                 "Lists the open connections, one per line.", kPerClient, kFilterSyntax),
+               "nondeterministic_output")),
     client_admin_spec("no-evict", 3, client_no_evict_command, "7.0.0",
                       "Exempts the connection from client eviction.", "O(1)", "ON|OFF"),
     own_connection_spec("no-touch", 3, client_no_touch_command, "7.2.0",
@@ -162,6 +169,7 @@ const CommandSpec kClientSubcommands[] = {
      .arity = -3,
      .flags = kNoScript | kLoading | kStale | kNoAuth | kNoRows | kSkipMonitor | kSkipSlowlog,
      .handler = client_node_login_command,
+     .placement = kRunsAtMember,
      .since = "7.0.0",
      .summary = "Authenticates another node of the cluster by cluster-secret.",
      .complexity = "O(1)",
@@ -171,9 +179,10 @@ const CommandSpec kClientSubcommands[] = {
                       "timeout [WRITE|ALL]"),
     own_connection_spec("reply", 3, client_reply_command, "3.2.0",
                         "Turns replies on or off, or skips the next one.", "ON|OFF|SKIP"),
-    own_connection_spec("routing", -2, client_routing_command, "7.0.0",
-                        "Sets whether requests for other nodes' slots are redirected or forwarded.",
-                        "[REDIRECT|PROXY]"),
+    placed(kRunsAtMember,
+           own_connection_spec("routing", -2, client_routing_command, "7.0.0",
+                               "Sets whether requests for other nodes' slots are redirected or forwarded.",
+                               "[REDIRECT|PROXY]")),
     {.name = "script-user",
      .arity = -2,
      .flags =
@@ -183,12 +192,14 @@ const CommandSpec kClientSubcommands[] = {
      .summary = "Limits the scripts of this connection to the rights of a user, or ends that.",
      .complexity = "O(N) where N is the number of rules",
      .syntax = "[username rules]"},
-    own_connection_spec("setinfo", 4, client_setinfo_command, "7.2.0",
-                        "Sets the name or version of the connection's client library.",
-                        "<LIB-NAME libname|LIB-VER libver>"),
-    tipped(own_connection_spec("setname", 3, client_setname_command, "2.6.9",
-                               "Names the connection.", "connection-name"),
-           kToAllNodes),
+    placed(kRunsAtEither,
+           own_connection_spec("setinfo", 4, client_setinfo_command, "7.2.0",
+                               "Sets the name or version of the connection's client library.",
+                               "<LIB-NAME libname|LIB-VER libver>")),
+    placed(kRunsAtEither,
+           tipped(own_connection_spec("setname", 3, client_setname_command, "2.6.9",
+                                      "Names the connection.", "connection-name"),
+                  kToAllNodes)),
     own_connection_spec(
         "tracking", -3, client_tracking_command, "6.0.0",
         "Turns invalidation messages for client-side caching on or off.",

@@ -81,7 +81,7 @@ void reply_hello(Call& call) {
   reply.field("server", "redis");
   reply.field("version", redis_version());
   reply.field("proto", call.client.protocol);
-  reply.field("id", call.client.id);
+  reply.field("id", public_id(call.client));
   reply.field("mode", call.server.has_slots() ? "cluster" : "standalone");
   reply.field("role", follows_another(call) ? "replica" : "master");
   reply.bulk("modules");
@@ -192,6 +192,7 @@ const CommandSpec kConnectionSpecs[] = {
      .arity = -2,
      .flags = kSessionFlags,
      .handler = auth_command,
+     .placement = kRunsAtEither,
      .since = "1.0.0",
      .summary = "Authenticates the connection.",
      .complexity = "O(N) where N is the number of passwords defined for the user",
@@ -200,6 +201,7 @@ const CommandSpec kConnectionSpecs[] = {
      .arity = 2,
      .flags = kLoading | kStale | kFast | kNoRows,
      .handler = echo_command,
+     .placement = kRunsAtEither,
      .since = "1.0.0",
      .summary = "Returns the argument.",
      .complexity = "O(1)",
@@ -208,6 +210,7 @@ const CommandSpec kConnectionSpecs[] = {
      .arity = -1,
      .flags = kSessionFlags,
      .handler = hello_command,
+     .placement = kRunsAtEither,
      .since = "6.0.0",
      .summary = "Chooses the protocol version, and may authenticate and name the connection.",
      .complexity = "O(1)",
@@ -216,6 +219,7 @@ const CommandSpec kConnectionSpecs[] = {
      .arity = -1,
      .flags = kFast | kNoRows,
      .handler = ping_command,
+     .placement = {CommandPlacement::Target::kHealthCheck, CommandPlacement::Repeat::kAlways},
      .since = "1.0.0",
      .summary = "Returns PONG, or the argument if there is one.",
      .complexity = "O(1)",
@@ -225,6 +229,7 @@ const CommandSpec kConnectionSpecs[] = {
      .arity = -1,
      .flags = kSessionFlags | kNotQueued,
      .handler = quit_command,
+     .placement = kRunsAtEither,
      .since = "1.0.0",
      .summary = "Closes the connection after sending pending replies.",
      .complexity = "O(1)"},
@@ -232,6 +237,7 @@ const CommandSpec kConnectionSpecs[] = {
      .arity = 1,
      .flags = kSessionFlags | kNotQueued,
      .handler = reset_command,
+     .placement = with_effect(kRunsAtEither, CommandPlacement::Effect::kResets),
      .since = "6.2.0",
      .summary = "Resets the connection to its initial state.",
      .complexity = "O(1)"},
@@ -239,6 +245,7 @@ const CommandSpec kConnectionSpecs[] = {
      .arity = 2,
      .flags = kLoading | kStale | kFast | kNoRows,
      .handler = select_command,
+     .placement = kRunsAtEither,
      .since = "1.0.0",
      .summary = "Chooses the database of the connection.",
      .complexity = "O(1)",
