@@ -49,8 +49,10 @@ void Resumption::note_answered(uint64_t bytes) {
   if (kept_.empty() && kept_.capacity() > kMaxSpareBytes) kept_.shrink_to_fit();
 }
 
-std::optional<Resumption::Plan> Resumption::plan(const LeaderMark& former,
-                                                 const LeaderMark& next) const {
+std::optional<Resumption::Plan> Resumption::plan(const LeaderMark& former, const LeaderMark& next,
+                                                 bool is_subscriber) const {
+  // Any leader can tell by its rows what has become of the watched keys.
+  if (open_bytes() == 0 && !is_subscriber) return Plan();
   if (!next.succeeds(former)) return std::nullopt;
   if (open_bytes() == 0) return Plan();
   if (term_ != former.term() || next.start > former.reported) return std::nullopt;

@@ -72,7 +72,8 @@ class Resumption {
   }
   /// `former` is the last mark on the guest's link. Nullopt: an outcome is unknown, or messages to a
   /// subscriber may have gone to another leader meanwhile.
-  std::optional<Plan> plan(const LeaderMark& former, const LeaderMark& next) const;
+  std::optional<Plan> plan(const LeaderMark& former, const LeaderMark& next,
+                           bool is_subscriber = true) const;
 
  private:
   uint64_t kept_from() const { return sent_bytes_ - kept_.size(); }

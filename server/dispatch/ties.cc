@@ -30,6 +30,19 @@ bool may_run_again(const Transaction::Contents& transaction) {
   return (transaction.flags & kAdmin) == 0 && !only_publishes;
 }
 
+// False: one of them can't go on at another node.
+bool put_subscriptions(std::string* ties, const PubSub& pubsub, const Client& client) {
+  for (const Listening kind :
+       {Listening::kChannel, Listening::kPattern, Listening::kShardChannel}) {
+    for (const std::string& name : pubsub.names_of(client, kind)) {
+      if (is_for_events(name)) return false;
+      ties->push_back(static_cast<char>(kind));
+      put_text(ties, name);
+    }
+  }
+  return true;
+}
+
 void put_watched(std::string* ties, const KeyState& state, WatchVerdict noted) {
   ties->push_back(static_cast<char>(kWatchedRecord));
   ties->push_back(static_cast<char>(noted));
@@ -133,17 +146,13 @@ std::string encode_ties(const ServerContext& server, const Client& client) {
     watch = kWatchInMulti;
   }
   std::string ties(1, watch);
+  if (is_listening(client) && !put_subscriptions(&ties, server.pubsub, client)) return {};
   if (watch != kNoWatch) put_transaction(&ties, transaction);
-  if (!is_listening(client)) return ties;
-  for (const Listening kind :
-       {Listening::kChannel, Listening::kPattern, Listening::kShardChannel}) {
-    for (const std::string& name : server.pubsub.names_of(client, kind)) {
-      if (is_for_events(name)) return {};
-      ties.push_back(static_cast<char>(kind));
-      put_text(&ties, name);
-    }
-  }
   return ties;
+}
+
+bool has_subscriptions(std::string_view ties) {
+  return ties.size() > 1 && static_cast<uint8_t>(ties[1]) < kWatchedRecord;
 }
 
 void cut_ties(const ServerContext& server, Client& client) {

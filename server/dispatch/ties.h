@@ -6,7 +6,7 @@
 // stand in for any other open transaction, for tracking, MONITOR, or the events of the former primary.
 //
 //   ties    := watch:u8 record*           watch: 0 none, 1 before MULTI, 2 after it
-//   record  := kind:u8 name:text          a subscription; kind is a Listening
+//   record  := kind:u8 name:text          a subscription; kind is a Listening. These come first
 //            | 03 verdict:u8 db:u16 fingerprint:u64 since:u64 key:text       (little-endian)
 //            | 04 count:varint word:text*count                               a queued command
 //            | 05                                                            the transaction is aborted
@@ -33,6 +33,8 @@ inline constexpr size_t kMaxTiedBytes = size_t{64} << 10;
 
 /// Empty: nothing binds the client, or something that can't be taken up.
 std::string encode_ties(const ServerContext& server, const Client& client);
+/// Whether the client of these ties subscribes to anything.
+bool has_subscriptions(std::string_view ties);
 /// Ends the client's subscriptions and watches at this node.
 void cut_ties(const ServerContext& server, Client& client);
 /// False if the bytes are ill-formed, or if the client would miss messages or may not have them.

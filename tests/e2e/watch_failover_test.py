@@ -2,11 +2,14 @@
 """EXEC answers nil only if somebody has written a watched key. A failover, a slot move or the
 server's own upkeep is no such write. If the server can't tell, EXEC fails with an error."""
 
+import os
+import signal
 import time
 
 from anomalies.client import plain
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.quick import heavy
 
 RAN, CONFLICT, UNKNOWN = "ran", "conflict", "unknown"
 ELEMENTS = range(300)  # too many for one row
@@ -70,11 +73,26 @@ class InASet(WatchCase):
     def test_untouched_keys_after_sigterm(self):
         self.check_untouched_keys(lambda: self.primary.server.stop())
 
+    @heavy
     def test_untouched_keys_after_a_kill(self):
         self.check_untouched_keys(lambda: self.primary.kill())
 
     def test_untouched_keys_after_a_handover(self):
         self.check_untouched_keys(lambda: self.members.demote(self.primary), primary_stays=True)
+
+    @heavy
+    def test_a_member_that_misses_a_whole_term_keeps_its_watchers(self):
+        self.start("--cluster-write-acks-timeout", 120_000)
+        watcher = self.watcher(self.entry.server, "k")
+        other = self.members.replicas()[1]
+        os.kill(self.entry.server.pid(), signal.SIGSTOP)
+        for former, following in ((self.primary, other), (other, self.primary)):
+            wait_until(lambda node=following: node.call("CLUSTER", "FAILOVER") and node.is_primary(),
+                       SETTLE_TIMEOUT_S, "it takes over")
+            following.text("SET", "other", 1)
+            wait_until(former.is_linked, SETTLE_TIMEOUT_S, "it follows")
+        os.kill(self.entry.server.pid(), signal.SIGCONT)
+        self.assertEqual(finish(watcher), RAN)
 
     def test_a_write_at_either_primary_is_a_conflict(self):
         self.start()
@@ -178,6 +196,7 @@ class InACluster(WatchCase):
         for of_node in watchers:
             self.assertEqual([finish(one, "{b}") for one in of_node], [RAN, RAN, CONFLICT])
 
+    @heavy
     def test_the_proxy_takes_no_purge_for_a_conflict(self):
         self.start("--cluster-routing", "proxy", "--anti-entropy-interval", 1)
         watcher = self.watcher(self.cluster[1].server, "{b}absent")

@@ -118,6 +118,14 @@ TEST_F(ResumptionTest, OnlyTheDirectSuccessorInAnotherProcessDecides) {
   EXPECT_FALSE(plan());
 }
 
+TEST_F(ResumptionTest, AnIdleClientThatOnlyWatchesGoesOnAtAnyLeader) {
+  const LeaderMark later = mark_in(3, next_.lineage, 10);
+  EXPECT_FALSE(member_.plan(former_, later, /*is_subscriber=*/false));
+  member_.note_answered(1);
+  EXPECT_TRUE(member_.plan(former_, later, /*is_subscriber=*/false));
+  EXPECT_FALSE(member_.plan(former_, later, /*is_subscriber=*/true));
+}
+
 TEST_F(ResumptionTest, ReleasedRequestsAreNotBoundAgainUntilAllAreAnswered) {
   member_.release();
   member_.note_request("b", /*is_repeatable=*/true);
