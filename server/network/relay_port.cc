@@ -335,7 +335,9 @@ void RelayPort::review_suspended() {
         next && next->term() >= one.former.term() &&
         (next->term() > one.former.term() || routing->relay_link != relay.link());
     if (!is_decided && may_wait && now_ms < one.until_ms) return false;
-    const auto plan = is_decided ? relay.resumption().plan(one.former, *next) : std::nullopt;
+    const bool is_subscriber = has_subscriptions(relay.bond().ties);
+    const auto plan =
+        is_decided ? relay.resumption().plan(one.former, *next, is_subscriber) : std::nullopt;
     if (plan && resume(one.connection, *plan, *routing)) {
       outcomes_.insert(outcome_of(*plan));
       return true;
