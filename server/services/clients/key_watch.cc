@@ -31,6 +31,7 @@ void KeyWatch::set_notifications(uint32_t classes) {
 
 void KeyWatch::committed(const CommitView& commit, bool written) {
   if (!written) return;
+  if (commit.has_writes()) watched_.note_writes(commit);
   const KeyChanges& changes = commit.key_changes();
   if (changes.empty()) return;
   waiters_.signal(changes.filled, /*wakes=*/true);

@@ -45,7 +45,6 @@ class KeyWatch final : public CommitListener {
   /// While it isn't empty, keys that come and go must leave a trace.
   WatchList& watched() { return watched_; }
 
-  void committing(const CommitView& commit) override { watched_.note_writes(commit); }
   void committed(const CommitView& commit, bool written) override;
 
  private:

@@ -79,7 +79,7 @@ class WatchList {
 
   /// Breaks the watches of a key, for a command that Redis counts as a write though it changes nothing.
   void touch(uint16_t db, std::string_view key);
-  /// Breaks the watches of absent keys whose rows the commit writes. For CommitListener::committing().
+  /// Breaks the watches of absent keys whose rows the commit has written. For CommitListener::committed().
   void note_writes(const CommitView& commit);
   /// Swaps two databases. As in Redis, that changes a key which exists in either of them.
   /// If the tick misses rows, nothing is noted, and the command has to be run again.

@@ -71,6 +71,8 @@ class CommitView {
 
   // --- for committed(), if the commit was written --------------------------------------------------
 
+  // databases() and for_each_as_written() are still valid.
+
   /// Has only what KeyInterest asks for.
   const KeyChanges& key_changes() const;
 
