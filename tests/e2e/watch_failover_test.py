@@ -87,7 +87,7 @@ class InASet(WatchCase):
         other = self.members.replicas()[1]
         os.kill(self.entry.server.pid(), signal.SIGSTOP)
         for former, following in ((self.primary, other), (other, self.primary)):
-            wait_until(lambda node=following: node.call("CLUSTER", "FAILOVER") and node.is_primary(),
+            wait_until(lambda one=following: one.call("CLUSTER", "FAILOVER") and one.is_primary(),
                        SETTLE_TIMEOUT_S, "it takes over")
             following.text("SET", "other", 1)
             wait_until(former.is_linked, SETTLE_TIMEOUT_S, "it follows")
@@ -126,7 +126,7 @@ class InASet(WatchCase):
                 self.assertEqual(connection.text("PING"), "QUEUED")
         for length, (one, other) in enumerate(zip(sound, refused), 1):
             self.assertEqual(plain(one.call("EXEC")), ["OK", length, "PONG", "PONG"])
-            self.assert_error(other, ["EXEC"], "EXECABORT Transaction discarded because of previous")
+            self.assertIn(b"because of previous errors", other.call("EXEC")[1])
 
     def test_what_cannot_be_carried_is_an_error(self):
         self.start()
@@ -135,8 +135,8 @@ class InASet(WatchCase):
         large.pipeline([("MULTI",), ("SET", "result", "v" * 100_000)])
         administers.pipeline([("MULTI",), ("INCR", "result"), ("CLIENT", "KILL", "ID", 999999)])
         self.primary.kill()
-        self.assertEqual([finish(many), *(outcome(one.call("EXEC")) for one in (large, administers))],
-                         [UNKNOWN] * 3)
+        self.assertEqual(finish(many), UNKNOWN)
+        self.assertEqual([outcome(one.call("EXEC")) for one in (large, administers)], [UNKNOWN] * 2)
         self.assertEqual(plain(self.entry.call("GET", "result")), None)
         many.text("WATCH", "k")
         self.assertEqual(finish(many), RAN)

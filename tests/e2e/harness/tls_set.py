@@ -10,8 +10,8 @@ from harness.server import free_port
 
 
 class TlsSet:
-    """It is formed. The members speak plain TCP with each other, so the plain port is the usual one.
-    `test` ends the processes."""
+    """It is formed. The members speak plain TCP with each other, so the plain port is the usual
+    one. `test` ends the processes."""
 
     def __init__(self, test: E2ETest, *options: object) -> None:
         folder = tempfile.TemporaryDirectory(prefix="syntropy-e2e-")
