@@ -31,10 +31,11 @@ void WatchList::Entry::note(WatchVerdict verdict) const {
 }
 
 WatchVerdict WatchList::Entry::verdict(Tick& tick) const {
+  // The key is read in any case, so EXEC's reply shares the fate of the tick's writes to it.
+  const uint64_t fingerprint = watch_fingerprint(tick, state_.db, state_.key, since_);
   if (const WatchVerdict known = noted_; known != WatchVerdict::kUnchanged) return known;
   // After a SWAPDB that this list has not seen, the rows may be those of another database.
   if (handover_ && last_swap_stamp(tick) > since_) return WatchVerdict::kUnknown;
-  const uint64_t fingerprint = watch_fingerprint(tick, state_.db, state_.key, since_);
   if (is_of_absent_key(state_.fingerprint) && !has_first_row(tick, state_.db, state_.key)) {
     // note_writes() has seen each row that was written or purged here, but none that went earlier.
     const bool may_have_missed_row = handover_ && handover_->purged_up_to > since_;
