@@ -84,8 +84,9 @@ class InABucket(BackupCase):
         self.assertEqual(re.findall(r"backup \d+: \w+", report)[1:], [])
 
     def test_in_memory(self):
-        port, objects = buckets.start_memory_bucket(self)
-        self.use(port)
+        bucket = buckets.MemoryBucket(self)
+        objects = bucket.objects
+        self.use(bucket.port)
         self.restore_before_a_flush()
         self.assertEqual([key for key in objects if "000001" in key or "lock" in key], [])
         self.assertEqual([key for key, data in objects.items()

@@ -1,15 +1,18 @@
 """S3 services for tests: a small one in memory, seaweedfs, and a proxy that breaks connections."""
 
+import base64
 import contextlib
 import hashlib
 import http.server
 import json
 import pathlib
+import random
 import select
 import socket
 import socketserver
 import subprocess
 import threading
+import time
 import urllib.parse
 
 from harness.peers import peer_binary
@@ -28,25 +31,40 @@ def serve(test, server):
     return server.server_address[1]
 
 
-class MemoryBucket(http.server.BaseHTTPRequestHandler):
-    """Lists two objects a page, and is busy at every eleventh request. Every thirteenth reply ends
-    within its headers. It checks no signature."""
+def failure(status, code):
+    return status, f"<Error><Code>{code}</Code></Error>".encode()
 
+
+def etag_of(data):
+    return f'"{hashlib.md5(data).hexdigest()}"'
+
+
+class MemoryBucket(http.server.ThreadingHTTPServer):
+    """Lists two objects a page, and is busy at every eleventh request. Every thirteenth reply ends
+    within its headers. As a bucket with Object Lock, it takes no object without a checksum. It
+    checks no signature.
+
+    `conditions`: what it does with If-Match and If-None-Match: "kept", "ignored" or "refused".
+    `latency_s`: a request and its reply are each under way for up to so long.
+    `before(method, key)` is called for each request. It may wait, or return a reply to send."""
+
+    def __init__(self, test, conditions="kept", latency_s=0):
+        super().__init__(("127.0.0.1", 0), BucketRequest)
+        self.conditions, self.latency_s, self.before = conditions, latency_s, lambda *_: None
+        self.objects, self.uploads, self.requests = {}, [], 0  # an upload is a key and a size
+        self.lock = threading.Lock()
+        self.port = serve(test, self)
+
+    def handle_error(self, *_):
+        pass
+
+
+class BucketRequest(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 
     def log_message(self, *_):
         pass
-
-    def reply(self, status, body=b""):
-        self.send_response(status)
-        if self.server.requests % 13 == 0:
-            self.close_connection = True
-            self.flush_headers()
-            return
-        self.send_header("Content-Length", len(body))
-        self.end_headers()
-        self.wfile.write(body)
 
     def listing(self, query):
         prefix, after = query.get("prefix", ""), query.get("continuation-token", "")
@@ -60,39 +78,67 @@ class MemoryBucket(http.server.BaseHTTPRequestHandler):
             items += f"<NextContinuationToken>{keys[1]}</NextContinuationToken>"
         return f"<ListBucketResult>{items}</ListBucketResult>".encode()
 
-    def answer(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        url, objects = urllib.parse.urlsplit(self.path), self.server.objects
-        key = urllib.parse.unquote(url.path)[len(BUCKET) + 2:]
-        self.server.requests += 1
+    def failed_condition(self, stored):
+        wanted, unwanted = self.headers["If-Match"], self.headers["If-None-Match"]
+        if not (wanted or unwanted) or self.server.conditions == "ignored":
+            return None
+        if self.server.conditions == "refused":
+            return failure(501, "NotImplemented")
+        if wanted and stored is None:
+            return failure(404, "NoSuchKey")
+        if stored is not None and wanted != etag_of(stored):
+            return failure(412, "PreconditionFailed")
+        return None
+
+    def outcome(self, key, query, body):
+        objects = self.server.objects
         if f"Credential={CREDENTIALS['AWS_ACCESS_KEY_ID']}/" not in self.headers["Authorization"]:
-            return self.reply(403, b"<Error><Code>InvalidAccessKeyId</Code></Error>")
+            return failure(403, "InvalidAccessKeyId")
         is_whole = hashlib.sha256(body).hexdigest() == self.headers["x-amz-content-sha256"]
         if self.server.requests % 11 == 0 or not is_whole:
-            return self.reply(503, b"<Error><Code>SlowDown</Code></Error>")
+            return failure(503, "SlowDown")
+        if refusal := self.failed_condition(objects.get(key)):
+            return refusal
         if self.command == "PUT":
+            if self.headers["Content-MD5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
+                return failure(400, "InvalidRequest")
             objects[key] = body
+            self.server.uploads.append((key, len(body)))
         elif self.command == "DELETE":
             objects.pop(key, None)
         elif not key:
-            return self.reply(200, self.listing(dict(urllib.parse.parse_qsl(url.query))))
+            return 200, self.listing(dict(urllib.parse.parse_qsl(query)))
         elif key not in objects:
-            return self.reply(404, b"<Error><Code>NoSuchKey</Code></Error>")
+            return failure(404, "NoSuchKey")
         elif "Range" in self.headers:
             first, last = map(int, self.headers["Range"][6:].split("-"))
-            return self.reply(206, objects[key][first:last + 1])
+            return 206, objects[key][first:last + 1]
         else:
-            return self.reply(200, objects[key])
-        return self.reply(200)
+            return 200, objects[key], {"ETag": etag_of(objects[key])}
+        return 200, b""
+
+    def answer(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        url = urllib.parse.urlsplit(self.path)
+        key = urllib.parse.unquote(url.path)[len(BUCKET) + 2:]
+        time.sleep(random.uniform(0, self.server.latency_s))
+        reply = self.server.before(self.command, key)
+        with self.server.lock:
+            self.server.requests += 1
+            breaks = self.server.requests % 13 == 0
+            status, content, *headers = reply or self.outcome(key, url.query, body)
+        time.sleep(random.uniform(0, self.server.latency_s))
+        self.send_response(status)
+        if breaks:
+            self.close_connection = True
+            self.flush_headers()
+            return
+        for name, value in dict(*headers, **{"Content-Length": len(content)}).items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(content)
 
     do_GET = do_PUT = do_DELETE = answer
-
-
-def start_memory_bucket(test):
-    """Its port, and its objects by key."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), MemoryBucket)
-    server.objects, server.requests, server.handle_error = {}, 0, lambda *_: None
-    return serve(test, server), server.objects
 
 
 def start_seaweedfs(test, folder):

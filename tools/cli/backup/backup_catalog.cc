@@ -124,7 +124,8 @@ std::string encode_manifest(const Backup& backup) {
 Result<Backup> decode_manifest(std::string_view bytes) {
   ByteReader in(bytes);
   Backup backup;
-  if (in.read_u8(&backup.format) && (backup.format == 0 || backup.format > kPatchingBackupFormat))
+  if (in.read_u8(&backup.format) &&
+      (backup.format == 0 || backup.format > kUniqueNamesBackupFormat))
     return Status::invalid_argument(
         fmt::format("format {} needs a newer version of syntropy", backup.format));
   for (const auto field : kManifestNumbers) in.read_fixed64_le(&(backup.*field));

@@ -17,6 +17,10 @@
 
 namespace syntropy {
 
+/// The format of a backup whose files, except its manifest, have its id in their names. Its contents are
+/// as in kPatchingBackupFormat.
+inline constexpr uint8_t kUniqueNamesBackupFormat = 3;
+
 struct BackupShard {
   std::string address;  // of its primary
   SlotRanges slots;
@@ -53,7 +57,7 @@ struct Backup {
   Status archive_cut;
   bool has_changes_file = false;
   std::vector<ArchiveEvent> events;
-  uint8_t format = 1;  // or kPatchingBackupFormat
+  uint8_t format = 1;  // or kPatchingBackupFormat, or kUniqueNamesBackupFormat
 
   /// Without the primaries that had no slots.
   size_t shard_count() const;

@@ -135,6 +135,11 @@ Status replace_block_file(const BlockFile& file, std::string_view content) {
   return block.ok() ? file.store->replace(file.name, *block) : block.status();
 }
 
+Status add_block_file(const BlockFile& file, std::string_view content) {
+  const Result<std::string> block = encode_block(file, 0, content);
+  return block.ok() ? file.store->add(file.name, *block) : block.status();
+}
+
 Result<std::string> read_block_file(const BlockFile& file) {
   Result<std::string> bytes = file.store->read(file.name);
   if (!bytes.ok()) return missing_as_damage(bytes.status());

@@ -69,6 +69,8 @@ class BlockReader {
 
 /// Writes a file of one block, durably. After a crash it has the old content or the new one.
 Status replace_block_file(const BlockFile& file, std::string_view content);
+/// The same for a file that must not exist yet (BackupStore::add()).
+Status add_block_file(const BlockFile& file, std::string_view content);
 /// Errors as of BlockReader.
 Result<std::string> read_block_file(const BlockFile& file);
 /// Whether the file is missing, or ends within its first block. A copy that broke off leaves that.

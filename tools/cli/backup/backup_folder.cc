@@ -2,9 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/algorithm/string/trim.hpp>
+#include <cassert>
 
 #include "server/config/secrets.h"
+#include "storage/base/random.h"
 #include "storage/base/text.h"
 #include "storage/log/backup_item.h"
 #include "tools/cli/backup/archive_reach.h"
@@ -26,11 +29,37 @@ Result<std::string> read_backup_key(const std::string& path) {
                   secret.ok() ? "a key has at least 32 characters" : secret.status().message()));
 }
 
+// What the names of all files of that number begin with.
+std::string prefix_of_number(uint64_t number) {
+  return fmt::format("{}{:06}.", kBackupFilePrefix, number);
+}
+
+// What the names of the backup's files begin with, except that of its manifest.
+std::string prefix_of_backup(const Backup& backup) {
+  const std::string prefix = prefix_of_number(backup.number);
+  return backup.format < kUniqueNamesBackupFormat ? prefix
+                                                  : fmt::format("{}{:016x}.", prefix, backup.id);
+}
+
+// Whether a backup has a file of that name beside its manifest. A user's own files are none.
+bool is_data_file(std::string_view name) {
+  constexpr std::string_view kKinds[] = {"coverage",  "coverage.new", "users",
+                                         "users.new", "changes",      "rows"};
+  constexpr size_t kIdDigits = 16;
+  name.remove_prefix(name.find('.') + 1);
+  if (name.find('.') == kIdDigits && parse_number<uint64_t>(name.substr(0, kIdDigits), 16))
+    name.remove_prefix(kIdDigits + 1);
+  return std::ranges::count(kKinds, name) != 0;
+}
+
 }  // namespace
 
-BlockFile BackupFolder::file(uint64_t number, std::string_view kind, uint64_t seed) const {
-  return {store_.get(), cipher_.get(), fmt::format("{}{:06}.{}", kBackupFilePrefix, number, kind),
-          seed};
+BlockFile BackupFolder::manifest_file(uint64_t number) const {
+  return {store_.get(), cipher_.get(), prefix_of_number(number) + "manifest", 0};
+}
+
+BlockFile BackupFolder::file(const Backup& backup, std::string_view kind, uint64_t seed) const {
+  return {store_.get(), cipher_.get(), prefix_of_backup(backup).append(kind), seed};
 }
 
 Result<BackupFolder> BackupFolder::open(const BackupLocation& location) {
@@ -62,7 +91,7 @@ Result<BackupFolder> BackupFolder::load(const BackupLocation& location, bool wri
   for (const std::string& name : *names) {
     if (!name.starts_with(kBackupFilePrefix)) continue;
     const auto number = leading_number<uint32_t>(name.substr(kBackupFilePrefix.size()));
-    if (name == folder.file(number, "manifest", 0).name) numbers.push_back(number);
+    if (name == folder.manifest_file(number).name) numbers.push_back(number);
   }
   if (numbers.empty() && !writes) return Status::not_found(location.folder + " holds no backup");
   if (Status keyed = folder.load_cipher(location.key_file, numbers.empty()); !keyed.ok())
@@ -90,8 +119,7 @@ Status BackupFolder::load_cipher(const std::string& key_file, bool is_new) {
   if (!secret.ok()) return secret.status();
   if (is_plain) {
     header = BackupCipher::new_header(*secret);
-    const Status written =
-        header.ok() ? store_->replace(kCipherHeaderFile, *header) : header.status();
+    const Status written = header.ok() ? store_->add(kCipherHeaderFile, *header) : header.status();
     if (!written.ok()) return written;
   }
   const Result<BackupCipher> cipher = BackupCipher::open(*secret, *header);
@@ -109,7 +137,7 @@ void BackupFolder::add_to_catalog(uint64_t number) {
   backup.number = number;
   backup.damage = read.status();
   if (!read.ok()) {
-    backup.is_incomplete = lacks_first_block(file(number, "manifest", 0));
+    backup.is_incomplete = lacks_first_block(manifest_file(number));
     return;
   }
   backup = std::move(*read);
@@ -120,9 +148,9 @@ void BackupFolder::add_to_catalog(uint64_t number) {
 }
 
 Result<Backup> BackupFolder::read_backup(uint64_t number) const {
-  const Result<std::string> bytes = read_block_file(file(number, "manifest", 0));
+  const Result<std::string> bytes = read_block_file(manifest_file(number));
   if (!bytes.ok()) return bytes.status();
-  const std::string manifest = file(number, "manifest", 0).path();
+  const std::string manifest = manifest_file(number).path();
   Result<Backup> backup = decode_manifest(*bytes);
   if (!backup.ok())
     return Status(backup.status().code(),
@@ -133,7 +161,7 @@ Result<Backup> BackupFolder::read_backup(uint64_t number) const {
 }
 
 void BackupFolder::read_coverage(Backup* backup) const {
-  const BlockFile coverage = file(backup->number, "coverage", backup->id);
+  const BlockFile coverage = file(*backup, "coverage", backup->id);
   const Result<std::string> bytes = read_block_file(coverage);
   if (bytes.ok()) {
     if (!decode_coverage(*bytes, backup))
@@ -146,7 +174,7 @@ void BackupFolder::read_coverage(Backup* backup) const {
 }
 
 Result<std::vector<std::string>> BackupFolder::read_users(const Backup& backup) const {
-  const BlockFile users = file(backup.number, "users", backup.id + 1);
+  const BlockFile users = file(backup, "users", backup.id + 1);
   if (store_->read(users.name).status().is(StatusCode::kNotFound))
     return Status::not_found(fmt::format("backup {} has no users", backup.number));
   const Result<std::string> bytes = read_block_file(users);
@@ -164,21 +192,44 @@ Status BackupFolder::write_users(const Backup& backup,
                                  const std::vector<std::string>& users) const {
   std::string bytes;
   for (const std::string& line : users) put_sized_bytes(&bytes, line);
-  return bytes.empty() ? Status()
-                       : replace_block_file(file(backup.number, "users", backup.id + 1), bytes);
+  return bytes.empty() ? Status() : replace_block_file(file(backup, "users", backup.id + 1), bytes);
+}
+
+Result<Backup> BackupFolder::begin() {
+  Backup backup;
+  backup.number = next_number();
+  backup.id = SeededRandom(system_seed()).next() | 1;
+  if (store_->has_expiring_lock()) {
+    // The files of this number may be those of a writer that has stalled, and will yet add its manifest.
+    backup.format = kUniqueNamesBackupFormat;
+  } else if (Status removed = remove(backup.number); !removed.ok()) {
+    return removed;
+  }
+  return backup;
+}
+
+Status BackupFolder::discard(const Backup& backup) {
+  assert(!catalog_.contains(backup.number));
+  if (!store_->has_expiring_lock()) return remove(backup.number);
+  // The manifest may have arrived in spite of the error, and the next writer may build on it.
+  if (backup.id == offered_id_) return {};
+  return remove_files(prefix_of_backup(backup));
 }
 
 Status BackupFolder::add(const Backup& backup) {
   // This also makes the names of its other files durable.
-  Status added = write_coverage(backup);
-  if (added.ok())
-    added = replace_block_file(file(backup.number, "manifest", 0), encode_manifest(backup));
-  if (added.ok()) catalog_[backup.number] = backup;
-  return added;
+  if (Status covered = write_coverage(backup); !covered.ok()) return covered;
+  offered_id_ = backup.id;
+  const BlockFile manifest = manifest_file(backup.number);
+  if (Status added = add_block_file(manifest, encode_manifest(backup)); !added.ok()) return added;
+  catalog_[backup.number] = backup;
+  // No other attempt at this number can succeed now. What stays here goes with the backup.
+  (void)remove_files(prefix_of_number(backup.number), prefix_of_backup(backup));
+  return {};
 }
 
 Status BackupFolder::write_coverage(const Backup& backup) const {
-  return replace_block_file(file(backup.number, "coverage", backup.id), encode_coverage(backup));
+  return replace_block_file(file(backup, "coverage", backup.id), encode_coverage(backup));
 }
 
 Status BackupFolder::set_coverage(uint64_t number, uint64_t archived_ms, uint64_t bytes,
@@ -191,10 +242,21 @@ Status BackupFolder::set_coverage(uint64_t number, uint64_t archived_ms, uint64_
 }
 
 Status BackupFolder::remove(uint64_t number) {
-  for (const char* const kind : {"manifest", "coverage", "users", "changes", "rows"}) {
-    if (Status removed = store_->remove(file(number, kind, 0).name); !removed.ok()) return removed;
+  Status removed = store_->remove(manifest_file(number).name);
+  if (removed.ok()) removed = remove_files(prefix_of_number(number));
+  if (removed.ok()) catalog_.erase(number);
+  return removed;
+}
+
+// Removes no manifest. An empty `kept_prefix` keeps nothing.
+Status BackupFolder::remove_files(const std::string& prefix, const std::string& kept_prefix) {
+  const Result<std::vector<std::string>> names = store_->list_all(prefix);
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    const bool is_kept = !kept_prefix.empty() && name.starts_with(kept_prefix);
+    if (is_kept || !is_data_file(name)) continue;
+    if (Status removed = store_->remove(name); !removed.ok()) return removed;
   }
-  catalog_.erase(number);
   return {};
 }
 

@@ -4,6 +4,8 @@
 //   1. A backup exists once its manifest does. Its rows are durable before that, and never change.
 //   2. Its coverage file names only durable changes.
 //   3. All backups of a folder are encrypted with one key, or none is.
+//   4. Where the lock can expire, two writers share no name but that of a manifest, which only one of them
+//      can add. A writer removes another's files only if no manifest can name them any more.
 //
 // Thread safety: one thread. One process may write to a folder while others read it.
 #pragma once
@@ -37,17 +39,18 @@ class BackupFolder {
 
   const BackupCatalog& catalog() const { return catalog_; }
   uint64_t next_number() const { return catalog_.empty() ? 1 : catalog_.rbegin()->first + 1; }
-  BlockFile rows_file(const Backup& backup) const { return file(backup.number, "rows", backup.id); }
-  BlockFile changes_file(const Backup& backup) const {
-    return file(backup.number, "changes", ~backup.id);
-  }
+  BlockFile rows_file(const Backup& backup) const { return file(backup, "rows", backup.id); }
+  BlockFile changes_file(const Backup& backup) const { return file(backup, "changes", ~backup.id); }
   /// The lines of ACL LIST. kNotFound: the backup has none. kCorruption, kIoError.
   Result<std::vector<std::string>> read_users(const Backup& backup) const;
 
   // For the writer. All errors are kIoError.
 
-  /// Removes what a failed attempt has left of the next backup.
-  Status discard_unfinished() { return remove(next_number()); }
+  /// The next backup, with its number, a new id, and the lowest format that this folder allows. First removes
+  /// what failed attempts have left, as far as that is safe.
+  Result<Backup> begin();
+  /// Removes the files of a backup from begin() that was not added.
+  Status discard(const Backup& backup);
   /// Before add().
   Status write_users(const Backup& backup, const std::vector<std::string>& users) const;
   /// Makes the backup exist. Its rows must be durable.
@@ -61,16 +64,19 @@ class BackupFolder {
  private:
   static Result<BackupFolder> load(const BackupLocation& location, bool writes);
   Status load_cipher(const std::string& key_file, bool is_new);
-  BlockFile file(uint64_t number, std::string_view kind, uint64_t seed) const;
+  BlockFile manifest_file(uint64_t number) const;
+  BlockFile file(const Backup& backup, std::string_view kind, uint64_t seed) const;
   Result<Backup> read_backup(uint64_t number) const;
   void add_to_catalog(uint64_t number);
   void read_coverage(Backup* backup) const;
   Status write_coverage(const Backup& backup) const;
   Status remove(uint64_t number);
+  Status remove_files(const std::string& prefix, const std::string& kept_prefix = {});
 
   std::unique_ptr<BackupStore> store_;
   std::unique_ptr<BackupCipher> cipher_;  // null: the folder isn't encrypted
   BackupCatalog catalog_;
+  uint64_t offered_id_ = 0;  // of the backup whose manifest add() has sent last; 0: none
 };
 
 }  // namespace syntropy

@@ -7,7 +7,6 @@
 #include <future>
 #include <thread>
 
-#include "storage/base/random.h"
 #include "tools/cli/backup/archiver.h"
 #include "tools/cli/progress.h"
 
@@ -135,20 +134,19 @@ class BackupRun {
 
   // The former archive goes on until this backup is complete, so a failure leaves no gap.
   Status take() {
-    if (Status discarded = folder_.discard_unfinished(); !discarded.ok()) return discarded;
+    Result<Backup> begun = folder_.begin();
+    if (!begun.ok()) return begun.status();
     if (current_) {
       if (Status tended = tend({}, 0, 0); !tended.ok() || !is_backup_wanted()) return tended;
     }
     Result<FrozenShards> frozen = freeze();
     if (!frozen.ok()) return frozen.status();
-    Backup backup;
-    backup.number = folder_.next_number();
-    backup.id = SeededRandom(system_seed()).next() | 1;
+    Backup& backup = *begun;
     backup.time_ms = frozen->time_ms;
     backup.shards = frozen->shards;
     std::unique_ptr<Archiver> next;
     if (options_.archives) {
-      backup.format = kPatchingBackupFormat;
+      backup.format = std::max(backup.format, kPatchingBackupFormat);
       Result<BlockWriter> changes = BlockWriter::create(folder_.changes_file(backup));
       if (!changes.ok()) return changes.status();
       next =
@@ -165,7 +163,7 @@ class BackupRun {
       return tended.ok() && next ? next->tend() : tended;
     });
     if (!taken.ok()) {
-      (void)folder_.discard_unfinished();  // otherwise the next attempt does it
+      (void)folder_.discard(backup);  // otherwise a later attempt does it
       return taken;
     }
     if (current_) {

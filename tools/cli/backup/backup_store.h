@@ -43,11 +43,18 @@ class BackupStore {
   virtual std::string path_of(std::string_view name) const = 0;
   /// Creates the folder, and keeps other writers out while this lives. kUnavailable: it has a writer.
   virtual Status lock() = 0;
+  /// Whether a writer that stalls can lose the lock, and go on for a moment beside the next writer.
+  virtual bool has_expiring_lock() const = 0;
   /// The names of all small files, and perhaps of others.
   virtual Result<std::vector<std::string>> list() = 0;
+  /// The names of all files, small or large, that begin with `prefix`.
+  virtual Result<std::vector<std::string>> list_all(const std::string& prefix) = 0;
 
   /// Writes a small file durably. After a crash it has the old content or the new one.
   virtual Status replace(const std::string& name, std::string_view bytes) = 0;
+  /// As replace(), of a file that must not exist yet. It fails if another writer has the lock by now, or
+  /// has added the file. After an error the file may exist all the same.
+  virtual Status add(const std::string& name, std::string_view bytes) = 0;
   /// kNotFound: the small file is missing.
   virtual Result<std::string> read(const std::string& name) = 0;
   /// Begins a large file, which must not exist.

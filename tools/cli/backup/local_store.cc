@@ -79,13 +79,18 @@ class LocalStore final : public BackupStore {
     return errno == EWOULDBLOCK ? has_another_writer() : file_error("lock", path);
   }
 
-  Result<std::vector<std::string>> list() override {
+  bool has_expiring_lock() const override { return false; }
+
+  Result<std::vector<std::string>> list() override { return list_all({}); }
+
+  Result<std::vector<std::string>> list_all(const std::string& prefix) override {
     std::vector<std::string> names;
     std::error_code error;
     for (std::filesystem::directory_iterator at(path_, error), end; !error && at != end;
          at.increment(error))
       names.push_back(at->path().filename());
     if (error) return Status::io_error("cannot read " + path_ + ": " + error.message());
+    std::erase_if(names, [&](const std::string& name) { return !name.starts_with(prefix); });
     return names;
   }
 
@@ -98,6 +103,11 @@ class LocalStore final : public BackupStore {
     if (::rename(temporary.c_str(), path_of(name).c_str()) != 0)
       return file_error("rename", temporary);
     return sync_folder(path_);
+  }
+
+  // The lock keeps all other writers out.
+  Status add(const std::string& name, std::string_view bytes) override {
+    return replace(name, bytes);
   }
 
   Result<std::string> read(const std::string& name) override {

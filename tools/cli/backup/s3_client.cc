@@ -3,8 +3,11 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <openssl/evp.h>
 
 #include <algorithm>
+#include <array>
+#include <boost/algorithm/string/trim.hpp>
 #include <boost/property_tree/xml_parser.hpp>
 #include <chrono>
 #include <cstdlib>
@@ -12,6 +15,7 @@
 #include <thread>
 
 #include "server/services/access/user.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 
@@ -21,12 +25,16 @@ struct S3Client::Request {
   std::string query = {};  // sorted and escaped, because libcurl before 8.3 signs it as it is
   std::string_view body = {};
   std::optional<Range> range = {};
+  std::string condition = {};  // a header line, such as "If-None-Match: *"; empty: none
+  bool may_repeat = true;
 };
 
 struct S3Client::Response {
   long status = 0;  // of HTTP; 0: `error` says why there is none
   std::string body = {};
   std::string error = {};
+  std::string etag = {};
+  std::string bucket_region = {};  // empty: the service has named none
 };
 
 namespace {
@@ -70,23 +78,67 @@ size_t take_response_bytes(char* bytes, size_t size, size_t count, void* respons
   return size * count;
 }
 
-// Headers end with an empty line. An interim response, such as 100 Continue, has headers of its own.
-size_t note_header_line(char* bytes, size_t size, size_t count, void* has_all_headers) {
-  const std::string_view line(bytes, size * count);
-  bool& has_all = *static_cast<bool*>(has_all_headers);
-  if (line.starts_with("HTTP/")) has_all = false;
-  if (line == "\r\n" || line == "\n") has_all = true;
-  return line.size();
+size_t take_header_line(char* bytes, size_t size, size_t count, void* lines) {
+  static_cast<std::vector<std::string>*>(lines)->emplace_back(bytes, size * count);
+  return size * count;
 }
 
-// What a service says about a failure, as one line of plain text.
-std::string service_error(long status, const std::string& body) {
-  const XmlTree tree = parse_xml(body);
-  std::string text = fmt::format("HTTP {} {}: {}", status, tree.get("Error.Code", ""),
-                                 tree.get("Error.Message", "no reason given").substr(0, 300));
+// Empty: the line is another header.
+std::string header_value(std::string_view line, std::string_view name) {
+  const size_t colon = line.find(':');
+  if (colon == line.npos || !equals_ignoring_case(line.substr(0, colon), name)) return {};
+  return boost::algorithm::trim_copy(std::string(line.substr(colon + 1)));
+}
+
+// A bucket with Object Lock takes no object without a checksum. All services know this one. Empty: this
+// machine's OpenSSL refuses MD5.
+std::string md5_base64(std::string_view bytes) {
+  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
+  unsigned int size = 0;
+  if (EVP_Digest(bytes.data(), bytes.size(), digest.data(), &size, EVP_md5(), nullptr) != 1)
+    return {};
+  std::array<unsigned char, size_t{2} * EVP_MAX_MD_SIZE> text{};
+  const int length = EVP_EncodeBlock(text.data(), digest.data(), static_cast<int>(size));
+  return {text.begin(), text.begin() + length};
+}
+
+// What a service says about a failure.
+struct ServiceError {
+  ServiceError(long http_status, const std::string& body) : status(http_status) {
+    const XmlTree tree = parse_xml(body);
+    code = tree.get("Error.Code", "");
+    message = tree.get("Error.Message", "no reason given").substr(0, 300);
+  }
+
+  bool is_not_implemented() const { return status == 501 || code == "NotImplemented"; }
+  // Whether the same request may succeed later.
+  bool may_pass() const {
+    constexpr std::string_view kPassingCodes[] = {
+        // It has collided with another request.
+        "OperationAborted", "ConditionalRequestConflict",
+        // It was delayed or damaged on its way.
+        "RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch",
+        // The service, or the one that keeps its keys, is busy; or the bucket is new.
+        "SlowDown", "ThrottlingException", "KMS.ThrottlingException", "TemporaryRedirect"};
+    return status == 0 || status == 408 || status == 429 ||
+           (status >= 500 && !is_not_implemented()) || std::ranges::count(kPassingCodes, code) != 0;
+  }
+
+  long status;  // of HTTP; 0: there was no response
+  std::string code;
+  std::string message;
+};
+
+std::string printable_line(std::string text) {
   std::ranges::replace_if(
       text, [](char c) { return c < ' ' || c > '~'; }, '?');
   return text;
+}
+
+// Empty: the service has sent no ETag, so it has no such condition.
+std::string condition_for(const std::optional<S3Client::Content>& seen) {
+  if (!seen) return "If-None-Match: *";
+  return seen->etag.empty() ? "" : "If-Match: " + seen->etag;
 }
 
 }  // namespace
@@ -100,6 +152,10 @@ Result<S3Options> S3Options::from_environment(std::string bucket, std::string en
   for (const char* const name : {"AWS_DEFAULT_REGION", "AWS_REGION"}) {
     if (std::string region = environment_text(name); !region.empty()) options.region = region;
   }
+  if (options.endpoint.empty() && options.region.find_first_not_of(
+                                      "abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
+    return Status::invalid_argument("AWS_REGION must be a region such as eu-west-1, not '" +
+                                    printable_line(options.region) + "'");
   options.access_key_id = environment_text("AWS_ACCESS_KEY_ID");
   options.secret_access_key = environment_text("AWS_SECRET_ACCESS_KEY");
   options.session_token = environment_text("AWS_SESSION_TOKEN");
@@ -107,6 +163,16 @@ Result<S3Options> S3Options::from_environment(std::string bucket, std::string en
   if (options.access_key_id.empty() || options.secret_access_key.empty())
     return Status::invalid_argument("for s3://, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
   return options;
+}
+
+std::string S3Options::bucket_url() const {
+  if (!endpoint.empty()) return endpoint + "/" + bucket;
+  const std::string host =
+      fmt::format("s3.{}.amazonaws.com{}", region, region.starts_with("cn-") ? ".cn" : "");
+  // Amazon's certificate covers one more label before that host, and a label has no '_'.
+  const bool is_one_label = bucket.find_first_of("._") == bucket.npos;
+  return is_one_label ? fmt::format("https://{}.{}", bucket, host)
+                      : fmt::format("https://{}/{}", host, bucket);
 }
 
 void S3Client::HandleCloser::operator()(void* handle) const { curl_easy_cleanup(handle); }
@@ -121,19 +187,20 @@ S3Client::Response S3Client::send(const Request& request) {
   CURL* const curl = handle_.get();
   if (curl == nullptr) return {.error = "libcurl can't be started"};
   curl_easy_reset(curl);
-  std::string url = options_.endpoint.empty() ? fmt::format("https://{}.s3.{}.amazonaws.com",
-                                                            options_.bucket, options_.region)
-                                              : options_.endpoint + "/" + options_.bucket;
-  url += "/" + url_escaped(request.key, "/") + (request.query.empty() ? "" : "?" + request.query);
+  const std::string url = options_.bucket_url() + "/" + url_escaped(request.key, "/") +
+                          (request.query.empty() ? "" : "?" + request.query);
   std::vector<std::string> lines = {"x-amz-content-sha256: " + sha256_hex(request.body)};
   if (!options_.session_token.empty())
     lines.push_back("x-amz-security-token: " + options_.session_token);
+  if (!request.condition.empty()) lines.push_back(request.condition);
   if (request.range) {
     lines.push_back(fmt::format("Range: bytes={}-{}", request.range->offset,
                                 request.range->offset + request.range->count - 1));
   }
   if (std::string_view(request.method) == "PUT") {
     lines.emplace_back("Content-Type: application/octet-stream");
+    if (const std::string md5 = md5_base64(request.body); !md5.empty())
+      lines.push_back("Content-MD5: " + md5);
     curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE,
                      static_cast<curl_off_t>(request.body.size()));
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, request.body.empty() ? "" : request.body.data());
@@ -154,41 +221,59 @@ S3Client::Response S3Client::send(const Request& request) {
   curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, 20L);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_response_bytes);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, &response.body);
-  bool has_all_headers = false;
-  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, note_header_line);
-  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &has_all_headers);
+  std::vector<std::string> header_lines;
+  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, take_header_line);
+  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &header_lines);
   const CURLcode code = curl_easy_perform(curl);
   curl_slist_free_all(headers);
   if (code != CURLE_OK) return {.error = curl_easy_strerror(code)};
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &response.status);
+  // Headers end with an empty line. An interim response, such as 100 Continue, has headers of its own.
+  bool has_all_headers = false;
+  for (const std::string& line : header_lines) {
+    if (line.starts_with("HTTP/")) has_all_headers = false;
+    if (line == "\r\n" || line == "\n") has_all_headers = true;
+    if (std::string etag = header_value(line, "etag"); !etag.empty()) response.etag = etag;
+    if (std::string region = header_value(line, "x-amz-bucket-region"); !region.empty())
+      response.bucket_region = region;
+  }
   // libcurl 7.88 takes such a response for a whole one without a body.
   if (!has_all_headers || response.status / 100 == 1)
     return {.error = "the connection broke within the headers of the response"};
   return response;
 }
 
-Result<std::string> S3Client::perform(const Request& request) {
+// kNotFound: the object is missing. kUnavailable: the request's condition does not hold.
+Result<S3Client::Content> S3Client::perform(Request request) {
   using std::chrono::milliseconds, std::chrono::steady_clock;
-  // An endpoint that has never answered is more likely wrong than down.
   const auto begun = steady_clock::now();
   for (milliseconds pause(50);; pause = std::min(2 * pause, milliseconds(5000))) {
     Response response = send(request);
     was_reached_ |= response.status != 0;
-    if (response.status / 100 == 2) return std::move(response.body);
-    if (response.status == 416) return std::string();  // the range begins behind the end
-    const std::string why =
-        response.status == 0 ? response.error : service_error(response.status, response.body);
-    if (response.status == 404 && why.find("NoSuchBucket") == why.npos && !request.key.empty())
+    if (response.status / 100 == 2)
+      return Content{std::move(response.body), std::move(response.etag)};
+    if (response.status == 416) return Content();  // the range begins behind the end
+    if (response.status == 412) return Status::unavailable(url_of(request.key) + " has changed");
+    const ServiceError error(response.status, response.body);
+    if (error.status == 404 && error.code != "NoSuchBucket" && !request.key.empty())
       return Status::not_found(url_of(request.key) + " is missing");
-    const bool may_pass = response.status == 0 || response.status >= 500 ||
-                          response.status == 429 || response.status == 408 ||
-                          why.find("RequestTimeout") != why.npos;
-    if (!may_pass || steady_clock::now() - begun > std::chrono::seconds(was_reached_ ? 60 : 3)) {
-      return Status::io_error(
-          fmt::format("{} of {}{} failed: {}", request.method, url_of(request.key),
-                      options_.endpoint.empty() ? "" : " at " + options_.endpoint, why));
+    if (error.is_not_implemented() && !std::exchange(request.condition, {}).empty()) continue;
+    // An endpoint that has never answered is more likely wrong than down.
+    const bool has_time =
+        steady_clock::now() - begun <= std::chrono::seconds(was_reached_ ? 60 : 3);
+    if (request.may_repeat && error.may_pass() && has_time) {
+      std::this_thread::sleep_for(pause);
+      continue;
     }
-    std::this_thread::sleep_for(pause);
+    std::string why = error.status == 0
+                          ? response.error
+                          : fmt::format("HTTP {} {}: {}", error.status, error.code, error.message);
+    if (!response.bucket_region.empty() && response.bucket_region != options_.region)
+      why += fmt::format(" (the bucket is in another region: set AWS_REGION={})",
+                         response.bucket_region);
+    return Status::io_error(fmt::format(
+        "{} of {}{} failed: {}", request.method, url_of(request.key),
+        options_.endpoint.empty() ? "" : " at " + options_.endpoint, printable_line(why)));
   }
 }
 
@@ -197,8 +282,40 @@ Status S3Client::put(const std::string& key, std::string_view bytes) {
   return done.is(StatusCode::kNotFound) ? Status::io_error(url_of({}) + " does not exist") : done;
 }
 
+Status S3Client::put_if(const std::string& key, std::string_view bytes,
+                        const std::optional<Content>& seen) {
+  const Status sent =
+      perform({.method = "PUT", .key = key, .body = bytes, .condition = condition_for(seen)})
+          .status();
+  if (sent.is(StatusCode::kIoError)) return sent;
+  if (sent.is(StatusCode::kNotFound) && !seen)
+    return Status::io_error(url_of({}) + " does not exist");
+  // A refusal doesn't decide: if the first response was lost, the repeated request meets its own write.
+  const Result<std::optional<Content>> stored = find(key);
+  if (!stored.ok()) return stored.status();
+  if (stored->has_value() && (*stored)->bytes == bytes) return {};
+  return Status::unavailable("another writer has written " + url_of(key));
+}
+
 Result<std::string> S3Client::get(const std::string& key, std::optional<Range> range) {
-  return perform({.method = "GET", .key = key, .range = range});
+  Result<Content> content = perform({.method = "GET", .key = key, .range = range});
+  if (!content.ok()) return content.status();
+  return std::move(content->bytes);
+}
+
+Result<std::optional<S3Client::Content>> S3Client::find(const std::string& key) {
+  Result<Content> content = perform({.method = "GET", .key = key});
+  if (content.status().is(StatusCode::kNotFound)) return std::optional<Content>();
+  if (!content.ok()) return content.status();
+  return std::optional(*std::move(content));
+}
+
+Status S3Client::remove_if(const std::string& key, const Content& seen) {
+  return perform({.method = "DELETE",
+                  .key = key,
+                  .condition = condition_for(seen),
+                  .may_repeat = false})
+      .status();
 }
 
 Status S3Client::remove(const std::string& key) {
@@ -213,9 +330,9 @@ Result<std::vector<S3Client::Object>> S3Client::list(const std::string& prefix, 
         fmt::format("{}{}list-type=2&prefix={}",
                     token.empty() ? "" : "continuation-token=" + url_escaped(token) + "&",
                     is_deep ? "" : "delimiter=%2F&", url_escaped(prefix));
-    const Result<std::string> body = perform({.method = "GET", .key = {}, .query = query});
+    const Result<Content> body = perform({.method = "GET", .key = {}, .query = query});
     if (!body.ok()) return body.status();
-    const XmlTree tree = parse_xml(*body);
+    const XmlTree tree = parse_xml(body->bytes);
     const auto page = tree.get_child_optional("ListBucketResult");
     const std::string next = page ? page->get("NextContinuationToken", "") : "";
     const bool has_more = page && page->get("IsTruncated", "") == "true";

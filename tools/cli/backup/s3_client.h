@@ -1,7 +1,7 @@
 // S3Client: the four requests that backups need of an S3-compatible service. libcurl signs them.
 //
-// A request is sent again if its connection breaks or the service is busy, for up to a minute. Each
-// request is safe to repeat. Errors name the object and are kIoError, unless a function says otherwise.
+// A request is sent again if its connection breaks, the service is busy, or it has collided with another
+// request, for up to a minute. Errors name the object and are kIoError, unless a function says otherwise.
 //
 // Thread safety: one thread.
 // Source: Amazon's "S3 API Reference": PutObject, GetObject, DeleteObject, ListObjectsV2.
@@ -29,6 +29,9 @@ struct S3Options {
 
   /// Takes the region and the credentials from the variables AWS_*. kInvalidArgument: it has no keys.
   static Result<S3Options> from_environment(std::string bucket, std::string endpoint);
+
+  /// The HTTP address of the bucket, without a slash at its end.
+  std::string bucket_url() const;
 };
 
 class S3Client {
@@ -41,14 +44,29 @@ class S3Client {
     uint64_t offset = 0;
     uint64_t count = 0;  // not 0
   };
+  /// What an object held when it was read.
+  struct Content {
+    std::string bytes;
+    std::string etag;  // empty: the service has sent none
+  };
 
   explicit S3Client(S3Options options);
 
   Status put(const std::string& key, std::string_view bytes);
+  /// Writes the object only if it still has the content `seen`; nullopt: only if it is still missing. No
+  /// other writer may write the same `bytes`. kUnavailable: another writer has come first.
+  ///
+  /// The object is read back. On a service without conditional writes, that notices most other writers.
+  Status put_if(const std::string& key, std::string_view bytes, const std::optional<Content>& seen);
   /// kNotFound: there is no such object. A range comes short if the object ends within it.
   Result<std::string> get(const std::string& key, std::optional<Range> range = {});
+  /// nullopt: there is no such object.
+  Result<std::optional<Content>> find(const std::string& key);
   /// A missing object is no error.
   Status remove(const std::string& key);
+  /// Removes the object if it still has the content `seen`. The request is not repeated, because a service
+  /// that ignores the condition would then remove another writer's object. After an error, read it again.
+  Status remove_if(const std::string& key, const Content& seen);
   /// The objects whose keys begin with `prefix`. `is_deep`: also those with a '/' behind that.
   Result<std::vector<Object>> list(const std::string& prefix, bool is_deep);
 
@@ -63,7 +81,7 @@ class S3Client {
   };
 
   Response send(const Request& request);
-  Result<std::string> perform(const Request& request);
+  Result<Content> perform(Request request);
 
   const S3Options options_;
   const std::unique_ptr<void, HandleCloser> handle_;

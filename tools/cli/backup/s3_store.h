@@ -1,11 +1,12 @@
 // The files of a backup in a bucket of an S3-compatible service (docs/backup-format.md).
 //
 // An object can't be appended to. So a large file is a sequence of *segments*, each an object whose name
-// ends with its offset. The last segment is written again, longer, while it is small. A file that another
-// tool has uploaded as one object is read as well.
+// ends with its offset. Each sync writes one. Small segments are joined once, so no byte is uploaded more
+// than twice. A file that another tool has uploaded as one object is read as well.
 //
-// The lock is a lease: an object that names its holder and the time. The holder renews it while it works,
-// and fails once it finds another name there.
+// The lock is a lease: an object that names its holder and the time. Each write of it is conditional, so
+// only one of several writers gets it. The holder renews it while it works, and fails once it finds another
+// name there.
 //
 // Thread safety: as a BackupStore.
 #pragma once
