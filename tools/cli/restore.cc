@@ -3,12 +3,14 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <functional>
 #include <memory>
 
 #include "server/protocol/resp/quoting.h"
 #include "tools/cli/backup.h"
 #include "tools/cli/backup/restore_state.h"
 #include "tools/cli/backup/restore_target.h"
+#include "tools/cli/backup/undo/event_undo.h"
 
 namespace syntropy {
 namespace {
@@ -23,7 +25,8 @@ struct RestoreRequest {
   std::optional<uint16_t> slot;
   std::optional<std::string> slot_list;
   bool replace = false;
-  bool missing = false;
+  bool missing = false;  // also set by --replay
+  bool replay = false;
   bool dry_run = false;
   bool users = false;
 
@@ -86,6 +89,8 @@ int report_restored(const RestoreRequest& request, const RestoreTarget::Counts& 
   fmt::print("keys restored: {}\n", with_separators(counts.written));
   print_restore_count("left as they are, because they exist (--replace overwrites them)",
                       counts.kept);
+  for (const std::string& key : counts.kept_keys) fmt::print("    {}\n", key);
+  if (counts.kept > counts.kept_keys.size()) std::puts("    ...");
   print_restore_count("failed", counts.failed);
   for (const std::string& failure : counts.failures) fmt::print("    {}\n", failure);
   const bool lacks_key = request.selection.key && counts.written + counts.kept == 0;
@@ -93,10 +98,62 @@ int report_restored(const RestoreRequest& request, const RestoreTarget::Counts& 
   return counts.failed != 0 || kept_unasked || lacks_key ? kExitUnhealthy : kExitOk;
 }
 
+int report_undone(const RestoreRequest& request, const EventUndo::Outcome& outcome,
+                  const std::string& ledger) {
+  print_restore_count("keys whose later writes were replayed on their restored values",
+                      outcome.replayed);
+  if (!outcome.skipped.empty()) {
+    fmt::print("keys that lack {}their restored values, because they were written since: {}\n",
+               request.replay ? "all or some of " : "", with_separators(outcome.skipped.size()));
+  }
+  for (const EventUndo::SkippedKey& skipped : outcome.skipped) {
+    fmt::print("    {} in database {}{}{}\n", quote_arg(skipped.key), skipped.db,
+               skipped.why.empty() ? "" : ": ", skipped.why);
+  }
+  if (!outcome.skipped.empty() && !request.replay)
+    std::puts(
+        "to replay the later writes on top of the restored values, run this again with --replay");
+  if (!outcome.skipped.empty())
+    std::puts("to look at a restored value, use --only-key KEY --as NAME");
+  for (const uint16_t db : outcome.ledgers) {
+    fmt::print(
+        "the key {} in database {} keeps --replay from adding a value twice; delete it when "
+        "you are done\n",
+        ledger, db);
+  }
+  return outcome.skipped.empty() ? kExitOk : kExitUnhealthy;
+}
+
 uint64_t vanished_keys(const RestoreState::Survey& survey, const RestoreTarget::Counts& counts) {
   uint64_t found = 0;
   for (const auto& [db, keys] : survey.keys) found += keys;
   return found - std::min(found, counts.written + counts.kept + counts.failed);
+}
+
+// Restores the keys. `undo` is null unless the restore keeps existing keys and goes back before an event.
+Result<int> write_and_report(const RestoreRequest& request, RestoreState& state,
+                             const RestoreState::Survey& survey, RestoreTarget& target,
+                             EventUndo* undo, const std::vector<std::string>& users,
+                             Progress& line) {
+  Status written;
+  if (undo != nullptr) {
+    std::vector<uint16_t> databases;
+    for (const auto& [db, keys] : survey.keys) databases.push_back(db);
+    target.set_observer(std::bind_front(&EventUndo::note, undo));
+    written = undo->begin(databases);
+  }
+  if (written.ok()) written = write_restored(request, state, target);
+  Result<EventUndo::Outcome> undone = EventUndo::Outcome();
+  if (written.ok() && undo != nullptr) undone = undo->finish();
+  if (written.ok()) written = undone.status();
+  if (written.ok() && request.users) written = target.set_users(users);
+  line.clear();
+  const int exit_code = report_restored(request, target.counts());
+  if (!written.ok()) return written;
+  print_restore_count("had no elements, or expired during the restore",
+                      vanished_keys(survey, target.counts()));
+  if (undo == nullptr) return exit_code;
+  return std::max(exit_code, report_undone(request, *undone, undo->ledger()));
 }
 
 // The exit code.
@@ -107,6 +164,12 @@ Result<int> restore_backup(const RestoreRequest& request) {
   if (!point.ok()) return point.status();
   const Result<std::vector<std::string>> users = folder->read_users(*point->backup);
   if (request.users && !users.ok()) return users.status();
+  const bool undoes_event = request.missing && !request.new_name &&
+                            !events_after(folder->catalog(), point->time_ms()).empty();
+  if (request.replay && !undoes_event) {
+    return Status::invalid_argument(
+        "--replay needs a moment before a flush or mass deletion: add --before last");
+  }
   // A wrong address shows before the long reading. This connection would be idle during it.
   if (Status reached = RestoreTarget(request.address, request.existing()).key_count(0).status();
       !reached.ok())
@@ -136,18 +199,22 @@ Result<int> restore_backup(const RestoreRequest& request) {
   RestoreTarget target(request.address, request.existing());
   if (Status fits = check_restore_target(request, *survey, target); !fits.ok()) return fits;
   if (request.dry_run) return kExitOk;
-  Status written = write_restored(request, state, target);
-  if (written.ok() && request.users) written = target.set_users(*users);
-  line.clear();
-  const int exit_code = report_restored(request, target.counts());
-  if (written.ok()) {
-    print_restore_count("had no elements, or expired during the restore",
-                        vanished_keys(*survey, target.counts()));
-    return exit_code;
+  std::optional<EventUndo> undo;
+  if (undoes_event) {
+    undo.emplace(
+        EventUndo::Options{request.location, request.selection, request.temp_dir, request.replay},
+        *folder, *point, target, pulse_until_signal(line));
   }
-  return Status::unavailable(fmt::format(
-      "{}. The restore is incomplete: run it again with --at '{}' {}", written.message(),
-      moment_text(point->time_ms()), request.replace ? "--replace" : "--missing"));
+  const Result<int> done =
+      write_and_report(request, state, *survey, target, undo ? &*undo : nullptr,
+                       users.ok() ? *users : std::vector<std::string>(), line);
+  if (done.ok()) return done;
+  const char* const again = request.replace  ? "--replace"
+                            : request.replay ? "--replay"
+                                             : "--missing";
+  return Status::unavailable(
+      fmt::format("{}. The restore is incomplete: run it again with --at '{}' {}",
+                  done.status().message(), moment_text(point->time_ms()), again));
 }
 
 Status select_slots(RestoreRequest* request) {
@@ -216,6 +283,11 @@ void add_restore_command(CLI::App& app, int* exit_code) {
       ->add_flag("--missing", request->missing,
                  "Restore only keys and functions that don't exist, and keep the others")
       ->excludes("--replace");
+  command
+      ->add_flag("--replay", request->replay,
+                 "As --missing. If clients have written a key anew since a flush or mass deletion, "
+                 "replay their writes on top of its restored value")
+      ->excludes("--replace", "--as");
   command->add_flag("--users", request->users,
                     "Also restore the users, with their passwords and rights");
   command->add_flag("--dry-run", request->dry_run,
@@ -234,10 +306,11 @@ void add_restore_command(CLI::App& app, int* exit_code) {
       "Examples:\n"
       "  syntropy restore backups -h new1\n"
       "  syntropy restore backups -h new1 --at '2026-01-31 23:59:59 UTC'\n"
-      "  syntropy restore backups -h db1 --before last --missing\n"
+      "  syntropy restore backups -h db1 --before last --replay\n"
       "  syntropy restore backups -h db1 --slots 5461-10921 --missing\n"
       "  syntropy restore backups --backup 1 --only-key cart:7 --as cart:7:old");
   command->callback([request, exit_code] {
+    request->missing = request->missing || request->replay;
     const Status selected = select_slots(request.get());
     const Result<int> done = selected.ok() ? restore_backup(*request) : selected;
     std::fflush(stdout);

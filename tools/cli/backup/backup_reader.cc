@@ -119,11 +119,8 @@ Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uin
     Status done = pulse("reading changes", file->offset(), backup.changes_bytes);
     for (auto item = items->begin() + 1; item != items->end() && done.ok() && !is_past[shard];
          ++item) {
-      if (item->kind == BackupItem::Kind::kTime) {
-        is_past[shard] = item->number > until_ms;
-      } else {
-        done = visit(shard, *item);
-      }
+      if (item->kind == BackupItem::Kind::kTime) is_past[shard] = item->number > until_ms;
+      if (!is_past[shard]) done = visit(shard, *item);
     }
     if (!done.ok()) return done;
   }

@@ -57,7 +57,7 @@ class BackupRows {
   Status status_;
 };
 
-/// Visits the archived items up to `until_ms`, those of each shard in order. It leaves out times and shards.
+/// Visits the archived items up to `until_ms`, those of each shard in order. It leaves out the shard items.
 Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uint64_t until_ms,
                            const BackupPulse& pulse,
                            const std::function<Status(size_t shard, const BackupItem&)>& visit);

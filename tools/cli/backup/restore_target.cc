@@ -178,6 +178,10 @@ Status RestoreTarget::set_users(const std::vector<std::string>& lines) {
   return {};
 }
 
+void RestoreTarget::note_kept(const std::string& key) {
+  if (++counts_.kept <= kMostToldFailures) counts_.kept_keys.push_back(quote_arg(key));
+}
+
 void RestoreTarget::note_failure(const std::string& name, std::string_view why) {
   if (++counts_.failed <= kMostToldFailures)
     counts_.failures.push_back(fmt::format("{}: {}", quote_arg(name), why));
@@ -185,14 +189,13 @@ void RestoreTarget::note_failure(const std::string& name, std::string_view why) 
 
 bool RestoreTarget::was_taken(const std::string& key, const RespReply& reply) {
   if (reply.is_error("BUSYKEY")) {
-    ++counts_.kept;
+    note_kept(key);
   } else if (reply.is_error()) {
     note_failure(key, reply.text);
   }
   return !reply.is_error();
 }
 
-// Of the commands of one key, all but the first must do no harm if they run twice.
 Result<std::vector<RespReply>> RestoreTarget::ask_all(uint16_t db,
                                                       const std::vector<RespCommand>& commands) {
   const Result<RespRouter*> nodes = router(db);
@@ -228,7 +231,7 @@ Result<bool> RestoreTarget::begin_steps(uint16_t db, const std::string& key,
   const bool replaces = existing_ == Existing::kReplace || unfinished->integer != 0;
   // A marker beside a key that is kept would let a later restore replace that key.
   if (exists->integer != 0 && !replaces) {
-    ++counts_.kept;
+    note_kept(key);
     return false;
   }
   if (Status marked = ask(db, {"SET", marker_of(key), "1"}).status(); !marked.ok()) return marked;
@@ -248,6 +251,7 @@ Result<bool> RestoreTarget::send_step(uint16_t db, const std::vector<RespCommand
 
 Status RestoreTarget::write(uint16_t db, const std::string& key, const RestoredValue& value) {
   const uint64_t expires_at_ms = value.expires_at_ms;
+  const uint64_t kept_before = counts_.kept;
   size_t steps = 0;
   Result<bool> taken = true;
   const Result<ValueContent> rest =
@@ -256,6 +260,7 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, const RestoredV
         taken =
             steps++ == 0 ? begin_steps(db, key, step) : send_step(db, commands_to_add(key, step));
       });
+  if (taken.ok() && counts_.kept != kept_before) return observer_(db, {{}, {key}});
   if (!taken.ok() || !*taken) return taken.status();
   if (!rest.ok()) {
     note_failure(key, rest.status().message());
@@ -265,6 +270,7 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, const RestoredV
     if (expires_at_ms != 0) last.push_back({"PEXPIREAT", key, std::to_string(expires_at_ms)});
     taken = send_step(db, last);
     if (!taken.ok() || !*taken) return taken.status();
+    if (Status noted = observer_(db, {{key}, {}}); !noted.ok()) return noted;
     if (Status done = ask(db, {"DEL", marker_of(key)}).status(); !done.ok()) return done;
     ++counts_.written;
   } else if (!rest->is_empty()) {
@@ -280,8 +286,14 @@ Status RestoreTarget::flush() {
   for (const auto& [db, commands] : std::exchange(batches_, {})) {
     const Result<std::vector<RespReply>> replies = ask_all(db, commands);
     if (!replies.ok()) return replies.status();
-    for (size_t i = 0; i < commands.size(); ++i)
-      counts_.written += was_taken(commands[i][1], (*replies)[i]);
+    Batch batch;
+    for (size_t i = 0; i < commands.size(); ++i) {
+      const std::string& key = commands[i][1];
+      if (was_taken(key, (*replies)[i])) batch.written.emplace_back(key);
+      if ((*replies)[i].is_error("BUSYKEY")) batch.kept.emplace_back(key);
+    }
+    counts_.written += batch.written.size();
+    if (Status noted = observer_(db, batch); !noted.ok()) return noted;
   }
   return {};
 }

@@ -11,8 +11,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/protocol/rdb/rdb_value.h"
@@ -25,10 +27,19 @@ class RestoreTarget {
  public:
   struct Counts {
     uint64_t written = 0;
-    uint64_t kept = 0;                  // existed, and were not replaced
-    uint64_t failed = 0;                // keys, libraries and users
-    std::vector<std::string> failures;  // the first ten, with their reasons
+    uint64_t kept = 0;                   // existed, and were not replaced
+    std::vector<std::string> kept_keys;  // the first ten, quoted
+    uint64_t failed = 0;                 // keys, libraries and users
+    std::vector<std::string> failures;   // the first ten, with their reasons
   };
+
+  /// Keys of one database that have their turn behind them.
+  struct Batch {
+    std::vector<std::string_view> written;
+    std::vector<std::string_view> kept;
+  };
+  /// The keys are valid during the call. An error ends the restore.
+  using Observer = std::function<Status(uint16_t db, const Batch& batch)>;
 
   /// What becomes of keys and libraries that exist.
   enum class Existing : uint8_t {
@@ -51,14 +62,20 @@ class RestoreTarget {
   Status write(uint16_t db, const std::string& key, const RestoredValue& value);
   Status flush();
   const Counts& counts() const { return counts_; }
+  void set_observer(Observer observer) { observer_ = std::move(observer); }
+
+  /// The connections to the database. They live as long as this.
+  Result<RespRouter*> router(uint16_t db);
+  /// Sends commands whose second word is their key, and repeats those that are refused for a passing reason.
+  /// Of the commands of one key, all but the first must do no harm if they run twice.
+  Result<std::vector<RespReply>> ask_all(uint16_t db, const std::vector<RespCommand>& commands);
 
  private:
-  Result<RespRouter*> router(uint16_t db);
-  Result<std::vector<RespReply>> ask_all(uint16_t db, const std::vector<RespCommand>& commands);
   Result<RespReply> ask(uint16_t db, const RespCommand& command);
   Result<bool> begin_steps(uint16_t db, const std::string& key, const ValueContent& first);
   Result<bool> send_step(uint16_t db, const std::vector<RespCommand>& commands);
   bool was_taken(const std::string& key, const RespReply& reply);
+  void note_kept(const std::string& key);
   void note_failure(const std::string& name, std::string_view why);
 
   const NodeAddress address_;
@@ -67,6 +84,7 @@ class RestoreTarget {
   std::map<uint16_t, std::vector<RespCommand>> batches_;  // the same
   size_t batched_bytes_ = 0;
   Counts counts_;
+  Observer observer_ = [](uint16_t, const Batch&) { return Status(); };
 };
 
 }  // namespace syntropy

@@ -1,0 +1,245 @@
+#include "tools/cli/backup/undo/later_writes.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+
+#include "storage/base/slot.h"
+#include "storage/engine/logged/value_patch.h"
+#include "storage/row/counter.h"
+#include "storage/row/life.h"
+#include "storage/row/part.h"
+
+namespace syntropy {
+namespace {
+
+uint64_t hash_of_lost_key(uint16_t db, std::string_view key) {
+  return XXH3_64bits_withSeed(key.data(), key.size(), db);
+}
+
+bool removes_row(const BackupItem& item) {
+  if (item.kind != BackupItem::Kind::kRow) return false;
+  const Result<RowView> row = decode_row(item.value);
+  return !row.ok() || !is_there(*row, 0);
+}
+
+void note_element(KeyHistory& history, RowKind collection, std::string_view name,
+                  const std::optional<RowView>& element) {
+  if (collection == RowKind::kList && element && !history.first_push && !name.empty())
+    history.first_push = static_cast<ListEnd>(name.front());
+  if (collection != RowKind::kHash) return;
+  if (element && element->kind != RowKind::kTombstone) {
+    history.fields[std::string(name)].note_write(*element);
+  } else if (const auto field = history.fields.find(name); field != history.fields.end()) {
+    field->second.note_removal();
+  }
+}
+
+void note_first_row(KeyHistory& history, std::string_view encoded) {
+  const Result<RowView> row = decode_row(encoded);
+  if (!row.ok() || !check_layout(*row).ok()) {
+    history.doubt = KeyHistory::Doubt::kUnreadable;
+    return;
+  }
+  history.kind = row->kind;
+  history.counter.note_write(*row);
+  if (!is_collection(row->kind)) return;
+  ElementReader elements(encoded_elements(*row));
+  for (ElementView element; elements.next(&element);)
+    note_element(history, row->kind, element.name, element.row());
+}
+
+// Only a hash has elements whose later changes matter.
+void note_patch(KeyHistory& history, const BackupItem& item) {
+  std::string& row = history.hash_row;
+  if (history.kind != RowKind::kHash) return;
+  ByteReader patch(item.value);
+  std::vector<Splice> splices;
+  if (!read_patch(&patch, &splices) || item.number != backup_row_name(item.key, row, row.size()) ||
+      !fits_value(splices, row.size())) {
+    history.doubt = KeyHistory::Doubt::kUnreadable;
+    return;
+  }
+  splice_string(splices, &row);
+  note_first_row(history, row);
+}
+
+void note_change(KeyHistory& history, const RowKeyView& key, const BackupItem& item) {
+  const Result<RowView> row = decode_row(item.value);
+  // A commit lists its flush before all its rows, also before those that the flush has killed.
+  if (item.kind == BackupItem::Kind::kRow && row.ok() && row->version.stamp <= history.flushed)
+    return;
+  if (!key.subkey.empty()) {
+    if (item.kind != BackupItem::Kind::kRow) return;
+    note_element(history, owner_of(key).kind, name_of(key),
+                 row.ok() ? std::optional(*row) : std::nullopt);
+  } else if (item.kind == BackupItem::Kind::kPatch) {
+    note_patch(history, item);
+  } else if (removes_row(item)) {
+    history.counter.note_removal();
+    for (auto& [name, field] : history.fields) field.note_removal();
+  } else {
+    note_first_row(history, item.value);
+    history.hash_row = history.kind == RowKind::kHash ? item.value : std::string_view();
+  }
+}
+
+}  // namespace
+
+// An increment leaves a counter's version alone. Any other write gives the row a new one.
+void CounterHistory::note_write(const RowView& row) {
+  if (first) {
+    only_increments = only_increments && row.kind == RowKind::kCounter && row.version == *first;
+    return;
+  }
+  first = row.version;
+  const Result<Counter> counter = parse_counter(row);
+  only_increments = row.kind == RowKind::kCounter && counter.ok() && counter->base == 0;
+}
+
+Status LaterWrites::read(const BackupFolder& folder, uint64_t number, const BackupPulse& pulse) {
+  ledgers_.clear();
+  const BackupCatalog& catalog = folder.catalog();
+  for (auto at = catalog.find(number); at != catalog.end(); ++at) {
+    // An archive goes on until the next backup is complete. The next archive has that time too.
+    const auto next = std::next(at);
+    const bool goes_on = next != catalog.end() && next->second.damage.ok() &&
+                         next->second.archived_ms != 0 &&
+                         next->second.time_ms <= at->second.last_ms() + 1;
+    const Status done =
+        read_archive(folder, at->second, goes_on ? next->second.time_ms : UINT64_MAX, pulse);
+    // Damage behind the restored moment must not prevent the restore.
+    is_damaged_ = done.is(StatusCode::kCorruption);
+    if (!done.ok() || !goes_on) return is_damaged_ ? Status() : done;
+  }
+  return {};
+}
+
+Status LaterWrites::read_archive(const BackupFolder& folder, const Backup& backup,
+                                 uint64_t until_ms, const BackupPulse& pulse) {
+  std::vector<Shard> shards;
+  for (const BackupShard& saved : backup.shards) {
+    Shard& shard = shards.emplace_back(Shard{saved.slots});
+    const Result<std::vector<BackupItem>> items = parse_backup_items(saved.items);
+    if (!items.ok()) return items.status();
+    for (const BackupItem& item : *items) note(shard, item);
+  }
+  return read_backup_changes(folder, backup, until_ms, pulse,
+                             [&](size_t shard, const BackupItem& item) {
+                               note(shards[shard], item);
+                               return Status();
+                             });
+}
+
+void LaterWrites::note(Shard& shard, const BackupItem& item) {
+  const bool is_later = shard.time_ms > after_ms_;
+  const auto database_of = [&](uint16_t physical) -> std::optional<uint16_t> {
+    if (physical >= shard.databases.size() / sizeof(uint16_t)) return std::nullopt;
+    return load_le<uint16_t>(&shard.databases[physical * sizeof(uint16_t)]);
+  };
+  switch (item.kind) {
+    case BackupItem::Kind::kTime:
+      shard.time_ms = item.number;
+      break;
+    case BackupItem::Kind::kSlots: {
+      ByteReader slots(item.value);
+      shard.slots = *SlotRanges::decode(&slots);
+      break;
+    }
+    case BackupItem::Kind::kDatabases:
+      has_swap_ = has_swap_ || (is_later && shard.databases != item.value);
+      shard.databases = item.value;
+      break;
+    case BackupItem::Kind::kFlush:
+      if (const auto db = database_of(load_le<uint16_t>(item.key.data())); db && is_later)
+        note_flush(*db, shard.slots, item.number);
+      break;
+    case BackupItem::Kind::kRow:
+    case BackupItem::Kind::kPatch: {
+      if (!is_later) break;
+      const Result<RowKeyView> key = decode_row_key(item.key);
+      const std::optional<uint16_t> db = key.ok() ? database_of(key->db) : std::nullopt;
+      if (db) note_row(*db, shard.time_ms, *key, item);
+      break;
+    }
+    case BackupItem::Kind::kShard:
+    case BackupItem::Kind::kSpool:  // its rows follow
+      break;
+  }
+}
+
+void LaterWrites::note_flush(uint16_t db, const SlotRanges& slots, HlcStamp stamp) {
+  flushed_[db].add(slots);
+  if (slots.contains(slot_of(ledger_))) ledgers_.erase(db);
+  for (auto& [key, history] : histories_[db]) {
+    if (!slots.contains(slot_of(key))) continue;
+    history = {};
+    history.is_lost = true;
+    history.flushed = stamp;
+  }
+}
+
+void LaterWrites::note_row(uint16_t db, uint64_t time_ms, const RowKeyView& key,
+                           const BackupItem& item) {
+  if (key.key == ledger_) {
+    if (key.subkey.empty()) note_ledger(db, time_ms, item);
+    return;
+  }
+  const bool is_deletion = counts_deletions_ && key.subkey.empty() && removes_row(item);
+  if (is_deletion) deleted_.insert(hash_of_lost_key(db, key.key));
+  const auto followed = histories_[db].find(key.key);
+  if (followed == histories_[db].end()) return;
+  KeyHistory& history = followed->second;
+  if (history.is_lost) {
+    note_change(history, key, item);
+    if (was_restoring(db, time_ms)) history.doubt = KeyHistory::Doubt::kMayBeRestored;
+  } else if (is_deletion) {
+    history.is_lost = true;
+  } else if (key.subkey.empty() &&
+             (item.kind == BackupItem::Kind::kPatch || is_collection(peek_kind(item.value)))) {
+    // The last pop of a queue looks like a deletion. Only a collection can vanish in that way.
+    history.doubt = KeyHistory::Doubt::kChangedBeforeDeletion;
+  }
+}
+
+void LaterWrites::note_ledger(uint16_t db, uint64_t time_ms, const BackupItem& item) {
+  if (!removes_row(item)) {
+    Ledger& ledger = ledgers_.try_emplace(db, Ledger{time_ms}).first->second;
+    // Its first field only makes it exist.
+    const Result<RowView> row = decode_row(item.value);
+    ledger.names_keys = ledger.names_keys || item.kind == BackupItem::Kind::kPatch ||
+                        is_spread(*row) || living_count(*row) > 1;
+  } else if (auto ended = ledgers_.extract(db); ended && ended.mapped().names_keys) {
+    ended.mapped().ended_ms = time_ms;
+    ended_ledgers_[db].push_back(ended.mapped());
+  }
+}
+
+bool LaterWrites::was_restoring(uint16_t db, uint64_t time_ms) const {
+  const auto ended = ended_ledgers_.find(db);
+  return ended != ended_ledgers_.end() &&
+         std::ranges::any_of(ended->second, [&](const Ledger& ledger) {
+           return ledger.begun_ms <= time_ms && time_ms <= ledger.ended_ms;
+         });
+}
+
+bool LaterWrites::was_lost(uint16_t db, std::string_view key) const {
+  const auto flushed = flushed_.find(db);
+  return is_damaged_ || has_swap_ || deleted_.contains(hash_of_lost_key(db, key)) ||
+         (flushed != flushed_.end() && flushed->second.contains(slot_of(key)));
+}
+
+const KeyHistory* LaterWrites::history(uint16_t db, std::string_view key) const {
+  static const KeyHistory kUnreadable = [] {
+    KeyHistory history;
+    history.doubt = KeyHistory::Doubt::kUnreadable;
+    return history;
+  }();
+  const auto keys = histories_.find(db);
+  if (keys == histories_.end()) return nullptr;
+  const auto found = keys->second.find(key);
+  if (found == keys->second.end()) return nullptr;
+  return is_damaged_ || has_swap_ ? &kUnreadable : &found->second;
+}
+
+}  // namespace syntropy
