@@ -63,8 +63,10 @@ std::optional<uint64_t> unsigned_argument(Call& call, size_t index) {
   return number;
 }
 
-std::optional<SessionMode> session_mode(const Call& call) {
-  if (call.argc() == 2) return SessionMode::kRows;
+// `words`: how many arguments come before FORMAT.
+std::optional<SessionMode> session_mode(const Call& call, size_t words) {
+  if (words == 2) return SessionMode::kRows;
+  if (words != 3) return std::nullopt;
   if (equals_ignoring_case(call.args[2], "record")) return SessionMode::kRecord;
   if (equals_ignoring_case(call.args[2], "follow")) return SessionMode::kFollow;
   if (equals_ignoring_case(call.args[2], "standby")) return SessionMode::kStandby;
@@ -72,10 +74,11 @@ std::optional<SessionMode> session_mode(const Call& call) {
 }
 
 void backup_open_command(Call& call) {
-  const std::optional<SessionMode> mode = session_mode(call);
-  const bool has_format = call.argc() == 5 && equals_ignoring_case(call.args[3], "format");
-  if (!mode || (call.argc() > 3 && !has_format)) return reply_syntax_error(call);
-  const std::optional<uint64_t> format = has_format ? unsigned_argument(call, 4) : 1;
+  const size_t argc = call.argc();
+  const bool has_format = argc >= 4 && equals_ignoring_case(call.args[argc - 2], "format");
+  const std::optional<SessionMode> mode = session_mode(call, has_format ? argc - 2 : argc);
+  if (!mode) return reply_syntax_error(call);
+  const std::optional<uint64_t> format = has_format ? unsigned_argument(call, argc - 1) : 1;
   if (!format) return;
   const Result<BackupSession::Start> start =
       BackupSession::open(call.server, call.client.id, *mode, *format);

@@ -8,6 +8,7 @@
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
 #include "server/services/replica_feed.h"
+#include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/log/backup_item.h"
@@ -21,6 +22,22 @@ namespace {
 constexpr size_t kBackupPageBytes = size_t{1} << 20;
 constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what isn't sent
 constexpr uint64_t kMostClockStepBackMs = 1000;
+
+static_assert(
+    kNewestFormatLevel == FormatLevel::kPatches,
+    "A tool that names kPatchingBackupFormat reads rows up to this level. If the new level "
+    "adds rows, add a format of backups, and keep them from older tools");
+
+bool exceeds_first_format(std::string_view row_key, std::string_view row) {
+  return decode_row(row).ok() && format_level_of_row(row_key, row) > FormatLevel::kAllTypes;
+}
+
+bool exceeds_first_format(std::string_view items) {
+  const Result<std::vector<BackupItem>> parsed = parse_backup_items(items);
+  return parsed.ok() && std::ranges::any_of(*parsed, [](const BackupItem& item) {
+           return item.kind == BackupItem::Kind::kRow && exceeds_first_format(item.key, item.value);
+         });
+}
 
 // Of the node's shard.
 Result<SlotRanges> slots_at_rest(const Routing& routing) {
@@ -101,6 +118,7 @@ Status BackupSession::begin(Mode mode, uint64_t format, Start* start) {
   put_database_numbers(keyspace_.database_mapping(), &start->items);
   if (mode == Mode::kRows) {
     ended_ = Status::invalid_argument("send BACKUP OPEN RECORD first");
+    if (format < kPatchingBackupFormat) older_rows_.emplace();
   } else if (format < kPatchingBackupFormat) {
     needs_whole_commands_ = true;
     ++keyspace_.interest().in_whole_commands;
@@ -163,8 +181,22 @@ bool BackupSession::belongs_in_backup(const RowKeyView& key, const RowView& row,
          !coverage.was_drained(row, row_key);
 }
 
+void BackupSession::close_rows() {
+  rows_ = {};
+  older_rows_.reset();
+}
+
+// Empty: the row is left out.
+Result<std::string_view> BackupSession::row_for_client(std::string_view row_key,
+                                                       std::string_view row) {
+  if (older_rows_) return older_rows_->convert(row_key, row);
+  if (needs_whole_commands_ && exceeds_first_format(row_key, row))
+    return Status::invalid_argument(std::string(kUpgradeTheTool));
+  return row;
+}
+
 Result<BackupSession::Page> BackupSession::read_rows(std::string_view from, std::string_view to,
-                                                     std::string_view hashes) const {
+                                                     std::string_view hashes) {
   if (!rows_.snapshot)
     return Status::invalid_argument("the rows are closed: send BACKUP OPEN again");
   if (from >= to || to > kRowKeysEnd) return Status::invalid_argument("invalid range of row keys");
@@ -175,26 +207,40 @@ Result<BackupSession::Page> BackupSession::read_rows(std::string_view from, std:
   for (size_t i = 0; i < page.found.size(); ++i)
     known[load_le<uint64_t>(&hashes[i * sizeof(uint64_t)])] = i;
   const auto at = server_.engine.iterate(std::string(from), std::string(to), rows_.snapshot.get());
-  size_t read_bytes = 0;
-  for (at->seek(from); at->valid(); at->next()) {
-    if (page.items.size() >= kBackupPageBytes || read_bytes >= kBackupReadBytes) {
-      page.next = at->key();
-      break;
-    }
-    read_bytes += at->key().size() + at->value().size();
-    const Result<RowKeyView> key = decode_row_key(at->key());
-    const Result<RowView> row = decode_row(at->value());
+  const auto add_row = [&](std::string_view row_key, std::string_view value, bool is_stored) {
+    const Result<RowKeyView> key = decode_row_key(row_key);
+    const Result<RowView> row = decode_row(value);
     if (!key.ok() || !row.ok() || !check_row(*key, *row).ok())
       return Status::corruption("a row is damaged: run 'syntropy verify' on this node");
-    if (!belongs_in_backup(*key, *row, at->key())) continue;
-    const uint64_t hash = backup_row_hash(at->key(), at->value());
+    if (!belongs_in_backup(*key, *row, row_key)) return Status();
+    const Result<std::string_view> sent = is_stored ? row_for_client(row_key, value) : value;
+    if (!sent.ok() || sent->empty()) return sent.status();
+    const uint64_t hash = backup_row_hash(row_key, *sent);
     page.digest += hash;
-    page.keys += rows_.coverage.is_live(*key, *row, at->key(), started_ms_);
+    page.keys += rows_.coverage.is_live(*key, *row, row_key, started_ms_);
     if (const auto found = known.find(hash); found != known.end()) {
       page.found[found->second] = '1';
     } else {
-      put_backup_row(&page.items, at->key(), at->value());
+      put_backup_row(&page.items, row_key, *sent);
     }
+    return Status();
+  };
+  while (older_rows_ && older_rows_->part_before(from) != nullptr) older_rows_->pop_part();
+  size_t read_bytes = 0;
+  for (at->seek(from);;) {
+    const OlderRows::Part* const part =
+        older_rows_ ? older_rows_->part_before(at->valid() ? at->key() : to) : nullptr;
+    const bool is_stored = part == nullptr;
+    if (is_stored && !at->valid()) break;
+    const std::string_view row_key = is_stored ? at->key() : std::string_view(part->first);
+    const std::string_view value = is_stored ? at->value() : std::string_view(part->second);
+    if (page.items.size() >= kBackupPageBytes || read_bytes >= kBackupReadBytes) {
+      page.next = row_key;
+      break;
+    }
+    read_bytes += row_key.size() + value.size();
+    if (Status added = add_row(row_key, value, is_stored); !added.ok()) return added;
+    is_stored ? at->next() : older_rows_->pop_part();
   }
   if (!at->status().ok()) return at->status();
   return page;
@@ -338,6 +384,10 @@ Result<BackupSession::Changes> BackupSession::take_changes() {
   const bool records = is_recording();
   if (!records && (!is_demoted_ || record_.bytes() == 0)) return why_ended();
   CommitRecord::Chunk chunk = record_.take();
+  if (needs_whole_commands_ && exceeds_first_format(chunk.items)) {
+    end_recording(std::string(kUpgradeTheTool));
+    return why_ended();
+  }
   taken_ms_ = now_ms_;
   update_brake();
   Changes changes{.items = std::move(chunk.items),

@@ -7,6 +7,10 @@
 // For a client that reads kPatchingBackupFormat, the record has patches (row_recorder.h) and the records
 // of spools. For an older client it has whole rows, and no command of the node goes through a spool.
 //
+// Format 1 holds rows up to FormatLevel::kAllTypes. A session that records nothing turns newer rows into
+// older ones (OlderRows). One that records can't, since a later commit would not fit a converted
+// row. It fails at such a row, and says that the tool needs an upgrade.
+//
 // Invariant: take_changes() gives every commit since that moment, in order, or fails from then on.
 // After resume(), that moment is the given point of the replication log.
 //
@@ -27,6 +31,7 @@
 #include "storage/base/slot_ranges.h"
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/spool/spool_table.h"
+#include "storage/log/backup_older_rows.h"
 #include "storage/log/lineage.h"
 
 namespace syntropy {
@@ -91,10 +96,11 @@ class BackupSession final : public CommitListener {
   static std::shared_ptr<BackupSession> of(const ServerContext& server, uint64_t client);
 
   /// Reads about 1 MiB of the rows from `from` on, before `to`. `hashes`: u64 each, of rows that the
-  /// client has. kInvalidArgument after close_rows(); kCorruption if a row is damaged.
-  Result<Page> read_rows(std::string_view from, std::string_view to, std::string_view hashes) const;
+  /// client has. kInvalidArgument after close_rows(); kCorruption if a row is damaged. In format 1,
+  /// each page must begin where the last one has ended; kInvalidArgument if the client can't read a row.
+  Result<Page> read_rows(std::string_view from, std::string_view to, std::string_view hashes);
   /// Lets the engine remove what was replaced since the start.
-  void close_rows() { rows_ = {}; }
+  void close_rows();
   /// The oldest changes, about 8 MiB at most. The error says why the recording has ended.
   Result<Changes> take_changes();
   /// Of a standby: forgets the commits up to `offset`. Errors as take_changes().
@@ -109,6 +115,7 @@ class BackupSession final : public CommitListener {
 
  private:
   bool belongs_in_backup(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
+  Result<std::string_view> row_for_client(std::string_view row_key, std::string_view row);
   Status begin(Mode mode, uint64_t format, Start* start);
   // With the mutex held.
   void stage_rows(const CommitView& commit);
@@ -125,8 +132,9 @@ class BackupSession final : public CommitListener {
   Keyspace& keyspace_;  // it outlives the feed, which may hold this session longer than the context
   const std::shared_ptr<Client> client_;
   FrozenRows rows_;
+  std::optional<OlderRows> older_rows_;  // set in kRows, if the client reads only format 1
   uint64_t started_ms_ = 0;
-  bool needs_whole_commands_ = false;  // counted in KeyInterest
+  bool needs_whole_commands_ = false;  // it records in format 1; counted in KeyInterest
 
   std::mutex mutex_;  // guards all below
   Mode mode_ = Mode::kRows;

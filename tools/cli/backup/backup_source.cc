@@ -7,6 +7,7 @@
 #include <map>
 
 #include "storage/base/clock.h"
+#include "storage/keyspace/format_gate.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -71,6 +72,12 @@ std::string first_key_of_slot(uint32_t slot) {
   return key;
 }
 
+// A damaged row is left to the verification.
+bool needs_newer_format(const BackupItem& row) {
+  return check_backup_row(row.key, row.value).ok() && !row.value.empty() &&
+         format_level_of_row(row.key, row.value) > FormatLevel::kAllTypes;
+}
+
 // Offers the hashes of the parent's rows, page by page. The node sends only the other rows.
 class RowCopier {
  public:
@@ -90,6 +97,9 @@ class RowCopier {
       return unexpected_reply(link);
     backup_.keys += static_cast<uint64_t>(reply->elements[3].integer);
     backup_.digest += static_cast<uint64_t>(reply->elements[4].integer);
+    // A tool that reads only format 1 must say that it is too old, and not that the backup is damaged.
+    if (backup_.format < kPatchingBackupFormat && std::ranges::any_of(*rows, needs_newer_format))
+      backup_.format = kPatchingBackupFormat;
     *from = next;
     return file_.append(differences(*rows, found, next));
   }
@@ -162,13 +172,14 @@ Result<RespReply> BackupLink::ask(const RespCommand& command, size_t elements) {
 
 Result<RespReply> BackupLink::open_session(std::string_view mode) {
   constexpr size_t kElements = 3;
-  if (mode.empty()) return ask({"BACKUP", "OPEN"}, kElements);
-  Result<RespReply> reply =
-      ask({"BACKUP", "OPEN", std::string(mode), "FORMAT", std::to_string(kPatchingBackupFormat)},
-          kElements);
+  RespCommand open = {"BACKUP", "OPEN"};
+  if (!mode.empty()) open.emplace_back(mode);
+  RespCommand with_format = open;
+  with_format.insert(with_format.end(), {"FORMAT", std::to_string(kPatchingBackupFormat)});
+  Result<RespReply> reply = ask(with_format, kElements);
   // An older node refuses the option. Any other refusal comes again.
   if (!reply.status().is(StatusCode::kInvalidArgument)) return reply;
-  return ask({"BACKUP", "OPEN", std::string(mode)}, kElements);
+  return ask(open, kElements);
 }
 
 Result<std::shared_ptr<BackupLink>> BackupLink::open(const NodeAddress& address) {

@@ -31,7 +31,7 @@ class BackupLink {
   /// all calls fail.
   Result<RespReply> ask(const RespCommand& command, size_t elements = 0);
   /// Sends BACKUP OPEN, and returns its reply of three elements at least. `mode`: its first argument, or
-  /// empty. A node that records is asked for the newest format that it knows.
+  /// empty. It tells the node which format this tool reads.
   Result<RespReply> open_session(std::string_view mode);
   void set_timeout_s(double timeout_s) { connection_.set_timeout_s(timeout_s); }
   const std::string& address() const { return address_; }
