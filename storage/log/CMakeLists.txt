@@ -1,6 +1,7 @@
 syntropy_library(
   syntropy_log
   SOURCES backup_item.cc lineage.cc
+          backup_older_rows.cc
           log_record.cc
           replication_log.cc
           unit_table.cc

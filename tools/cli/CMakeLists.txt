@@ -59,11 +59,14 @@ add_library(
   backup/restore_target.cc
   backup/s3_client.cc
   backup/s3_store.cc
-  backup/sorted_parts.cc)
+  backup/sorted_parts.cc
+  backup/undo/event_undo.cc
+  backup/undo/later_writes.cc
+  backup/undo/value_replay.cc)
 target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy::lzf syntropy::xxhash Boost::headers
                                              CURL::libcurl)
 syntropy_use_precompiled(syntropy_backup precompiled_common)
-syntropy_lump(syntropy_backup 20)
+syntropy_lump(syntropy_backup 24)
 
 add_library(
   syntropy_follow STATIC
