@@ -171,14 +171,17 @@ std::optional<std::vector<NamedValue>> choose_elements(Call& call, const Collect
   return draw_elements(call, elements, static_cast<uint64_t>(-count), /*with_values=*/true);
 }
 
+std::optional<int64_t> negatable_argument(Call& call, size_t index) {
+  const std::optional<int64_t> number = int64_argument(call, index);
+  if (number != std::numeric_limits<int64_t>::min()) return number;
+  return refuse(call,
+                "ERR value is out of range, value must between -9223372036854775807 and "
+                "9223372036854775807");
+}
+
 std::optional<int64_t> random_count(Call& call, size_t index) {
-  const std::optional<int64_t> count = int64_argument(call, index);
+  const std::optional<int64_t> count = negatable_argument(call, index);
   if (!count) return std::nullopt;
-  if (*count == std::numeric_limits<int64_t>::min()) {
-    return refuse(call,
-                  "ERR value is out of range, value must between -9223372036854775807 and "
-                  "9223372036854775807");
-  }
   if (*count < -kMostRepeated) return refuse(call, "ERR value is out of range");
   return count;
 }

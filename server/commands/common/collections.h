@@ -39,6 +39,10 @@ std::optional<std::string> reply_any_name(Call& call, const CollectionReader& el
 std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
                                                        int64_t count);
 
+/// An integer whose sign gives a direction, so the lowest one is out of range. Nothing after replying
+/// with an error.
+std::optional<int64_t> negatable_argument(Call& call, size_t index);
+
 /// The count of HRANDFIELD and SRANDMEMBER; nothing after replying with an error.
 std::optional<int64_t> random_count(Call& call, size_t index);
 

@@ -123,9 +123,11 @@ struct IndexRange {
 std::optional<IndexRange> bitcount_range(Call& call) {
   IndexRange range;
   if (call.argc() == 2) return range;
-  if (call.argc() != 4 && call.argc() != 5) return refuse(call, kSyntaxError);
+  // Valkey takes a start without an end.
+  const bool has_end = call.argc() > 3;
+  if (call.argc() > 5 || (!has_end && answers_as_redis_7_0())) return refuse(call, kSyntaxError);
   const std::optional<int64_t> first = parse_int64(call.args[2]);
-  const std::optional<int64_t> last = parse_int64(call.args[3]);
+  const std::optional<int64_t> last = has_end ? parse_int64(call.args[3]) : range.last;
   if (!first || !last) return refuse(call, kNotInteger);
   range = {*first, *last};
   const bool reads_unit = !answers_as_redis_7_0() || *last >= 0 || *first >= 0 || *first <= *last;
@@ -284,7 +286,7 @@ constexpr CommandSpec kBitmapsSpecs[] = {
      .since = "2.6.0",
      .summary = "Counts the set bits of a string or of a range of it.",
      .complexity = "O(N)",
-     .syntax = "key [start end [BYTE|BIT]]"},
+     .syntax = "key [start [end [BYTE|BIT]]]"},
     {.name = "bitop",
      .arity = -4,
      .flags = kWrite | kDenyOom,
