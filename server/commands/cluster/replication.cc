@@ -14,6 +14,7 @@
 #include "server/commands/server/info.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
+#include "server/protocol/resp/dialect.h"
 #include "server/services/follower.h"
 #include "server/services/replica_feed.h"
 #include "storage/engine/durability.h"
@@ -207,9 +208,9 @@ void waitaof_command(Call& call) {
   if (*local < 0 || *local > 1) {
     return call.reply.error("ERR value is out of range, value must between 0 and 1");
   }
-  const std::optional<int64_t> replicas = int64_argument(call, 2);
-  if (!replicas) return;
-  if (*replicas < 0) return call.reply.error("ERR value is out of range, must be positive");
+  const std::optional<int64_t> replicas = parse_int64(call.args[2]);
+  if (!replicas || *replicas < 0)
+    return call.reply.error("ERR value is out of range, must be positive");
   const std::optional<uint64_t> timeout = wait_timeout(call, 3);
   if (!timeout) return;
   if (follows_another(call)) {
@@ -514,8 +515,11 @@ void info_cluster(const Call& call, InfoSection& out) {
 
 std::optional<uint64_t> wait_timeout(Call& call, size_t index) {
   const auto timeout = int64_argument(call, index, "ERR timeout is not an integer or out of range");
-  if (timeout && *timeout < 0) call.reply.error("ERR timeout is negative");
-  return timeout && *timeout >= 0 ? std::optional<uint64_t>(*timeout) : std::nullopt;
+  if (!timeout) return std::nullopt;
+  if (*timeout < 0) return refuse(call, "ERR timeout is negative");
+  if (static_cast<uint64_t>(*timeout) > INT64_MAX - call.now_ms && !answers_as_redis_7_0())
+    return refuse(call, "ERR timeout is out of range");
+  return *timeout;
 }
 
 bool follows_another(const Call& call) {
