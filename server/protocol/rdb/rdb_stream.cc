@@ -253,11 +253,20 @@ class StreamParser {
     expect(pairs != 0, "an entry has no fields");
     expect(entry.id >= std::max(top_id_, EntryId{0, 1}), "its ids don't ascend");
     count_element();
-    ++entries_;
+    if (entries_++ == 0) first_id_ = entry.id;
     if (take_piece_ && stream_.entries.size() >= kPieceEntries && entry.id != top_id_)
       take_piece_(std::exchange(stream_.entries, {}));
     top_id_ = entry.id;
     if (has_kept_all()) stream_.entries.push_back(std::move(entry));
+  }
+
+  // A dump of Redis 5 or 6 doesn't say how many entries a group has read. Redis takes such a stream as
+  // one that has never lost an entry, and then knows the number at the stream's ends.
+  int64_t estimate_reads(EntryId last_read) const {
+    if (stream_.entries_added == 0 || last_read == stream_.last_id)
+      return static_cast<int64_t>(stream_.entries_added);
+    if (last_read > first_id_) return kUnknownReads;
+    return last_read == first_id_ ? 1 : 0;
   }
 
   void group() {
@@ -267,8 +276,9 @@ class StreamParser {
     count_bytes(at->first.size());
     Group& group = at->second;
     group.last_id = id();
-    if (type_ >= kRdbStream)
-      group.entries_read = std::max(static_cast<int64_t>(length()), kUnknownReads);
+    group.entries_read = type_ >= kRdbStream
+                             ? std::max(static_cast<int64_t>(length()), kUnknownReads)
+                             : estimate_reads(group.last_id);
     std::map<EntryId, StreamDelivery> unowned;
     for (uint64_t count = length(); ok() && count > 0; --count) {
       const EntryId pending = id_of(bytes(kRawIdBytes));
@@ -314,6 +324,7 @@ class StreamParser {
   size_t elements_ = 0;
   size_t fields_ = 0;
   uint64_t entries_ = 0;
+  EntryId first_id_;                   // of the first entry
   EntryId top_id_;                     // of the last entry so far
   std::optional<PackedReader> items_;  // of the node at hand
   std::optional<std::string> next_item_;
