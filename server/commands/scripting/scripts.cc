@@ -73,13 +73,13 @@ void script_exists_command(Call& call) {
   call.reply.array(call.argc() - 2);
   for (const std::string_view text : call.args.subspan(2)) {
     const std::optional<ScriptSha> sha = parse_sha(text);
-    call.reply.integer(sha && call.server.scripting->cache.find(*sha) ? 1 : 0);
+    call.reply.integer(sha && call.server.scripting->cache.peek(*sha) ? 1 : 0);
   }
 }
 
 void script_show_command(Call& call) {
   const std::optional<ScriptSha> sha = parse_sha(call.args[2]);
-  const auto script = sha ? call.server.scripting->cache.find(*sha) : nullptr;
+  const auto script = sha ? call.server.scripting->cache.peek(*sha) : nullptr;
   script ? call.reply.bulk(script->code) : call.reply.error("NOSCRIPT No matching script.");
 }
 

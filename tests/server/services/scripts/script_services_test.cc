@@ -1,6 +1,8 @@
 // The cache of scripts, the gate, and sets of libraries.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <string>
 #include <thread>
 
 #include "server/services/scripts/scripting.h"
@@ -21,6 +23,28 @@ TEST(ScriptCache, EvictsTheLeastRecentlyUsedAndNeverAPinnedOne) {
   EXPECT_FALSE(add("e", true) || add("e", false));
   EXPECT_TRUE(has("a") && has("b") && has("d"));
   EXPECT_EQ(cache.figures().evicted, 1u);
+}
+
+TEST(ScriptCache, AScriptInUseComesAgainBeforeOtherNodesEvictIt) {
+  ScriptCache primary;
+  ScriptCache member;
+  uint64_t serial = 0;
+  const auto add = [&](const std::string& code) {
+    primary.add(std::make_shared<Script>(Script{sha1_hex(code), code, 0}), false, SIZE_MAX);
+    for (const ScriptCache::Added& added : primary.added_after(serial)) {
+      if (!member.find(added.script->sha)) member.add(added.script, added.pinned, SIZE_MAX);
+      serial = std::max(serial, added.serial);
+    }
+  };
+  add("used");
+  add("unused");
+  for (size_t i = 0; i < 2 * ScriptCache::kMaxUnpinned; ++i) {
+    ASSERT_NE(primary.find(sha1_hex("used")), nullptr);
+    add(std::to_string(i));
+    ASSERT_NE(member.peek(sha1_hex("used")), nullptr) << i;
+  }
+  EXPECT_EQ(member.peek(sha1_hex("unused")), nullptr);
+  EXPECT_EQ(member.figures().scripts, ScriptCache::kMaxUnpinned);
 }
 
 TEST(ScriptGate, ClosesOnlyWhenThePassesHaveEnded) {
