@@ -65,8 +65,9 @@ template <class Hide>
 void find_secrets(std::string_view command, std::span<const std::string_view> args,
                   const Hide& hide) {
   if (command == "auth") return hide_all_from(1, args.size(), hide);
-  if (command == "acl|setuser" || command == "acl|dryrun" || command == "cluster|secret" ||
-      command == "site|join" || command == "site|rejoin" || command == "site|rotate")
+  if (command == "acl|setuser" || command == "acl|getuser" || command == "acl|deluser" ||
+      command == "acl|dryrun" || command == "cluster|secret" || command == "site|join" ||
+      command == "site|rejoin" || command == "site|rotate")
     return hide_all_from(2, args.size(), hide);
   if (command == "hello") return find_in_hello(args, hide);
   if (command == "migrate") return find_in_migrate(args, hide);

@@ -12,7 +12,8 @@
 namespace syntropy {
 
 /// The arguments as they may be shown: passwords (and the user names with them) of AUTH, HELLO and
-/// MIGRATE, and values that CONFIG SET gives to secret options, are replaced by "(redacted)".
+/// MIGRATE, the users and rules that ACL names, and values that CONFIG SET gives to secret options, are
+/// replaced by "(redacted)".
 ///
 /// `command` is the full_name() of the command ("config|set"), whatever rename-command made of
 /// args[0].
