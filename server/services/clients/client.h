@@ -125,6 +125,12 @@ struct Client {
 
   /// Set by a blocking command that has found nothing, until the wait ends (waiters.h).
   std::shared_ptr<Waiter> waiter;
+  /// A request that waits, for elements or for replicas, is counted and logged when its wait ends.
+  struct WaitingCall {
+    std::vector<std::string> args;  // empty: no request waits
+    uint64_t elapsed_ns = 0;        // for which it ran before the wait
+  };
+  WaitingCall waiting_call;
   /// Set if this stands in for a waiting client: the key that has elements now.
   std::optional<std::string_view> served_key;
   uint8_t caching = 0;  // CLIENT CACHING goes for the next command, as `asking` does
