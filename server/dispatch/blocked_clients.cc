@@ -4,6 +4,7 @@
 
 #include "server/dispatch/resolve.h"
 #include "server/dispatch/unit_scope.h"
+#include "server/execution/access_checks.h"
 #include "server/services/clients/key_watch.h"
 
 namespace syntropy {
@@ -29,6 +30,30 @@ void BlockedClients::retry() {
     server_.watch->waiters().signal({&key, 1}, /*wakes=*/false);
 }
 
+// The user's rights may have changed during the wait.
+bool BlockedClients::deny(const WaiterPtr& waiter, Client& stand_in, const Request& request,
+                          Turn& turn) {
+  if (!waiter->user) return false;
+  stand_in.user = waiter->user;
+  refresh_user(server_, stand_in);
+  const Denial denial = check_access(server_, stand_in, *request.spec, request.args);
+  if (!denial) return false;
+  if (!server_.watch->waiters().take(waiter->client, waiter->ticket)) return true;
+  // ACL LOG describes the client.
+  stand_in.shared.user = stand_in.user->name();
+  stand_in.shared.last_command = request.spec;
+  if (const std::shared_ptr<Client> client = server_.clients.find(waiter->client)) {
+    stand_in.address = client->address;
+    stand_in.shared.name = client->shared.copy_name();
+  }
+  log_denial(server_, stand_in, denial);
+  waiter->was_denied = true;
+  const std::string error = denial_error(denial.reason, stand_in.user->name(),
+                                         full_name(*request.spec), AccessPath::kRequest);
+  turn.served.push_back({waiter, waiter->refusal(error), WriteAcks::kOne});
+  return true;
+}
+
 // The waiter's Client belongs to another thread, so a stand-in runs the request.
 bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, Turn& turn) {
   Tick& tick = turn.tick;
@@ -50,6 +75,7 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   stand_in.served_key = key;
   const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
   Request request = resolve(server_, stand_in, args, turn);
+  if (deny(waiter, stand_in, request, turn)) return true;
   std::string error;
   const Admission admission = admit_again(server_, stand_in, request, turn, &error);
   const bool lacks_quorum =
@@ -68,9 +94,13 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   ReplyWriter writer(&reply, waiter->protocol);
   tick.release_savepoints();
   UnitScope unit(stand_in, request, turn);
+  const Turn::Clock::time_point began = Turn::Clock::now();
   const RunOutcome outcome = run_command(tick, {turn.now_ms, RunLock::kExclusive}, [&] {
     CommandRunner(server_).call(stand_in, {*request.spec, args}, writer, turn);
   });
+  const std::chrono::nanoseconds elapsed = Turn::Clock::now() - began;
+  waiter->served_ns = static_cast<uint64_t>(elapsed.count());
+  turn.last += elapsed;  // or the time would also count for the next command
   if (outcome == RunOutcome::kDone) unit.finish(reply);
   if (outcome != RunOutcome::kDone) reply = waiter->refusal(tick_error(tick.error()));
   turn.stats.add(kChanges, tick.take_changes());

@@ -24,6 +24,9 @@ class BlockedClients {
  private:
   /// True if the waiter has left its queue.
   bool serve_one(const WaiterPtr& waiter, const std::string& key, Turn& turn);
+  /// Ends the wait with NOPERM if the waiter's user may no longer send the request. True if the waiter has
+  /// left its queue.
+  bool deny(const WaiterPtr& waiter, Client& stand_in, const Request& request, Turn& turn);
 
   ServerContext& server_;
   std::set<std::string> unserved_keys_;

@@ -10,6 +10,7 @@
 #include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/key_positions.h"
+#include "server/services/clients/waiters.h"
 #include "server/services/monitor.h"
 #include "server/services/scripts/script_attempt.h"
 #include "server/services/stats/latency.h"
@@ -216,42 +217,72 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
 void CommandRunner::account(Client& client, const Command& command, std::string_view reply,
                             std::chrono::nanoseconds elapsed, Turn& turn) const {
   const CommandSpec& spec = command.spec;
-  count(client, spec, reply, elapsed, turn);
+  const auto nanos = static_cast<uint64_t>(std::max<int64_t>(elapsed.count(), 0));
+  if (client.waiter || client.replica_wait) {
+    client.waiting_call = {{command.args.begin(), command.args.end()}, nanos};
+  } else {
+    count_call(client, spec, reply, elapsed, turn.stats);
+    log_call(client, command, reply.size(), elapsed, turn.now_ms);
+  }
+  count_keys(client, spec, turn);
   if (command.slot && turn.config.cluster.slot_stats) {
-    const auto nanos = static_cast<uint64_t>(std::max<int64_t>(elapsed.count(), 0));
     server_.stats.record_slot(turn.stats, *command.slot,
                               {nanos, request_bytes(command.args), reply.size()});
   }
   client.shared.last_command.store(&spec, std::memory_order_relaxed);
-  const auto micros =
-      static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
-  server_.latency.record((spec.flags & kFast) != 0 ? kLatencyFastCommand : kLatencyCommand, micros,
-                         turn.now_ms / 1000);
-  if (server_.slowlog.wants(micros)) log(server_.slowlog, client, command, micros, turn);
-  note_traffic(client, command, reply.size(), elapsed, turn);
   if (server_.clients.has_monitors() && (spec.flags & (kSkipMonitor | kAdmin)) == 0) {
     feed_monitors(server_.clients, server_.clock.wall_us(), client, full_name(spec), command.args);
   }
 }
 
-void CommandRunner::count(Client& client, const CommandSpec& spec, std::string_view reply,
-                          std::chrono::nanoseconds elapsed, Turn& turn) const {
+void CommandRunner::account_wait(Client& client, std::string_view reply, ThreadStats& stats) const {
+  const Client::WaitingCall call = std::exchange(client.waiting_call, {});
+  if (call.args.empty() || reply.empty()) return;
+  const CommandSpec& spec = *client.shared.last_command.load(std::memory_order_relaxed);
+  const Waiter* const waiter = client.waiter.get();
+  if (waiter != nullptr && waiter->was_denied) {
+    server_.stats.record_command(stats, command_index(spec), {}, Outcome::kRejected);
+    return server_.stats.record_error(stats, reply.substr(1));
+  }
+  // The time of the wait itself doesn't count.
+  const std::chrono::nanoseconds elapsed(call.elapsed_ns +
+                                         (waiter != nullptr ? waiter->served_ns : 0));
+  const std::vector<std::string_view> args(call.args.begin(), call.args.end());
+  count_call(client, spec, reply, elapsed, stats);
+  log_call(client, {spec, args}, reply.size(), elapsed, server_.clock.wall_ms());
+}
+
+void CommandRunner::log_call(Client& client, const Command& command, size_t reply_bytes,
+                             std::chrono::nanoseconds elapsed, uint64_t now_ms) const {
+  const auto micros =
+      static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
+  server_.latency.record((command.spec.flags & kFast) != 0 ? kLatencyFastCommand : kLatencyCommand,
+                         micros, now_ms / 1000);
+  if (server_.slowlog.wants(micros)) log(server_.slowlog, client, command, micros, now_ms);
+  note_traffic(client, command, reply_bytes, elapsed, now_ms);
+}
+
+void CommandRunner::count_call(Client& client, const CommandSpec& spec, std::string_view reply,
+                               std::chrono::nanoseconds elapsed, ThreadStats& slot) const {
   ServerStats& stats = server_.stats;
   ScriptAttempt* const attempt = client.attempt;
   const bool failed = reply.starts_with('-');
   const Outcome outcome = failed ? Outcome::kFailed : Outcome::kOk;
   const std::string_view error = failed ? reply.substr(1, reply.find('\r') - 1) : "";
   if (attempt == nullptr) {
-    if (failed) stats.record_error(turn.stats, error);
-    stats.record_command(turn.stats, command_index(spec), elapsed, outcome);
+    if (failed) stats.record_error(slot, error);
+    stats.record_command(slot, command_index(spec), elapsed, outcome);
   } else {
     attempt->count(stats, command_index(spec), elapsed, outcome);
     if (!std::exchange(attempt->error_counted, false) && failed) {
-      attempt->once([&stats, &slot = turn.stats,
-                     text = std::string(error)] { stats.record_error(slot, text); },
+      attempt->once([&stats, &slot, text = std::string(error)] { stats.record_error(slot, text); },
                     error.size());
     }
   }
+}
+
+void CommandRunner::count_keys(Client& client, const CommandSpec& spec, Turn& turn) {
+  ScriptAttempt* const attempt = client.attempt;
   const auto add = [&](Stat stat, uint64_t amount) {
     if (amount == 0) return;
     attempt == nullptr ? turn.stats.add(stat, amount) : attempt->count(stat, amount);
@@ -266,7 +297,7 @@ void CommandRunner::count(Client& client, const CommandSpec& spec, std::string_v
 }
 
 void CommandRunner::note_traffic(Client& client, const Command& command, size_t reply_bytes,
-                                 std::chrono::nanoseconds elapsed, const Turn& turn) const {
+                                 std::chrono::nanoseconds elapsed, uint64_t now_ms) const {
   // The commands of a script don't come over the network, and the script has their time.
   if (client.attempt != nullptr && client.attempt->in_script) return;
   constexpr size_t kMaxFrameBytes = 16;  // around an argument
@@ -276,24 +307,24 @@ void CommandRunner::note_traffic(Client& client, const Command& command, size_t 
   if (traffic.large_requests.wants(max_bytes)) {
     const size_t bytes = request_bytes(command.args);
     if (traffic.large_requests.wants(bytes))
-      log(traffic.large_requests, client, command, bytes, turn);
+      log(traffic.large_requests, client, command, bytes, now_ms);
   }
   if (traffic.large_replies.wants(reply_bytes))
-    log(traffic.large_replies, client, command, reply_bytes, turn);
+    log(traffic.large_replies, client, command, reply_bytes, now_ms);
   if (!traffic.hot_keys.is_active() || (command.spec.flags & kExec) != 0) return;
   std::vector<std::string_view> keys;
   for_each_key(command.spec, command.args, [&](std::string_view key) { keys.push_back(key); });
   const auto nanos = static_cast<uint64_t>(std::max<int64_t>(elapsed.count(), 0));
-  traffic.hot_keys.record(keys, {nanos, request_bytes(command.args) + reply_bytes}, turn.now_ms);
+  traffic.hot_keys.record(keys, {nanos, request_bytes(command.args) + reply_bytes}, now_ms);
 }
 
 void CommandRunner::log(SlowLog& to, Client& client, const Command& command, uint64_t amount,
-                        const Turn& turn) {
+                        uint64_t now_ms) {
   if ((command.spec.flags & kSkipSlowlog) != 0) return;
   std::vector<std::string_view> storage;
   const std::span<const std::string_view> shown =
       redact_arguments(full_name(command.spec), command.args, &storage);
-  const auto add = [&to, &client, amount, now_s = turn.now_ms / 1000](const auto& words) {
+  const auto add = [&to, &client, amount, now_s = now_ms / 1000](const auto& words) {
     to.add(words, amount, now_s, client.address, client.shared.copy_name());
   };
   if (client.attempt == nullptr) return add(shown);

@@ -46,19 +46,26 @@ class CommandRunner {
   /// Calls the handler. The caller has begun a command of the tick.
   void call(Client& client, const Command& command, ReplyWriter& reply, Turn& turn) const;
   /// Statistics, the command logs, hot keys, the latency monitor and MONITOR. Within a ScriptAttempt,
-  /// the first two count only if that try is the last one.
+  /// the first two count only if that try is the last one. If the command has begun to wait, account_wait()
+  /// counts and logs its call.
   void account(Client& client, const Command& command, std::string_view reply,
                std::chrono::nanoseconds elapsed, Turn& turn) const;
+  /// The client's wait for elements or replicas has ended with `reply`; Client::waiter is still set. An
+  /// empty reply counts nothing: the request will run again.
+  void account_wait(Client& client, std::string_view reply, ThreadStats& stats) const;
 
  private:
   void call_transaction(Client& client, const Request& exec, ReadTier tier, std::string* output,
                         Turn& turn) const;
-  void count(Client& client, const CommandSpec& spec, std::string_view reply,
-             std::chrono::nanoseconds elapsed, Turn& turn) const;
+  void count_call(Client& client, const CommandSpec& spec, std::string_view reply,
+                  std::chrono::nanoseconds elapsed, ThreadStats& slot) const;
+  static void count_keys(Client& client, const CommandSpec& spec, Turn& turn);
+  void log_call(Client& client, const Command& command, size_t reply_bytes,
+                std::chrono::nanoseconds elapsed, uint64_t now_ms) const;
   void note_traffic(Client& client, const Command& command, size_t reply_bytes,
-                    std::chrono::nanoseconds elapsed, const Turn& turn) const;
+                    std::chrono::nanoseconds elapsed, uint64_t now_ms) const;
   static void log(SlowLog& to, Client& client, const Command& command, uint64_t amount,
-                  const Turn& turn);
+                  uint64_t now_ms);
 
   ServerContext& server_;
 };

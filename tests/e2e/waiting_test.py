@@ -22,7 +22,7 @@ class Alone(WaitingCase):
     def test_the_longest_waiting_is_served_before_the_pushers_next_command(self):
         clients = self.waiters(self.server, "BZPOPMIN q 99", "BLPOP other q q 99", "BRPOP q 99",
                                "BLMOVE q next LEFT LEFT 99", "BLMPOP 99 1 next LEFT COUNT 5")
-        self.assertEqual(self.run_all("SET other x; RPUSH q a b c; LPOP q; ZADD q 1 m; DBSIZE"),
+        self.assertEqual(self.run_all("SET unrelated x; RPUSH q a b c; LPOP q; ZADD q 1 m; DBSIZE"),
                          ["OK", "3", None, "1", "1"])
         self.assertEqual([plain(client.read()) for client in clients],
                          [["q", "m", "1"], ["q", "a"], ["q", "c"], "b", ["next", ["b"]]])

@@ -3,6 +3,7 @@
 #include <cmath>
 
 #include "server/commands/common/arguments.h"
+#include "server/protocol/resp/dialect.h"
 
 namespace syntropy {
 
@@ -59,6 +60,7 @@ Waiter& begin_waiting(Call& call, uint64_t timeout_ms, Waiter::Test has_answer) 
                                                   .args = {call.args.begin(), call.args.end()},
                                                   .writes = (call.spec.flags & kWrite) != 0,
                                                   .readonly = client.shared.readonly,
+                                                  .user = client.user,
                                                   .has_answer = has_answer,
                                                   .timeout_ms = timeout_ms});
   return *client.waiter;
@@ -66,12 +68,13 @@ Waiter& begin_waiting(Call& call, uint64_t timeout_ms, Waiter::Test has_answer) 
 
 std::optional<std::string_view> key_to_pop(Call& call, const PopRequest& request, RowKind kind) {
   Client& client = call.client;
-  if (client.served_key) return client.served_key;
+  // Since Redis 7.2 the request runs as if it had just come, so an earlier key may have got elements too.
+  if (client.served_key && answers_as_redis_7_0()) return client.served_key;
   for (const std::string_view key : request.keys) {
     const std::optional<RowView> row = call.tick.get(call.db(), key);
     if (row) return row->kind == kind ? std::optional(key) : refuse(call, kWrongType);
   }
-  if (!request.timeout_ms || client.in_transaction) {
+  if (!request.timeout_ms || client.in_transaction || client.served_key) {
     call.reply.null_array();
     return std::nullopt;
   }

@@ -12,8 +12,12 @@
 namespace syntropy {
 namespace {
 
-// For a client that has waited and named no COUNT, as in Redis 7.0.
+// After a wait, Redis 7.0 answers from the stream that has ended the wait, and limits a request without
+// COUNT. Later versions run the request as if it had just come.
 constexpr uint64_t kCountAfterWait = 1000;
+bool is_served_from_one_key(const Call& call) {
+  return call.client.served_key && answers_as_redis_7_0();
+}
 
 struct ReadRequest {
   std::optional<StreamConsumer> consumer;  // of XREADGROUP
@@ -72,7 +76,7 @@ std::string unbalanced_error(const Call& call, bool of_group) {
 
 std::optional<ReadRequest> parse_read_options(Call& call, bool of_group) {
   ReadRequest request;
-  if (call.client.served_key) request.count = kCountAfterWait;
+  if (is_served_from_one_key(call)) request.count = kCountAfterWait;
   const uint64_t unbounded = request.count;
   for (size_t i = 1; i < call.argc(); ++i) {
     const size_t more = call.argc() - i - 1;
@@ -124,7 +128,7 @@ std::optional<EntryId> read_position(Call& call, const ReadRequest& request, std
     if (text == "+") return stream.top_id().previous().value_or(stream.last_id());
     return text == "$" ? stream.last_id() : id_argument(call, text);
   }
-  if (call.client.served_key && answers_as_redis_7_0() && !stream.group(request.consumer->group)) {
+  if (is_served_from_one_key(call) && !stream.group(request.consumer->group)) {
     return refuse(call,
                   stream.exists()
                       ? "NOGROUP the consumer group this client was blocked on no longer exists"
@@ -147,7 +151,7 @@ std::optional<ReadRequest> parse_read(Call& call) {
   std::optional<ReadRequest> request = parse_read_options(call, (call.spec.flags & kWrite) != 0);
   if (!request) return std::nullopt;
   std::span<const std::string_view> ids = call.args.last(request->keys.size());
-  if (call.client.served_key) {
+  if (is_served_from_one_key(call)) {
     const auto at = static_cast<size_t>(std::ranges::find(request->keys, *call.client.served_key) -
                                         request->keys.begin());
     request->keys = request->keys.subspan(at, 1);
@@ -260,6 +264,25 @@ bool has_stream_answer(Tick& tick, uint16_t db, std::string_view key, std::strin
   return min_idle_ms && stream.has_idle(name, claimable_until(*min_idle_ms, tick.now_ms()));
 }
 
+void add_wishes(const ReadRequest& request, Waiter* waiter) {
+  if (request.consumer) {
+    waiter->ends_on_deletion = true;
+    for (const std::string_view key : request.keys)
+      waiter->wishes.emplace(key, group_wish(request, request.consumer->group));
+    return;
+  }
+  const size_t ids_at = waiter->args.size() - request.keys.size();
+  for (size_t i = 0; i < request.keys.size(); ++i) {
+    const std::string after = request.after[i].text();
+    // "$" means the last id of now, but "+" the last entry at the end of the wait.
+    if (std::string& id = waiter->args[ids_at + i]; id == "$") id = after;
+    // If a key is named twice, its lower id has an answer first.
+    const auto [wish, is_new] = waiter->wishes.emplace(request.keys[i], after);
+    const bool is_lower = !is_new && request.after[i] < parse_entry_id(wish->second);
+    if (is_lower && !answers_as_redis_7_0()) wish->second = after;
+  }
+}
+
 // A spool changes one stream, and CLAIM reads what it has written. A consumer that takes batches of a
 // usual size would get only half as many through a spool.
 bool suits_spool(const ReadRequest& request) {
@@ -279,13 +302,7 @@ void xread_command(Call& call) {
     if (read_streams(call, *request)) return;
   }
   Waiter& waiter = begin_waiting(call, *request->timeout_ms, has_stream_answer);
-  const size_t ids_at = call.argc() - request->keys.size();
-  for (size_t i = 0; i < request->keys.size(); ++i) {
-    std::string& id = waiter.args[ids_at + i];
-    if (!request->consumer) id = request->after[i].text();  // "$" and "+" mean now
-    waiter.wishes.emplace(request->keys[i],
-                          request->consumer ? group_wish(*request, request->consumer->group) : id);
-  }
+  add_wishes(*request, &waiter);
   // Entries become idle without a write.
   constexpr uint64_t kPollsPerIdleTime = 10;
   if (request->min_idle_ms) waiter.poll_ms = *request->min_idle_ms / kPollsPerIdleTime + 1;

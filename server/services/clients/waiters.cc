@@ -94,4 +94,21 @@ std::vector<std::string> Waiters::keys() const {
   return keys;
 }
 
+Waiters::KeyTotals Waiters::key_totals() const {
+  const std::lock_guard lock(mutex_);
+  KeyTotals totals;
+  for (const auto& [key, awaited] : by_key_) {
+    // The queues of one database are neighbours.
+    std::optional<uint16_t> counted_db;
+    std::optional<uint16_t> ending_db;
+    for (const auto& [what, queue] : awaited.queues) {
+      const Waiter& waiter = *queue.begin()->second;
+      if (std::exchange(counted_db, waiter.db) != waiter.db) ++totals.all;
+      if (waiter.ends_on_deletion && std::exchange(ending_db, waiter.db) != waiter.db)
+        ++totals.ending_on_deletion;
+    }
+  }
+  return totals;
+}
+
 }  // namespace syntropy

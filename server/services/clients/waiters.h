@@ -32,8 +32,10 @@
 namespace syntropy {
 
 class Tick;
+class User;
 
-/// All that another thread needs to answer the request. Immutable after Waiters::add().
+/// All that another thread needs to answer the request. After Waiters::add(), only the thread that has
+/// got it from take() may change it, and only `served_ns` and `was_denied`.
 struct Waiter {
   /// Whether the request would have an answer from the key now.
   using Test = bool (*)(Tick& tick, uint16_t db, std::string_view key, std::string_view wish);
@@ -44,8 +46,11 @@ struct Waiter {
   std::optional<WriteAcks> write_acks;
   std::vector<std::string> args;
   bool writes = true;
-  bool readonly = false;  // the client has said READONLY
-  /// What it waits for at each key. Waiters with the same wish have the same `has_answer`.
+  bool readonly = false;                  // the client has said READONLY
+  std::shared_ptr<const User> user = {};  // Client::user
+  bool ends_on_deletion = false;          // of any of its keys
+  /// What it waits for at each key. Waiters with the same wish have the same `has_answer` and
+  /// `ends_on_deletion`.
   std::map<std::string, std::string> wishes = {};
   Test has_answer = nullptr;
   uint64_t timeout_ms = 0;                          // 0: for ever
@@ -53,6 +58,8 @@ struct Waiter {
   std::function<void(std::string reply)> end = {};  // Client::end_wait
   uint64_t ticket = 0;                              // the lowest has waited longest
   GuestChannel guest = {};
+  uint64_t served_ns = 0;   // how long the request ran at the end of the wait
+  bool was_denied = false;  // its user had lost the right to the request by then
 
   /// The error as a reply; if it is empty, the reply to a timeout.
   std::string refusal(std::string_view error = {}) const;
@@ -80,6 +87,12 @@ class Waiters {
   std::optional<std::string> take_ready();
 
   std::vector<std::string> keys() const;
+  /// A name counts once for each database in which clients wait for it.
+  struct KeyTotals {
+    size_t all = 0;
+    size_t ending_on_deletion = 0;  // those with a Waiter::ends_on_deletion
+  };
+  KeyTotals key_totals() const;
   size_t size() const { return interest_.in_fills; }
   size_t with_timeout() const { return with_timeout_; }
 

@@ -167,6 +167,19 @@ TEST_F(WaitingClients, AnErrorThatEndsAWaitIsCounted) {
   EXPECT_EQ(node_.command_totals("blpop").failed, 1U);
 }
 
+TEST_F(WaitingClients, AUserThatHasLostItsRightTakesNoElement) {
+  const auto other = connect();
+  const auto waiter = connect();
+  ASSERT_EQ(other->call("ACL SETUSER worker on nopass ~* +@all"), kOk);
+  ASSERT_EQ(waiter->call("AUTH worker any"), kOk);
+  ASSERT_TRUE(waiter->send("BLPOP q 0"));
+  ASSERT_TRUE(has_waiters(1));
+  ASSERT_EQ(other->call("ACL SETUSER worker resetkeys"), kOk);
+  ASSERT_EQ(other->call("RPUSH q a"), integer(1));
+  EXPECT_TRUE(waiter->read_line().starts_with("-NOPERM "));
+  EXPECT_EQ(other->call("LLEN q"), integer(1));
+}
+
 TEST_F(WaitingClients, UnreadRepliesStopExecutionButNotReading) {
   constexpr size_t kGets = 160;
   const auto greedy = connect();
