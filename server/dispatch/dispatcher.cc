@@ -343,7 +343,7 @@ std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& tur
 
 std::string Dispatcher::end_wait(Session& session, std::string reply, ThreadStats& stats) const {
   Client& client = session.client();
-  count_late_reply(server_.stats, stats, client.shared.last_command, reply);
+  commands_.account_wait(client, reply, stats);
   // A command that waits runs no script, so each of its errors is this node's own.
   if (session.is_link() && reply.starts_with('-')) reply.insert(0, kRefusalMark);
   end_request(client, &reply, 0);

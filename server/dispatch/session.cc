@@ -71,8 +71,8 @@ size_t Session::other_bytes() const {
   size_t bytes = pipeline_.spare_bytes() + (output_.empty() ? output_.capacity() : 0);
   bytes += worker_request_.bytes();
   if (!client_->waiter) return bytes;
-  constexpr size_t kQueueBytes = 320;  // for each key, beside three copies of its name
-  for (const std::string& arg : client_->waiter->args) bytes += kQueueBytes + 3 * arg.size();
+  constexpr size_t kQueueBytes = 320;  // for each key, beside four copies of its name
+  for (const std::string& arg : client_->waiter->args) bytes += kQueueBytes + 4 * arg.size();
   return bytes;
 }
 

@@ -400,13 +400,14 @@ void ParkedClients::unblock(const ConnectionPtr& connection, std::string reply) 
   Client& client = session.client();
   unlist_blocked(*connection);
   events_.unblocked(connection);
+  // The call is counted before INFO stops showing the client as blocked.
+  reply = parts_.dispatcher.end_wait(session, std::move(reply), parts_.stats);
   client.waiter.reset();
   client.shared.blocked.store(false, std::memory_order_relaxed);
   client.shared.last_active_ms.store(parts_.server.clock.monotonic_us() / 1000,
                                      std::memory_order_relaxed);
   session.resume();
-  parts_.sender.push(connection,
-                     parts_.dispatcher.end_wait(session, std::move(reply), parts_.stats));
+  parts_.sender.push(connection, std::move(reply));
   if (!connection->held && (session.has_more() || connection->readable)) events_.ready(connection);
 }
 
