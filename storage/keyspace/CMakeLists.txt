@@ -16,6 +16,7 @@ syntropy_library(
           commit/tick_commit.cc
           commit/change_report.cc
           # The others.
+          large/field_counts.cc
           large/listing_batch.cc
           large/order_index.cc
           large/order_node.cc

@@ -64,11 +64,16 @@ void index_small_hash(TickStore& store, const Overlay::Entry& entry) {
 
 }  // namespace
 
-std::vector<uint64_t> field_expiry_times(const RowView& row) {
+std::vector<uint64_t> all_field_expiry_times(const RowView& row) {
   std::vector<uint64_t> times;
   visit_field_times(row, [&](uint64_t time_ms) {
     if (time_ms != 0) times.push_back(time_ms);
   });
+  return times;
+}
+
+std::vector<uint64_t> field_expiry_times(const RowView& row) {
+  std::vector<uint64_t> times = all_field_expiry_times(row);
   std::ranges::sort(times);
   times.erase(std::unique(times.begin(), times.end()), times.end());
   return times;
@@ -78,15 +83,22 @@ bool dies_with_last_field(const RowView& row) {
   return kind_entry(row.kind).elements_expire && row.expires_at_ms != key_expiry(row);
 }
 
-void index_field_expiry(TickStore& store) {
-  const auto may_expire = [](const RowRef& block) {
-    if (!block || block->value_bytes() == 0) return false;
-    const Result<RowView> row = decode_row(block->leading_bytes());
-    return row.ok() && kind_entry(row->kind).elements_expire && has_expiring_elements(*row);
-  };
+std::vector<std::string> index_field_expiry(TickStore& store) {
+  std::vector<std::string> hashes;
   store.rows().overlay().for_each_as_written([&](const Overlay::Entry& entry) {
-    if (may_expire(entry.current) || may_expire(entry.base)) index_small_hash(store, entry);
+    bool may_expire = false;
+    bool is_large = false;
+    for (const RowBlock* const block : {entry.current.get(), entry.base.get()}) {
+      if (block == nullptr || block->value_bytes() == 0) continue;
+      const Result<RowView> row = decode_row(block->leading_bytes());
+      if (!row.ok() || !kind_entry(row->kind).elements_expire) continue;
+      may_expire = may_expire || has_expiring_elements(*row);
+      is_large = is_large || is_spread(*row);
+    }
+    if (may_expire) index_small_hash(store, entry);
+    if (may_expire || is_large) hashes.emplace_back(entry.current->key());
   });
+  return hashes;
 }
 
 void drain_small_hash(TickStore& store, uint64_t expires_at_ms, std::string_view row_key) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -21,12 +22,15 @@ inline constexpr uint64_t kExpiryClient = UINT64_MAX;
 /// When the fields of a small hash expire or have expired: ascending, each time once. Empty for any
 /// other row.
 std::vector<uint64_t> field_expiry_times(const RowView& row);
+/// One time for each field of a small hash that expires or has expired, in any order.
+std::vector<uint64_t> all_field_expiry_times(const RowView& row);
 
 /// Whether the row is a small hash that dies with its last field, and not by the expiry of its key.
 bool dies_with_last_field(const RowView& row);
 
-/// Before a commit: keeps the records of the small hashes that the tick has written in step.
-void index_field_expiry(TickStore& store);
+/// Before a commit: keeps the records of the small hashes that the tick has written in step. Returns
+/// the row keys of the written hashes that may have fields that expire, before or after.
+std::vector<std::string> index_field_expiry(TickStore& store);
 
 /// The watermark has moved over the record of a small hash.
 void drain_small_hash(TickStore& store, uint64_t expires_at_ms, std::string_view row_key);

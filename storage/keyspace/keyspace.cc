@@ -10,6 +10,7 @@
 
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/cache/row_fetch.h"
+#include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/space/flushed_space.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -60,6 +61,7 @@ Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const Keysp
   shared_.sizes = std::make_shared<SizeLedger>();
   shared_.spools = std::make_shared<SpoolTable>(shared_.parts.has_locks);
   shared_.units = std::make_shared<UnitTable>();
+  shared_.fields = std::make_shared<FieldCounts>(options.databases);
 }
 
 Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, PurgePolicy& purge,
@@ -102,6 +104,7 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   rows->seek({});
   const bool is_empty = !rows->valid() && rows->status().ok() && !keyspace->shared_.parts.any;
   if (is_empty) keyspace->shared_.cache.begin_empty();
+  keyspace->fields().count_some(keyspace->shared_);
   return keyspace;
 }
 

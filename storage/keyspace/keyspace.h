@@ -199,6 +199,7 @@ class Keyspace {
   KeyUses& uses() { return *shared_.uses; }
   SpoolTable& spools() { return *shared_.spools; }
   UnitTable& units() { return *shared_.units; }
+  FieldCounts& fields() { return *shared_.fields; }
   const SetAsideTotals& set_aside() const { return shared_.set_aside; }
   /// Whether all replicas and listeners can take a write that comes in several commits.
   bool can_spool() const {

@@ -32,6 +32,7 @@
 
 namespace syntropy {
 
+class FieldCounts;
 class KeyUses;
 class SizeLedger;
 class SpoolTable;
@@ -175,10 +176,11 @@ struct SharedState {
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
   KeyInterest interest{};
-  std::shared_ptr<KeyUses> uses{};  // these four are null only where there is no Keyspace
+  std::shared_ptr<KeyUses> uses{};  // these five are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};
   std::shared_ptr<SpoolTable> spools{};
   std::shared_ptr<UnitTable> units{};
+  std::shared_ptr<FieldCounts> fields{};
   SetAsideTotals set_aside{};
   CommitListeners listeners{};
   uint64_t commits = 0;         // the last CommitView::number() that was written

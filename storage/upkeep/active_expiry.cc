@@ -5,6 +5,7 @@
 
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 
@@ -106,6 +107,7 @@ Result<uint64_t> expire_due(Keyspace& keyspace, uint64_t now_ms, uint64_t limit)
   // An iterator first sorts the local records that were written since the last one. After a long
   // write these are many, so this one does it while no writer has to wait.
   (void)keyspace.engine().iterate(expiry_position(0), expiry_position(1), nullptr);
+  keyspace.fields().count_some(keyspace.shared());
   Tick tick(keyspace);
   tick.begin_command(now_ms, ReadTier::kDisk);
   tick.begin_background_write();

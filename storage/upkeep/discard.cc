@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -76,6 +77,7 @@ Status discard_rows(Keyspace& keyspace) {
   shared.unsettled.forget_flushes();
   shared.cache.begin_empty();
   shared.sizes->count_again();
+  shared.fields->clear();
   shared.listeners.reset_rows(KilledRows::kAll);
   return shared.has_copies() ? shared.formats.forget(shared.engine) : Status();
 }

@@ -13,6 +13,10 @@
 #include "server/commands/common/key_events.h"
 #include "server/commands/common/repeat_limit.h"
 #include "server/commands/table.h"
+#include "server/execution/context.h"
+#include "server/services/scripts/script_attempt.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/large/field_counts.h"
 
 namespace syntropy {
 namespace {
@@ -102,6 +106,16 @@ void change(Call& call, std::vector<ElementChange>* changes) {
   notify(call, kHashEvent, first.expires_at_ms == 0 ? "hpersist" : "hexpire");
 }
 
+// Fields that a command has removed because their new time has passed count as expired, as in Redis.
+void count_as_expired(Call& call, uint64_t fields) {
+  // Otherwise the command runs again, or fails.
+  if (fields == 0 || !call.tick.misses().empty() || !call.tick.error().ok()) return;
+  const auto count = [&counts = call.server.keyspace.fields(), fields] {
+    counts.note_expired(fields);
+  };
+  call.client.attempt != nullptr ? call.client.attempt->once(count, 0) : count();
+}
+
 ElementChange change_of(std::string_view name, What what, uint64_t expires_at_ms = 0) {
   ElementChange change;
   change.name = name;
@@ -166,6 +180,7 @@ void expire_fields(Call& call, TimeUnit unit, TimeBase base) {
     }
   }
   change(call, &changes);
+  if (is_past) count_as_expired(call, changes.size());
 }
 
 void hexpire_command(Call& call) { expire_fields(call, TimeUnit::kSeconds, TimeBase::kNow); }
@@ -275,15 +290,18 @@ void hgetex_command(Call& call) {
   if (!names) return;
   const bool persists = fields_at == 3;
   const bool is_past = expires_at_ms && !persists && *expires_at_ms <= call.tick.now_ms();
+  uint64_t expired = 0;
   reply_and_change(
       call, *hash, *names,
       [&](std::string_view name, Fields::Field* field) -> std::optional<ElementChange> {
         if (!expires_at_ms || (persists && field->expires_at_ms == 0)) return {};
+        if (is_past) ++expired;
         field->exists = !is_past;
         field->expires_at_ms = *expires_at_ms;
         return is_past ? change_of(name, What::kRemove)
                        : change_of(name, What::kExpire, *expires_at_ms);
       });
+  count_as_expired(call, expired);
 }
 
 struct SetOptions {

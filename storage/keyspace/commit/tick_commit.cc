@@ -14,6 +14,7 @@
 #include "storage/keyspace/commit/derived_events.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
+#include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
@@ -83,13 +84,16 @@ Result<bool> TickCommit::write() {
     rows_.overlay().join_splices();
   }
   rows_.records().join_splices();
-  index_field_expiry(store_);
+  std::vector<std::string> hashes = index_field_expiry(store_);
   counts_.measure();
+  FieldCounts::Changes fields;
+  if (shared_.fields) fields = shared_.fields->measure(store_, std::move(hashes));
   ReplicationLog* const log = shared_.log.load();
   Status written = log != nullptr ? apply_database_order(store_) : Status();
   fill_batch(*batch_);
   if (written.ok() && log != nullptr) written = stage_log(*log);
   if (written.ok()) written = write_and_notify();
+  if (written.ok() && shared_.fields) shared_.fields->publish(fields);
   const bool logged = log_staged_;
   forget_writes();
   if (!written.ok()) return written;

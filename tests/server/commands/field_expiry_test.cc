@@ -4,6 +4,7 @@
 #include "server/execution/context.h"
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/large/field_counts.h"
 #include "storage/row/part_records.h"
 #include "storage/upkeep/active_expiry.h"
 #include "tests/server/commands/command_fixture.h"
@@ -99,6 +100,28 @@ TEST_P(FieldExpiry, AWriteBeforeTheTimerDoesNotSwallowIt) {
   run("HSET h b 2");
   EXPECT_EQ(told_, "hexpired hset [h]");
   EXPECT_EQ(after_ms(1), "");
+}
+
+TEST_P(FieldExpiry, EachCountsOnceWhetherTheTimerOrAWriteComesFirst) {
+  const FieldCounts& counts = server().keyspace.fields();
+  run("HPEXPIRE h 100 FIELDS 2 b c");
+  after_ms(99);
+  EXPECT_EQ(counts.hashes(0).expiring, 1U);
+  advance_ms(2);
+  run("HSET h b 2");
+  after_ms(1);
+  EXPECT_EQ(counts.expired().fields, 2U);
+  EXPECT_EQ(counts.hashes(0).expiring, 0U);
+}
+
+TEST_P(FieldExpiry, FieldsThatGoWithTheirKeyDoNotCountAsExpired) {
+  const FieldCounts& counts = server().keyspace.fields();
+  run("HPEXPIRE h 200 FIELDS 1 a");
+  run("PEXPIRE h 100");
+  after_ms(101);
+  EXPECT_EQ(counts.hashes(0).expiring, 0U);
+  after_ms(200);
+  EXPECT_EQ(counts.expired().fields, 0U);
 }
 
 TEST_P(FieldExpiry, ItBreaksAWatchButItsDrainDoesNot) {
