@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <initializer_list>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
+#include "server/protocol/resp/dialect.h"
 #include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/health/health_board.h"
@@ -27,10 +29,43 @@
 #include "storage/engine/durability.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
+namespace {
+
+// Fields of Redis for work that a node never does.
+void write_zeros(InfoSection& out, std::initializer_list<std::string_view> names) {
+  for (const std::string_view name : names) out.field(name, 0);
+}
+
+void info_expiry(const Call& call, const ServerStats::Totals& totals, InfoSection& out) {
+  const FieldCounts::Expired of_fields = call.server.keyspace.fields().expired();
+  const uint64_t drained =
+      call.server.keyspace.stats().expired_keys - call.server.stats.expired_keys_baseline();
+  out.field("expired_subkeys", of_fields.fields);
+  // For Redis, a hash that loses its last field is deleted, and has not expired.
+  out.field("expired_keys", drained - std::min(drained, of_fields.emptied_keys));
+  out.field("expired_time_cap_reached_count", totals[kExpiryCutShort]);
+  out.field("expire_cycle_cpu_milliseconds", totals[kExpiryMicros] / 1000);
+}
+
+// A tick of an I/O thread is what Redis calls a cycle of its event loop.
+void info_ticks(const Call& call, const ServerStats::Totals& totals,
+                const ServerStats::Rates& rates, InfoSection& out) {
+  uint64_t command_nanos = 0;
+  for (size_t command = 0; command < call.server.stats.command_count(); ++command)
+    command_nanos += call.server.stats.command(command).nanos;
+  out.field("eventloop_cycles", totals[kIoTicks]);
+  out.field("eventloop_duration_sum", totals[kIoTickNanos] / 1000);
+  out.field("eventloop_duration_cmd_sum", command_nanos / 1000);
+  out.field("instantaneous_eventloop_cycles_per_sec", rates.ticks);
+  out.field("instantaneous_eventloop_duration_usec", rates.tick_micros);
+}
+
+}  // namespace
 
 /// rdb_*: SAVE and BGSAVE. aof_*: the write-ahead log, which is always on.
 void info_persistence(const Call& call, InfoSection& out) {
@@ -38,6 +73,11 @@ void info_persistence(const Call& call, InfoSection& out) {
   const bool healthy = call.server.engine.health().ok() && call.server.durability.last_sync_ok();
   out.flag("loading", false);
   out.flag("async_loading", false);
+  write_zeros(out, {"current_cow_peak", "current_cow_size", "current_cow_size_age",
+                    "current_save_keys_processed", "current_save_keys_total", "rdb_last_cow_size",
+                    "rdb_last_load_keys_expired", "rdb_last_load_keys_loaded", "aof_last_cow_size",
+                    "module_fork_in_progress", "module_fork_last_cow_size"});
+  out.decimal("current_fork_perc", 0);
   out.field("rdb_changes_since_last_save", saves.changes_since_save);
   out.flag("rdb_bgsave_in_progress", saves.in_progress);
   out.field("rdb_last_save_time", saves.last_save_s);
@@ -108,8 +148,6 @@ void info_stats(const Call& call, InfoSection& out) {
   const ServerStats& stats = call.server.stats;
   const ServerStats::Totals totals = stats.totals();
   const ServerStats::Rates rates = stats.rates();
-  const uint64_t expired =
-      call.server.keyspace.stats().expired_keys - stats.expired_keys_baseline();
   out.field("total_connections_received", totals[kConnectionsReceived]);
   out.field("total_commands_processed", totals[kCommandsProcessed]);
   out.field("instantaneous_ops_per_sec", rates.ops);
@@ -126,7 +164,7 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("sync_full", replication.full_syncs);
   out.field("sync_partial_ok", replication.partial_syncs);
   out.field("sync_partial_err", replication.partial_refusals);
-  out.field("expired_keys", expired);
+  info_expiry(call, totals, out);
   out.field("evicted_keys", call.server.evictor->evicted_keys());
   out.field("evicted_clients", totals[kClientsEvicted]);
   out.field("keyspace_hits", totals[kKeyspaceHits]);
@@ -140,6 +178,8 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("active_defrag_misses", 0);
   out.field("active_defrag_key_hits", 0);
   out.field("active_defrag_key_misses", 0);
+  write_zeros(out, {"total_active_defrag_time", "current_active_defrag_time",
+                    "reply_buffer_shrinks", "reply_buffer_expands"});
   const Tracking::Counts tracked = call.server.watch->tracking().counts();
   out.field("tracking_total_keys", tracked.keys);
   out.field("tracking_total_items", tracked.items);
@@ -149,6 +189,10 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("dump_payload_sanitizations", 0);
   out.field("total_reads_processed", totals[kReads]);
   out.field("total_writes_processed", totals[kWrites]);
+  const bool has_threads = call.server.io_threads > 1;
+  out.field("io_threaded_reads_processed", has_threads ? totals[kReads] : 0);
+  out.field("io_threaded_writes_processed", has_threads ? totals[kWrites] : 0);
+  info_ticks(call, totals, rates, out);
   out.field("client_query_buffer_limit_disconnections", totals[kQueryLimitClosed]);
   out.field("client_output_buffer_limit_disconnections", totals[kOutputLimitClosed]);
   const DenialLog& denials = call.server.access->denials();
@@ -201,12 +245,17 @@ void info_latencystats(const Call& call, InfoSection& out) {
 /// The counts are those of now, expired keys that wait for removal included, as in Redis. How long
 /// keys have to live on average is not recorded.
 void info_keyspace(const Call& call, InfoSection& out) {
-  for (uint32_t db = 0; db < call.server.keyspace.databases(); ++db) {
-    const uint64_t keys = call.server.keyspace.key_count(static_cast<uint16_t>(db));
+  Keyspace& keyspace = call.server.keyspace;
+  for (uint32_t number = 0; number < keyspace.databases(); ++number) {
+    const auto db = static_cast<uint16_t>(number);
+    const uint64_t keys = keyspace.key_count(db);
     if (keys == 0) continue;
-    out.field(fmt::format("db{}", db),
-              fmt::format("keys={},expires={},avg_ttl=0", keys,
-                          call.server.keyspace.expiring_count(static_cast<uint16_t>(db))));
+    const FieldCounts::Hashes hashes = keyspace.fields().hashes(keyspace.physical_database(db));
+    const uint64_t expiring = keyspace.expiring_count(db);
+    std::string counts = fmt::format("keys={},expires={},avg_ttl=0", keys,
+                                     expiring - std::min(expiring, hashes.without_key_expiry));
+    if (!answers_as_redis_7_0()) counts += fmt::format(",subexpiry={}", hashes.expiring);
+    out.field(fmt::format("db{}", db), counts);
   }
 }
 

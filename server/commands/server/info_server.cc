@@ -110,6 +110,7 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("arch_bits", sizeof(void*) * 8);
   out.field("monotonic_clock", "POSIX clock_gettime");
   out.field("multiplexing_api", "epoll");
+  out.field("atomicvar_api", "c++-atomic");
   out.field("gcc_version", fmt::format("{}.{}.{}", __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__));
   out.field("process_id", getpid());
   out.field("process_supervised", supervision_name(config->general.supervised));
@@ -120,6 +121,8 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("uptime_in_days", uptime_s / 86400);
   out.field("hz", config->general.hz);
   out.field("configured_hz", config->general.hz);
+  constexpr uint64_t kLruClockPeriodS = uint64_t{1} << 24;
+  out.field("lru_clock", now_ms / 1000 % kLruClockPeriodS);
   out.field("executable", call.server.executable);
   out.field("config_file", call.server.config_file);
   out.flag("io_threads_active", call.server.active_io_threads() > 1);
@@ -153,7 +156,9 @@ void info_clients(const Call& call, InfoSection& out) {
   out.field("watching_clients", watching);
   out.field("clients_in_timeout_table", call.server.watch->waiters().with_timeout());
   out.field("total_watched_keys", call.server.watch->watched().key_count());
-  out.field("total_blocking_keys", call.server.watch->waiters().keys().size());
+  const Waiters::KeyTotals awaited = call.server.watch->waiters().key_totals();
+  out.field("total_blocking_keys", awaited.all);
+  out.field("total_blocking_keys_on_nokey", awaited.ending_on_deletion);
 }
 
 void info_memory(const Call& call, InfoSection& out) {
@@ -192,6 +197,7 @@ void info_memory(const Call& call, InfoSection& out) {
   out.field("mem_clients_slaves", 0);
   out.field("mem_clients_normal", report.clients);
   out.field("mem_cluster_links", 0);
+  out.field("mem_overhead_db_hashtable_rehashing", 0);
   out.field("mem_store_limit", call.server.config.current()->storage.memory().all());
   out.field("mem_block_cache", report.engine.block_cache_bytes);
   out.field("mem_memtables", report.engine.memtable_bytes);

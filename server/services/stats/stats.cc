@@ -121,7 +121,8 @@ void ServerStats::sample(uint64_t now_ms) {
   std::lock_guard lock(mutex_);
   if (sample_count_ % kSamplesPerMemoryPeak == 0) memory_peak(allocated_bytes());
   samples_[sample_count_++ % samples_.size()] =
-      Sample{now_ms, sums[kCommandsProcessed], sums[kInputBytes], sums[kOutputBytes]};
+      Sample{now_ms, sums[kCommandsProcessed], sums[kInputBytes], sums[kOutputBytes],
+             sums[kIoTicks], sums[kIoTickNanos]};
 }
 
 ServerStats::Rates ServerStats::rates() const {
@@ -132,9 +133,12 @@ ServerStats::Rates ServerStats::rates() const {
   const Sample& oldest = samples_[(sample_count_ - 1 - span) % samples_.size()];
   if (newest.at_ms <= oldest.at_ms) return {};
   const double seconds = static_cast<double>(newest.at_ms - oldest.at_ms) / 1000.0;
+  const uint64_t ticks = newest.ticks - oldest.ticks;
   return {static_cast<uint64_t>(static_cast<double>(newest.commands - oldest.commands) / seconds),
           static_cast<double>(newest.input_bytes - oldest.input_bytes) / seconds,
-          static_cast<double>(newest.output_bytes - oldest.output_bytes) / seconds};
+          static_cast<double>(newest.output_bytes - oldest.output_bytes) / seconds,
+          static_cast<uint64_t>(static_cast<double>(ticks) / seconds),
+          ticks == 0 ? 0 : (newest.tick_nanos - oldest.tick_nanos) / ticks / 1000};
 }
 
 uint64_t ServerStats::memory_peak(uint64_t allocated_now) const {

@@ -71,6 +71,10 @@ enum Stat : size_t {
   kQueryLimitClosed,   // clients closed at client-query-buffer-limit
   kClientsEvicted,     // clients closed by maxmemory-clients
   kErrorReplies,       // counted by record_error
+  kIoTicks,            // of the I/O threads
+  kIoTickNanos,        // that these ticks took, with their commits
+  kExpiryMicros,       // spent on active expiry
+  kExpiryCutShort,     // rounds of active expiry that ended with work left
   kStatCount,
 };
 
@@ -147,6 +151,8 @@ class ServerStats {
     uint64_t ops = 0;
     double input_bytes = 0;
     double output_bytes = 0;
+    uint64_t ticks = 0;
+    uint64_t tick_micros = 0;  // of one tick, and not per second
   };
   Rates rates() const;
   /// Most bytes allocated at a sample or a call of this, ever; never reset by itself.
@@ -181,6 +187,7 @@ class ServerStats {
   struct Sample {
     uint64_t at_ms = 0;
     uint64_t commands = 0, input_bytes = 0, output_bytes = 0;
+    uint64_t ticks = 0, tick_nanos = 0;
   };
   static constexpr size_t kSamples = 16;
 

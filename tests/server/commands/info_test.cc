@@ -156,8 +156,9 @@ TEST_F(InfoTest, KeyspaceListsDatabasesThatHoldKeys) {
   run("SET c 3 EX 100");
   run("SELECT 5");
   run("SET d 4");
-  EXPECT_THAT(fields_of("INFO keyspace"), ElementsAre(Pair("db0", "keys=3,expires=1,avg_ttl=0"),
-                                                      Pair("db5", "keys=1,expires=0,avg_ttl=0")));
+  EXPECT_THAT(fields_of("INFO keyspace"),
+              ElementsAre(Pair("db0", "keys=3,expires=1,avg_ttl=0,subexpiry=0"),
+                          Pair("db5", "keys=1,expires=0,avg_ttl=0,subexpiry=0")));
 }
 
 TEST_F(InfoTest, CommandstatsCountWhatWasCalled) {
