@@ -177,6 +177,7 @@ void IoThread::run_tick() {
   ready_.begin_tick(&current_);
   tick_.set_routing_generation(UINT64_MAX);
   Turn turn{tick_, stats_, *config_, server_.clock.wall_ms(), Turn::Clock::now()};
+  const Turn::Clock::time_point began = turn.last;
   const ScriptGate::Pass pass(server_.scripting->gate);
   turn.shut_out = !pass.is_valid();
   if (turn.shut_out) parked_.note_long_script();
@@ -189,6 +190,9 @@ void IoThread::run_tick() {
   }
   ready_.put_back(&current_, served);
   sender_.finish(turn, current_);
+  stats_.add(kIoTicks);
+  const std::chrono::nanoseconds elapsed = Turn::Clock::now() - began;
+  stats_.add(kIoTickNanos, static_cast<uint64_t>(elapsed.count()));
 }
 
 // What several connections have sent, side by side in the buffer, so that the memory of the rows

@@ -634,7 +634,7 @@ void Server::expire() {
   // As in Redis, no key leaves the counts while clients are paused.
   if (pause_.holds(clock_.wall_ms(), /*is_write=*/true)) return;
   if (!engine_->health().ok() || expiring_.exchange(true)) return;
-  workers_->post([this](ThreadStats&) {
+  workers_->post([this](ThreadStats& stats) {
     const uint64_t started_us = clock_.monotonic_us();
     uint64_t now_us = started_us;
     while (now_us - started_us < kExpireSpanUs) {
@@ -642,7 +642,9 @@ void Server::expire() {
       now_us = clock_.monotonic_us();
       if (drained.ok() && *drained > 0) durability_->note_write();
       if (!drained.ok() || *drained < kExpireStep) break;
+      if (now_us - started_us >= kExpireSpanUs) stats.add(kExpiryCutShort);
     }
+    stats.add(kExpiryMicros, now_us - started_us);
     latency_.record(kLatencyExpireCycle, now_us - started_us, clock_.wall_ms() / 1000);
     expiring_.store(false);
   });

@@ -13,10 +13,12 @@
 #include "server/execution/command.h"
 #include "server/execution/context.h"
 #include "server/services/access/access_control.h"
+#include "server/services/scripts/scripting.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/text.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/large/field_counts.h"
 
 namespace syntropy {
 namespace {
@@ -75,6 +77,8 @@ void config_rewrite_command(Call& call) {
 
 void config_resetstat_command(Call& call) {
   call.server.stats.reset(call.server.keyspace.stats().expired_keys);
+  call.server.keyspace.fields().reset_stats();
+  call.server.scripting->cache.reset_stats();
   call.server.evictor->reset_stats();
   call.server.access->denials().reset_totals();
   call.reply.ok();
