@@ -45,9 +45,10 @@ XPENDING s g IDLE # 5 + 1; XCLAIM s g d 0 1 IDLE # RETRYCOUNT # JUSTID; XCLAIM s
 XAUTOCLAIM s g d 0 0 COUNT # JUSTID; XAUTOCLAIM s g d # 5; XINFO STREAM none FULL COUNT #
 EVAL return # k; FCALL none # k; WAIT 0 #; WAIT # -1; WAITAOF 0 0 #; WAITAOF # 0 -1; WAITAOF 0 # -1
 SLOWLOG GET #; ACL LOG #; CLIENT UNBLOCK #; CLIENT KILL ID # USER none
-CLIENT KILL MAXAGE # ID 999999; CLIENT TRACKING OFF REDIRECT #; HELLO # X; COMMAND GETKEYS LMPOP # l LEFT
+CLIENT KILL MAXAGE # ID 999999; CLIENT TRACKING OFF REDIRECT #; HELLO # X
+COMMAND GETKEYS LMPOP # l LEFT
 """
-# Differences that stay: the beginning of the request, and the error of the one that refuses it.
+# Differences that stay: the beginning of a request, and the error of the one that refuses it.
 KNOWN = [
     # Redis cuts the number to 32 bits, or lets it overflow.
     ("LSET", "index out of range"),
