@@ -8,7 +8,6 @@ import subprocess
 
 import limits
 
-from anomalies.client import plain
 from harness.case import main, wait_until
 from harness.jobs import SOURCE, TIMEOUT_S, ApplicationTest, kill_with_children
 from harness.node import install
@@ -142,17 +141,12 @@ class SentinelClientsOverTls(ApplicationTest):
         self.install_packages()
         self.check_follows_the_primary("sentinel_tls.js")
 
-    def test_a_client_that_dials_what_the_switch_names(self):
-        """So does Jedis, which neither Debian nor npm has."""
-        listeners = [self.tls.connect(node) for node in self.members.replicas()]
-        for listener in listeners:
-            listener.call("SUBSCRIBE", "+switch-master")
-        self.members.primary().kill()
-        for count, listener in enumerate(listeners, 1):
-            host, port = plain(listener.read())[-1].split()[3:]
-            with Connection(int(port), host=host, tls=self.tls.certificate.context()) as primary:
-                self.assertEqual(primary.integer("INCR", "count"), count)
-                self.assertEqual(plain(primary.call("ROLE"))[0], "master")
+    def test_jedis(self):
+        folder = os.environ.get("SYNTROPY_E2E_JEDIS")
+        if not folder:
+            self.skipTest("needs SYNTROPY_E2E_JEDIS, a folder with the jars of Jedis")
+        self.environment["CLASSPATH"] = os.path.join(folder, "*")
+        self.check_follows_the_primary("SentinelTls.java")
 
 
 if __name__ == "__main__":

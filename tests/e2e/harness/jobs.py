@@ -28,7 +28,7 @@ from harness.node import install
 from harness.server import free_port
 
 SOURCE = pathlib.Path(__file__).resolve().parent.parent / "applications"
-INTERPRETERS = {".js": "node", ".php": "php", ".py": sys.executable, ".rb": "ruby"}
+INTERPRETERS = {".java": "java", ".js": "node", ".php": "php", ".py": sys.executable, ".rb": "ruby"}
 TIMEOUT_S = 120
 CONCURRENCY = 2
 KILLS = 2
