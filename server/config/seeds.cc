@@ -73,7 +73,7 @@ void apply_declared_defaults(Config& config,
   if (declared.replica_set.empty()) return;
   // A set that has grown into a cluster keeps its databases, and all its other defaults.
   if (declared.enabled && !is_named("cluster-databases"))
-    config.cluster.databases = static_cast<int>(config.general.databases);
+    config.cluster.databases = config.general.databases;
   if (!is_named("cluster-consistency")) config.cluster.strict = true;
   if (!is_named("cluster-node-timeout")) config.cluster.node_timeout_ms = kSetNodeTimeoutMs;
   if (!is_named("cluster-write-acks-timeout")) config.cluster.write_acks_timeout_ms = kSetWaitMs;

@@ -125,6 +125,8 @@ class MovingNode:
     def answer(self, args, to_server):
         if args[0] == b"INFO":
             return ("$", b"# Cluster\r\ncluster_enabled:1\r\n")
+        if args[:2] == [b"CLUSTER", b"INFO"]:
+            return ("$", b"cluster_state:ok\r\n")
         if args[0] == b"CLUSTER":
             last = self.slots.pop(0) if len(self.slots) > 1 else self.slots[0]
             owners = [(last, self.port)] + ([(16383, self.server.port)] if last != 16383 else [])

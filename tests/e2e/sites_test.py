@@ -550,7 +550,7 @@ class Restarts(SitesCase):
         node = eu.members.primary()
         for member in eu.nodes:
             member.kill()
-        node.server.args = ["--site-port", node.port]  # taken, as the default port may be
+        node.server.args = ["--site-port", str(node.port)]  # taken, as the default port may be
         node.start()
         self.eventually(lambda: "start it with its options" in self.problems(eu), "it says why")
 

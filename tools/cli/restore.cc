@@ -138,6 +138,7 @@ Result<int> write_and_report(const RestoreRequest& request, RestoreState& state,
   Status written;
   if (undo != nullptr) {
     std::vector<uint16_t> databases;
+    databases.reserve(survey.keys.size());
     for (const auto& [db, keys] : survey.keys) databases.push_back(db);
     target.set_observer(std::bind_front(&EventUndo::note, undo));
     written = undo->begin(databases);

@@ -44,6 +44,8 @@ class FieldExpiry : public CommandFixture,
     return told_;
   }
 
+  uint16_t physical_db() { return server().keyspace.physical_database(client_.db); }
+
   std::string told_;
 };
 
@@ -106,12 +108,12 @@ TEST_P(FieldExpiry, EachCountsOnceWhetherTheTimerOrAWriteComesFirst) {
   const FieldCounts& counts = server().keyspace.fields();
   run("HPEXPIRE h 100 FIELDS 2 b c");
   after_ms(99);
-  EXPECT_EQ(counts.hashes(0).expiring, 1U);
+  EXPECT_EQ(counts.hashes(physical_db()).expiring, 1U);
   advance_ms(2);
   run("HSET h b 2");
   after_ms(1);
   EXPECT_EQ(counts.expired().fields, 2U);
-  EXPECT_EQ(counts.hashes(0).expiring, 0U);
+  EXPECT_EQ(counts.hashes(physical_db()).expiring, 0U);
 }
 
 TEST_P(FieldExpiry, FieldsThatGoWithTheirKeyDoNotCountAsExpired) {
@@ -119,7 +121,7 @@ TEST_P(FieldExpiry, FieldsThatGoWithTheirKeyDoNotCountAsExpired) {
   run("HPEXPIRE h 200 FIELDS 1 a");
   run("PEXPIRE h 100");
   after_ms(101);
-  EXPECT_EQ(counts.hashes(0).expiring, 0U);
+  EXPECT_EQ(counts.hashes(physical_db()).expiring, 0U);
   after_ms(200);
   EXPECT_EQ(counts.expired().fields, 0U);
 }
