@@ -106,8 +106,10 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
 bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
                                TimeMs node_timeout_ms, TimeMs now) {
   const ShardGroup& group = membership.group();
+  // A hand-over gives up the lease. But it must not hide that the lease was gone before it began.
+  const bool has_given_up_lease = hands_over && !leaseless_since_;
   const bool wants_lease =
-      group.is_strict() && !membership.primary() && !membership.is_unfit() && !hands_over;
+      group.is_strict() && !membership.primary() && !membership.is_unfit() && !has_given_up_lease;
   // The successor may be out of reach as well, so the hold-down keeps the two from taking turns.
   const bool is_unobserved = wants_lease && is_out_of_direct_reach(membership, now) &&
                              !is_held_down(unfit_at_, node_timeout_ms, now);

@@ -315,6 +315,21 @@ TEST_F(SeededNodes, APrimaryHandsOverToTheReplicaWithTheBestPriority) {
   EXPECT_TRUE(run_until([&] { return admits(node(2)); }, 200));
 }
 
+TEST_F(SeededNodes, AFailedHandOverDoesNotKeepAPrimaryThatReachesNoMajority) {
+  settings_.strict = true;
+  settings_.places[0].priority = 1;
+  declare({"shop", 1, 4}, 5);
+  start_all();
+  ASSERT_TRUE(admits(node(0)));
+  for (const size_t other : {2, 3, 4}) cut(0, other);
+  run(2 * settings_.node_timeout);
+  ASSERT_TRUE(node(0).cluster().hand_over({node(1).id()}).ok());
+  const auto has_successor = [&] {
+    return std::ranges::any_of(nodes_, [&](const auto& one) { return admits(*one); });
+  };
+  EXPECT_TRUE(run_until(has_successor, 2 * settings_.node_timeout));
+}
+
 class SlowHandOver : public SeededNodes {
  protected:
   void SetUp() override {
