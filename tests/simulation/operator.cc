@@ -27,7 +27,10 @@ void Operator::recover_set() {
     return std::tuple(!position.owed, term_of(position), position.offset);
   };
   for (const auto& node : world_.nodes()) {
-    if (!node->running() || node->membership().group().leadership().has_majority) return;
+    if (!node->running()) return;
+    // A new node that has no place yet is the majority of a shard of its own.
+    const Membership& membership = node->membership();
+    if (membership.group().leadership().has_majority && !membership.epochs().slots.empty()) return;
     impaired += world_.impairments().is_impaired(*node);
     if (!node->is_witness() && (best == nullptr || rank(*node) > rank(*best))) best = node.get();
   }
