@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "membership/base/facts.h"
+#include "server/cluster/replication/hand_over/known_commit.h"
 #include "storage/base/last_stamp.h"
 #include "storage/engine/logged/log_format.h"
 #include "storage/keyspace/stored_records.h"
@@ -119,6 +120,7 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
     const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
     batch->put(log_history_record_key(), history);
     batch->put(log_offset_record_key(), encode_position(lost));
+    if (keeps_position) batch->put(salvaged_record_key(), "1");
     const Status written = engine_.write(*batch);
     if (!written.ok()) return written;
   }

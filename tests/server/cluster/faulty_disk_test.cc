@@ -174,6 +174,40 @@ TEST_F(FaultyDisk, ASalvagedMemberSetsAsideTheLastCopyOfAWrite) {
   EXPECT_EQ(primary()->set_aside().front().rows.at(0).first, row_key_of(key_));
 }
 
+TEST_F(FaultyDisk, AMemberWhoseSalvageBringsOlderRecordsSetsAsideItsNewerRows) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+  run(4 * KnownCommit::kStoreIntervalMs);
+  const std::unique_ptr<MemoryDisk> older = node(1).copy_disk();
+  node(2).kill();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  node(1).kill();
+  node(0).empty_disk();
+  ASSERT_TRUE(older->open().ok());
+  node(1).lose_rows(1001, 2000, older.get(), /*own_too=*/true);
+  for (const auto& one : nodes_) one->start();
+  expect_keys(0);
+  ASSERT_EQ(primary()->set_aside().size(), 1U);
+  EXPECT_EQ(primary()->set_aside().front().rows.at(0).first, row_key_of(key_));
+}
+
+TEST_F(FaultyDisk, ASalvagedMemberSetsNothingAsideThatItsPrimaryHasOverwritten) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+  run(4 * KnownCommit::kStoreIntervalMs);
+  const std::unique_ptr<MemoryDisk> older = node(1).copy_disk();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  run(100);
+  node(1).kill();
+  ASSERT_TRUE(put(node(0), key_).ok());
+  ASSERT_TRUE(older->open().ok());
+  node(1).lose_rows(1001, 2000, older.get(), /*own_too=*/true);
+  node(1).start();
+  expect_keys(0);
+  EXPECT_TRUE(primary()->set_aside().empty());
+}
+
 TEST_F(FaultyDisk, APrimaryKeepsItsTermWhileTwoSalvagedMembersCopy) {
   form_set();
   acknowledge_keys();

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "membership/shard/lineage_mark.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_keys.h"
 
@@ -24,18 +25,43 @@ std::optional<LogPoint> committed_part(const LogPosition& position, Term term, u
   return LogPoint{last.id, end};
 }
 
+struct CommitRecord {
+  LogPoint point;
+  HlcStamp stamp = 0;
+};
+
+Result<std::optional<CommitRecord>> read_commit_record(Engine& engine) {
+  const Result<std::optional<std::string>> bytes = read_record(engine, known_commit_record_key());
+  if (!bytes.ok()) return bytes.status();
+  if (!bytes->has_value()) return std::optional<CommitRecord>();
+  ByteReader reader(**bytes);
+  CommitRecord record;
+  if (!read_log_point(&reader, &record.point) ||
+      (!reader.at_end() && !reader.read_varint64(&record.stamp)) || !reader.at_end()) {
+    return Status::corruption("the record replication/committed is ill-formed");
+  }
+  return std::optional(record);
+}
+
 }  // namespace
 
+std::string salvaged_record_key() { return meta_key("replication/salvaged"); }
+
 Result<uint64_t> read_known_commit(Keyspace& keyspace) {
-  std::string bytes;
-  const Status read = keyspace.engine().get(known_commit_record_key(), ReadTier::kDisk, &bytes);
-  if (read.is(StatusCode::kNotFound)) return uint64_t{0};
-  if (!read.ok()) return read;
-  ByteReader reader(bytes);
-  LogPoint point;
-  if (!read_log_point(&reader, &point) || !reader.at_end())
-    return Status::corruption("the record replication/committed is ill-formed");
-  return keyspace.replication_log()->position().contains(point) ? point.offset : 0;
+  const Result<std::optional<CommitRecord>> stored = read_commit_record(keyspace.engine());
+  if (!stored.ok()) return stored.status();
+  const CommitRecord record = stored->value_or(CommitRecord());
+  return keyspace.replication_log()->position().contains(record.point) ? record.point.offset : 0;
+}
+
+Result<std::optional<HlcStamp>> read_doubt_stamp(Keyspace& keyspace) {
+  const Result<std::optional<std::string>> salvaged =
+      read_record(keyspace.engine(), salvaged_record_key());
+  if (!salvaged.ok()) return salvaged.status();
+  const Result<std::optional<CommitRecord>> stored = read_commit_record(keyspace.engine());
+  if (!stored.ok()) return stored.status();
+  const HlcStamp stamp = stored->value_or(CommitRecord()).stamp;
+  return salvaged->has_value() && stamp != 0 ? std::optional(stamp) : std::nullopt;
 }
 
 Status store_known_commit(Keyspace& keyspace, const LogPoint& point) {
@@ -45,7 +71,10 @@ Status store_known_commit(Keyspace& keyspace, const LogPoint& point) {
   if (!keyspace.replication_log()->position().contains(point)) return {};
   std::string bytes;
   put_log_point(point, &bytes);
+  put_varint64(&bytes, keyspace.latest_stamp());
   const std::unique_ptr<EngineBatch> batch = keyspace.engine().new_batch();
+  const auto salvaged = read_record(keyspace.engine(), salvaged_record_key());
+  if (salvaged.ok() && salvaged->has_value()) batch->erase(salvaged_record_key());
   batch->put(known_commit_record_key(), bytes);
   return keyspace.engine().write(*batch);
 }

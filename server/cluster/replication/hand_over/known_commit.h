@@ -4,7 +4,11 @@
 // writes. That is false if a voter was started from an old copy of its disk. With this point the replica
 // notices, and keeps the rows (rollback_exchange.h).
 //
-//   meta record `replication/committed` := point        (storage/base/log_point.h)
+//   meta record `replication/committed` := point stamp:varint        (storage/base/log_point.h)
+//   meta record `replication/salvaged`  := "1"
+//
+// `stamp` is the node's latest one at that time. A salvage can bring an older record back, beside newer rows.
+// So the second record says that rows above the stamp may be committed too, until the next point is stored.
 //
 // No reply waits for the record. It follows the commit point by at most kStoreIntervalMs and one job of the
 // store, and it is synced with the next write or after kSyncDelayMs.
@@ -13,6 +17,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 
 #include "membership/base/entry.h"
 #include "server/cluster/replication/store_work.h"
@@ -24,6 +30,12 @@ namespace syntropy {
 /// The stored point's offset. 0: there is none, or the log no longer holds that point. Errors are the
 /// engine's, or kCorruption.
 Result<uint64_t> read_known_commit(Keyspace& keyspace);
+
+/// The meta record that a salvage writes, in a store that keeps its position in a strict shard's log.
+std::string salvaged_record_key();
+/// After a salvage: the stamp above which the node can't tell whether a row was committed. Otherwise
+/// nullopt. Errors as above.
+Result<std::optional<HlcStamp>> read_doubt_stamp(Keyspace& keyspace);
 
 /// Stores the point, unless the log lacks it or a later one is stored. Doesn't sync. Errors as above.
 Status store_known_commit(Keyspace& keyspace, const LogPoint& point);

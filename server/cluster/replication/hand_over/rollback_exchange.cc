@@ -11,6 +11,8 @@
 #include "storage/keyspace/tick.h"
 #include "storage/log/log_record.h"
 #include "storage/merge/set_aside.h"
+#include "storage/row/kinds.h"
+#include "storage/row/merge.h"
 #include "storage/row/row.h"
 #include "storage/row/spool_records.h"
 
@@ -18,6 +20,7 @@ namespace syntropy {
 namespace {
 
 constexpr char kRollbackMessage = '\x84';
+constexpr char kDoubtMessage = '\x85';
 // A batch is one entry. It ends with the row that reaches this size.
 constexpr size_t kRollbackBatchBytes = size_t{1} << 20;
 
@@ -34,9 +37,23 @@ Result<bool> has_or_will_write(Keyspace& keyspace, const EncodedRow& row) {
   return *own && (*own)->value() == row.second;
 }
 
+// Whether this node's row has all that the sender's row says.
+Result<bool> has_or_supersedes(Keyspace& keyspace, const EncodedRow& row) {
+  Result<bool> has = has_or_will_write(keyspace, row);
+  if (!has.ok() || *has) return has;
+  const Result<RowRef> own = keyspace.committed_row(row.first);
+  if (!own.ok()) return own.status();
+  if (!*own || (*own)->value().empty()) return false;
+  const Result<RowView> view = decode_row((*own)->value());
+  if (!view.ok()) return view.status();
+  std::string merged;
+  merge(*view, *decode_row(row.second), &merged);
+  return merged == (*own)->value();
+}
+
 // An entry that the sender has stays an entry of its own, so that an operator can read its rows.
-Status write_entries(Tick& tick, std::vector<EncodedRow> rows) {
-  SetAsideEntry lost{.is_rollback = true};
+Status write_entries(Tick& tick, std::vector<EncodedRow> rows, bool is_rollback) {
+  SetAsideEntry lost{.is_rollback = is_rollback};
   for (EncodedRow& row : rows) {
     if (!is_entry_row(row.first)) {
       lost.rows.push_back(std::move(row));
@@ -44,7 +61,7 @@ Status write_entries(Tick& tick, std::vector<EncodedRow> rows) {
                view->kind == RowKind::kString) {
       Result<SetAsideEntry> entry = decode_set_aside(view->payload);
       if (!entry.ok()) return entry.status();
-      entry->is_rollback = true;
+      entry->is_rollback = is_rollback;
       if (Status written = write_set_aside(tick, *entry); !written.ok()) return written;
     }
   }
@@ -52,23 +69,24 @@ Status write_entries(Tick& tick, std::vector<EncodedRow> rows) {
   return lost.rows.empty() && !rows.empty() ? Status() : write_set_aside(tick, lost);
 }
 
-Status set_rows_aside(Keyspace& keyspace, std::string_view bytes) {
+Status set_rows_aside(Keyspace& keyspace, std::string_view bytes, bool is_rollback) {
   std::vector<EncodedRow> sent;
   ByteReader reader(bytes);
   if (!decode_rows(&reader, &sent) || !reader.at_end())
     return Status::corruption("the rows of a rollback are ill-formed");
   std::vector<EncodedRow> rows;
   for (EncodedRow& row : sent) {
-    const Result<bool> is_here = has_or_will_write(keyspace, row);
+    const Result<bool> is_here =
+        is_rollback ? has_or_will_write(keyspace, row) : has_or_supersedes(keyspace, row);
     if (!is_here.ok()) return is_here.status();
     if (!*is_here) rows.push_back(std::move(row));
   }
   Status done = keyspace.replication_log()->check_writer();
-  if (done.ok() && (!rows.empty() || sent.empty())) {
+  if (done.ok() && (!rows.empty() || (sent.empty() && is_rollback))) {
     Tick tick(keyspace);
     tick.begin_command(0, ReadTier::kDisk);
     tick.begin_write();
-    done = write_entries(tick, std::move(rows));
+    done = write_entries(tick, std::move(rows), is_rollback);
     if (done.ok()) done = tick.commit();
   }
   if (!done.ok()) return done;
@@ -119,9 +137,9 @@ Result<SpooledRows> read_spooled_rows(Engine& engine) {
   return batch;
 }
 
-RowStep request_to_set_aside(const std::vector<EncodedRow>& rows) {
+RowStep request_to_set_aside(const std::vector<EncodedRow>& rows, char message = kRollbackMessage) {
   RowStep step;
-  encode_rows(rows, &step.requests.emplace_back(1, kRollbackMessage));
+  encode_rows(rows, &step.requests.emplace_back(1, message));
   return step;
 }
 
@@ -136,19 +154,29 @@ Status read_rollback_reply(std::string_view reply) {
 Result<RowStep> RollbackQuestions::begin(const StoreMarks& theirs, const LogPoint& source) {
   const Result<uint64_t> committed = read_known_commit(keyspace_);
   if (!committed.ok()) return committed.status();
-  if (*committed <= common_) return begin_discard(source);
+  if (*committed <= common_) {
+    const Result<std::optional<HlcStamp>> doubt = read_doubt_stamp(keyspace_);
+    if (!doubt.ok()) return doubt.status();
+    doubt_stamp_ = *doubt;
+    if (!doubt_stamp_) return begin_discard(source);
+  }
   const auto note = [this](std::string_view row_key) { row_keys_.emplace_back(row_key); };
-  return after_listing(listing_.begin(make_(note), theirs, source));
+  return after_listing(listing_.begin(make_(note), theirs, source), source);
 }
 
 Result<RowStep> RollbackQuestions::go_on(const std::vector<std::string>& replies,
                                          const LogPoint& source) {
   switch (phase_) {
     case Phase::kList:
-      return after_listing(listing_.go_on(replies, source));
+      return after_listing(listing_.go_on(replies, source), source);
     case Phase::kSpools:
     case Phase::kSetAside:
       if (replies.empty()) return RowStep();
+      // A primary of an older version takes no rows in doubt, and this node must not wait for its upgrade.
+      if (doubt_stamp_ && !replies.front().starts_with(kRollbackMessage)) {
+        row_keys_.resize(removed_);
+        return begin_discard(source);
+      }
       if (Status kept = read_rollback_reply(replies.front()); !kept.ok()) return kept;
       return phase_ == Phase::kSpools ? after_chunks() : after_batch(source);
     case Phase::kDiscard:
@@ -157,7 +185,7 @@ Result<RowStep> RollbackQuestions::go_on(const std::vector<std::string>& replies
   return discarding_->go_on(replies, source);
 }
 
-Result<RowStep> RollbackQuestions::after_listing(Result<RowStep> step) {
+Result<RowStep> RollbackQuestions::after_listing(Result<RowStep> step, const LogPoint& source) {
   if (!step.ok() || !listing_.is_done()) return step;
   phase_ = Phase::kSpools;
   // A comparison that begins anew tells its rows again.
@@ -165,7 +193,26 @@ Result<RowStep> RollbackQuestions::after_listing(Result<RowStep> step) {
   row_keys_.erase(std::unique(row_keys_.begin(), row_keys_.end()), row_keys_.end());
   // Parts go first, because the removal of a key's first row takes its parts along.
   std::stable_partition(row_keys_.begin(), row_keys_.end(), has_subkey);
-  return send_chunks();
+  if (!doubt_stamp_) return send_chunks();
+  if (Status kept = keep_rows_in_doubt(*doubt_stamp_); !kept.ok()) return kept;
+  phase_ = Phase::kSetAside;
+  return row_keys_.empty() ? begin_discard(source) : send_batch();
+}
+
+// The other rows that differ are stale or ill-formed, or the salvage has brought them back.
+Status RollbackQuestions::keep_rows_in_doubt(HlcStamp stamp) {
+  std::vector<std::string> kept;
+  for (std::string& key : row_keys_) {
+    std::string bytes;
+    Status read = keyspace_.engine().get(key, ReadTier::kDisk, &bytes);
+    if (read.is(StatusCode::kNotFound)) continue;
+    if (!read.ok()) return read;
+    const Result<RowView> row = decode_row(bytes);
+    const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
+    if (newest.ok() && *newest > stamp) kept.push_back(std::move(key));
+  }
+  row_keys_ = std::move(kept);
+  return {};
 }
 
 // The chunks go before the rows, because the first removal of a row drops all spools.
@@ -201,7 +248,7 @@ Result<RowStep> RollbackQuestions::send_batch() {
     bytes += row_keys_[sent_].size() + row.size();
     rows.emplace_back(row_keys_[sent_], std::move(row));
   }
-  return request_to_set_aside(rows);
+  return request_to_set_aside(rows, doubt_stamp_ ? kDoubtMessage : kRollbackMessage);
 }
 
 // Each batch goes at once. So the next attempt goes on from here if the primary runs out of room.
@@ -221,10 +268,14 @@ Result<RowStep> RollbackQuestions::begin_discard(const LogPoint& source) {
   return discarding_->begin({}, source);
 }
 
-bool is_rollback_request(std::string_view request) { return request.starts_with(kRollbackMessage); }
+bool is_rollback_request(std::string_view request) {
+  return request.starts_with(kRollbackMessage) || request.starts_with(kDoubtMessage);
+}
 
 std::string answer_rollback(Keyspace& keyspace, std::string_view request) {
-  return kRollbackMessage + std::string(set_rows_aside(keyspace, request.substr(1)).message());
+  const Status kept =
+      set_rows_aside(keyspace, request.substr(1), request.starts_with(kRollbackMessage));
+  return kRollbackMessage + std::string(kept.message());
 }
 
 }  // namespace syntropy

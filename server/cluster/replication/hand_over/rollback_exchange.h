@@ -14,9 +14,13 @@
 // The replica can't tell which rows the lost writes have changed. So the entries also hold its rows that
 // were changed since at the primary.
 //
+// A salvaged replica may have lost that knowledge, and kept the rows. So it runs phases 1 and 3 for its rows
+// *in doubt*, which are newer than what it knows. The primary sets aside those that would change its own rows,
+// as ordinary entries: mostly they were never committed.
+//
 // The messages of phases 2 and 3 stand beside those of merkle/reconcile_message.h, and 80 to 83 of other phases:
 //
-//   request := 84 rows                 as in an entry
+//   request := 84 rows / 85 rows       as in an entry; 85: they are in doubt
 //   reply   := 84 message:rest         empty: the rows are set aside; else the error
 //
 // Thread safety: one thread at a time, which may wait for the disk.
@@ -24,6 +28,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,7 +57,8 @@ class RollbackQuestions final : public RowQuestions {
   /// Each ends when its last reply has come.
   enum class Phase : uint8_t { kList, kSpools, kSetAside, kDiscard };
 
-  Result<RowStep> after_listing(Result<RowStep> step);
+  Result<RowStep> after_listing(Result<RowStep> step, const LogPoint& source);
+  Status keep_rows_in_doubt(HlcStamp stamp);
   Result<RowStep> send_chunks();
   Result<RowStep> after_chunks();
   Result<RowStep> send_batch();
@@ -64,6 +70,7 @@ class RollbackQuestions final : public RowQuestions {
   const uint64_t common_;
   const RowListing::MakeQuestions make_;
   Phase phase_ = Phase::kList;
+  std::optional<HlcStamp> doubt_stamp_;  // read_doubt_stamp(); unset in a rollback
   RowListing listing_;
   std::vector<std::string> sent_chunks_;  // keys of the spool records in the batch under way
   std::vector<std::string> row_keys_;     // that differ, and have a row here
