@@ -322,8 +322,14 @@ TEST_F(SeededNodes, AFailedHandOverDoesNotKeepAPrimaryThatReachesNoMajority) {
   start_all();
   ASSERT_TRUE(admits(node(0)));
   for (const size_t other : {2, 3, 4}) cut(0, other);
+  // The hand-over waits for this write, which gets no majority.
+  ASSERT_TRUE(put(node(0), key_).ok());
+  ClusterNode& primary = node(0).cluster();
+  primary.await(
+      {WriteAcks::kMajority, primary.gate().routing()->quorum.term, node(0).log().offset()},
+      100'000, [](const Status&) {});
   run(2 * settings_.node_timeout);
-  ASSERT_TRUE(node(0).cluster().hand_over({node(1).id()}).ok());
+  ASSERT_TRUE(primary.hand_over({node(1).id()}).ok());
   const auto has_successor = [&] {
     return std::ranges::any_of(nodes_, [&](const auto& one) { return admits(*one); });
   };
