@@ -90,7 +90,7 @@ Status SettingsKeeper::run_change(const std::function<Status(bool is_alone)>& ma
   const SettingsOutcome met = is_set ? await_(SettingsGoal::kCaughtUp) : SettingsOutcome::kAlone;
   {
     const std::lock_guard lock(mutex_);
-    if (has_table_) apply();
+    if (is_due()) apply();
     const bool is_founded = table_.state().is_founded;
     // The client that asks may have come in only because this member didn't know the set's passwords.
     if (!closing_clients_.empty() || (met == SettingsOutcome::kNoMajority && !is_founded))
