@@ -342,10 +342,23 @@ class Reserve(E2ETest):
             while other.write(bytes(4096)):
                 pass
         client = self.connect(server.start())
-        self.assert_refused(client.call("SET", "new", "v"))
+        # The start may have freed files that the killed process had not yet removed.
+        if (reply := client.call("SET", "key0", self.values["key0"])) == self.OK:
+            reply = client.call("SET", "new", os.urandom(DISK_BYTES // 4))
+        self.assert_refused(reply)
         self.assert_readable(client)
-        self.delete(client, 1)
-        self.await_room(client)
+
+        # A compaction may take what the ballast has freed. It fails, and the node then recovers.
+        def is_taken(*command):
+            reply = client.call(*command)
+            if reply[0] == "-" and b"No space left on device" not in reply[1]:
+                self.assert_refused(reply)
+            return reply[0] != "-"
+        for key in self.values:
+            wait_until(lambda key=key: is_taken("DEL", key), RESUME_TIMEOUT_S, "it deletes")
+        self.assertEqual(client.integer("DBSIZE"), 0)
+        wait_until(lambda: is_taken("SET", "probe", os.urandom(1_000_000)), RESUME_TIMEOUT_S,
+                   "writes resume")
 
     def start_members(self, *sizes, shards=0):
         options = ("--cluster-consistency", "strict", "--cluster-replicas", 2) if shards else ()
