@@ -215,7 +215,9 @@ void RedisFollower::run() {
                   useless ? " has ended" : " is interrupted", ended.message());
     set_link(useless ? Link::kFailed : Link::kConnecting, std::string(ended.message()));
     if (useless) return;
-    wait(std::max(count_failed_copy(ended), pause.after(place_ != begun)), [&] {
+    // A full disk is one reason, though its message names whichever file met the end.
+    const std::string_view reason = is_disk_fault ? "the disk" : ended.message();
+    wait(std::max(count_failed_copy(reason), pause.after(place_ != begun)), [&] {
       if (is_disk_fault) return failed_copies_.is_more_room(room_of_store(config->storage.dir));
       return server_.config.current()->clients.proto_max_bulk_len >
              config->clients.proto_max_bulk_len;
@@ -225,13 +227,13 @@ void RedisFollower::run() {
   }
 }
 
-uint64_t RedisFollower::count_failed_copy(const Status& ended) {
+uint64_t RedisFollower::count_failed_copy(std::string_view reason) {
   uint64_t pause_ms = 0;
   switch (copy_) {
     case Copy::kNone:
       break;
     case Copy::kUnfinished:
-      pause_ms = failed_copies_.after(ended.message());
+      pause_ms = failed_copies_.after(reason);
       break;
     case Copy::kUnproven:
       pause_ms = failed_copies_.after_unproven();

@@ -65,8 +65,8 @@ class RedisFollower final : public Follower {
   /// One connection, until it breaks; the error says why, kInvalidArgument that there is no use in
   /// another one.
   Status serve();
-  /// Counts the copy that `ended` has failed, if there was one. Returns the long pause; 0: none.
-  uint64_t count_failed_copy(const Status& ended);
+  /// Counts the copy that has failed for `reason`, if there was one. Returns the long pause; 0: none.
+  uint64_t count_failed_copy(std::string_view reason);
   /// For so long or until `ends_early`, which is asked once a second; and until the disk is well.
   void wait(uint64_t pause_ms, const std::function<bool()>& ends_early) const;
   Status take(RedisUpstream& upstream);

@@ -190,7 +190,8 @@ class DiskFull(E2ETest):
         target.await_log("is interrupted")
         self.give_room()  # enough to recover, and too little for the copy
         wait_until(lambda: "redis_retry_in_seconds" in info(here), RESUME_TIMEOUT_S, "it pauses")
-        os.remove(self.ballast)
+        # The ballast's room alone may be too little: a compaction holds the copy twice.
+        subprocess.run(["mount", "-o", f"remount,size={4 * DISK_BYTES}", self.disk], check=True)
         target.await_log("the pause ends early")
         wait_until(lambda: info(here)["master_link_status"] == "up", RESUME_TIMEOUT_S, "the copy")
         self.assertEqual((here.integer("DBSIZE"), info(here)["redis_failed_copies"]), (200, "0"))
