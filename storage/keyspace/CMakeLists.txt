@@ -33,6 +33,7 @@ syntropy_library(
           cache/row_fetch.cc
           cache/row_prefetcher.cc
           cache/uncached_keys.cc
+          commit/change_record.cc
           commit/commit_listener.cc
           commit/commit_view.cc
           commit/database_order.cc
