@@ -69,7 +69,7 @@ void put_transaction(std::string* ties, const Transaction::Contents& transaction
 
 void go_on_watching(const ServerContext& server, const KeyState& state, WatchVerdict noted,
                     Transaction& transaction) {
-  const WatchList::Handover handover{server.keyspace.purged_up_to(), noted};
+  const WatchList::Handover handover{server.keyspace.purged_keys_up_to(), noted};
   transaction.watch({state, server.watch->watched().add(state, handover)});
 }
 

@@ -21,7 +21,7 @@ WatchVerdict verdict_on(const WatchedKey& key, const Routing* slots, Tick& tick)
   if (slots != nullptr && !gets_writes_of(*slots, slot_of(key.key))) return WatchVerdict::kUnknown;
   if (key.entry) return key.entry->verdict(tick);
   // The proxy has watched the key at its former owner.
-  return WatchList::Entry(key, WatchList::Handover{purge_watermark(tick)}).verdict(tick);
+  return WatchList::Entry(key, WatchList::Handover{purged_keys_up_to(tick)}).verdict(tick);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 #include <string>
+#include <utility>
 
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/part_expiry.h"
@@ -18,7 +19,8 @@ CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_v
     : store_(store), at_(at), owner_{at.db, key, kind} {
   terms_.version = store.next_version(at);
   terms_.now_ms = store.expiry().now_ms();
-  terms_.has_copies = store.shared().has_copies();
+  terms_.has_log = store.shared().has_log();
+  terms_.keeps_dead = store.shared().merges();
   terms_.has_expiry_versions = store.shared().has_expiry_versions();
   if (store.shared().site.is_linked()) terms_.site_floor = store.shared().site.floor();
 }
@@ -59,7 +61,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
     terms_.version.stamp = store_.stamp_above(terms_.cleared.stamp);
   }
   const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
-    if (edited.living == 0 && !terms_.has_copies) {
+    if (edited.living == 0 && !terms_.keeps_dead) {
       if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
     } else if (!is_one_row(store_.shared(), at_, {owner_.kind, edited.count, bytes}, present)) {
       return false;
@@ -97,6 +99,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   const auto expires = [](const ElementChange& change) { return change.expires_at_ms != 0; };
   if (std::any_of(changes.begin(), changes.end(), expires)) rewind_part_expiry(store_);
   CollectionHead head = parse_collection(present)->head;
+  const bool merges = std::exchange(terms_.keeps_dead, store_.shared().keeps_dead_parts());
   Parts parts(store_, owner_);
   if (parts.summary().floor != head.cleared) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
@@ -125,7 +128,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     if (!after) continue;
     ++changed;
     if (after->empty()) {
-      parts.remove(at, change.name, terms_.version.stamp);
+      parts.remove_element(at, change.name, terms_.version.stamp, &head);
     } else if (const RowView row = *decode_row(*after);
                is_counter(row.kind) && row.version.stamp <= parts.summary().restamp_floor) {
       parts.write(at, change.name, renew_row(row, terms_.version));  // or restamping never ends
@@ -134,8 +137,9 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     }
   }
   parts.save();
+  terms_.keeps_dead = merges;
   if (changed == 0) return 0;
-  if (parts.summary().listed == 0 && !terms_.has_copies) {
+  if (parts.summary().listed == 0 && !merges) {
     store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
   } else {
     store_.write_head(at_, edit_head(present, std::move(head), was_empty, terms_));
@@ -149,7 +153,7 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
   if (made.living == 0) return false;
   if (expires_at_ms != 0) {
     made.row =
-        expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_copies);
+        expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_log);
   }
   if (is_one_row(store_.shared(), at_, {owner_.kind, made.count, made.row.size()}, std::nullopt)) {
     store_.write_encoded(at_, made.row);
@@ -169,7 +173,7 @@ Version CollectionWriter::replace_head(uint64_t expires_at_ms) {
   head.spread = terms_.version.stamp;
   head.expires_at_ms = expires_at_ms;
   if (expires_at_ms != 0) head.expiry_version = terms_.version;
-  if (terms_.has_copies) head.see(terms_.version);
+  if (terms_.has_log) head.see(terms_.version);
   std::string row;
   CollectionBuilder().finish(owner_.kind, terms_.version, std::move(head), &row);
   store_.write_encoded(at_, row);
@@ -202,8 +206,7 @@ void CollectionWriter::spread(RowView row, Version min_version) {
     // Parts of a deleted value are left, and its tombstone was gone when this one began.
     const Version version{store_.stamp_above(std::max(dead.stamp, row.version.stamp)),
                           terms_.version.writer};
-    renewed =
-        renew_collection(row, version, dead, key_expiry(row), terms_.now_ms, terms_.has_copies);
+    renewed = renew_collection(row, version, dead, key_expiry(row), terms_.now_ms, terms_.has_log);
     row = *decode_row(renewed);
   }
   CollectionView view = *parse_collection(row);

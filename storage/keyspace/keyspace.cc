@@ -80,6 +80,7 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   std::unique_ptr<Keyspace> keyspace(
       new Keyspace(engine, clock, purge, options, {*writer, *clock_bound, *ahead}));
   keyspace->shared_.databases.purged_up_to = *purged;
+  keyspace->shared_.databases.purged_keys_up_to = *purged;
   keyspace->shared_.part_limits = options.part_limits;
   const Result<bool> parts = has_held_parts(engine);
   if (!parts.ok()) return parts.status();

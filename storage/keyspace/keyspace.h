@@ -125,12 +125,19 @@ class Keyspace {
   Result<bool> settle_purge();
 
   /// The purge watermark: 0 when nothing was ever purged. Stored in the same write as the removals
-  /// that it allows; never goes back but by discard_rows().
+  /// that it allows; goes back only when uncommitted writes or all rows are discarded.
   HlcStamp purged_up_to() const { return shared_.databases.purged_up_to.load(); }
   /// The watermark that holds for the rows of one slot: at a linked site that of all sites.
   HlcStamp purged_up_to(uint16_t slot) const {
     return site().is_linked() ? site().watermark(slot) : purged_up_to();
   }
+  /// A key without a row may have been there until this stamp. Removed elements raise the watermark
+  /// of a strict shard all the time, but not this stamp.
+  HlcStamp purged_keys_up_to() const {
+    return std::min(purged_up_to(), shared_.databases.purged_keys_up_to.load());
+  }
+  /// Says whether this node writes the log of a strict term (SharedState::merges()). Any thread.
+  void set_strict_writer(bool is_strict) { shared_.is_strict_writer = is_strict; }
   /// The store's part in a group of sites.
   const SiteState& site() const { return shared_.site; }
 

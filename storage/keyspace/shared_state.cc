@@ -14,7 +14,7 @@ void CommittedExpiry::set_overrun(const Overrun& to) {
 
 RowCoverage SharedState::coverage() const {
   RowCoverage now;
-  now.dead_rows = has_copies();
+  now.dead_rows = has_log();
   for (uint32_t db = 0; db < databases.count; ++db) {
     now.flush_stamps.push_back(databases.at[db].flush_stamp.load());
   }

@@ -32,6 +32,7 @@
 
 namespace syntropy {
 
+class DatabaseSlots;
 class FieldCounts;
 class KeyUses;
 class SizeLedger;
@@ -55,6 +56,8 @@ struct CommittedDatabases {
   /// Odd while a commit that changes flush stamps or the mapping is on its way (Tick::get).
   std::atomic<uint64_t> epoch{0};
   std::atomic<HlcStamp> purged_up_to{0};
+  /// No first row with a greater stamp has been purged. It may rise before the commit that purges.
+  std::atomic<HlcStamp> purged_keys_up_to{0};
   /// Grows when a library changes (storage/keyspace/libraries.h). Odd while that is uncommitted.
   std::atomic<uint64_t> library_epoch{0};
 };
@@ -67,7 +70,11 @@ struct CommittedExpiry {
 
   ExpiryWatermark watermark;
   Overrun overrun;
-  std::string settled_to;                    // rows below it have nothing left of the overrun
+  std::string settled_to;  // rows below it have nothing left of the overrun
+  /// The expiry indexes of keys and of fields have no record between their watermarks and these times
+  /// (Unix). So a drain doesn't pass again over the erased records of what never came to expire.
+  uint64_t keys_due_from_ms = 0;
+  uint64_t fields_due_from_ms = 0;
   std::atomic<uint64_t> watermark_ms{0};     // watermark.expires_at_ms, without the lock
   std::atomic<uint64_t> overrun_ms{0};       // overrun.until_ms, and...
   std::atomic<bool> overrun_returns{false};  // ...overrun.returns, without the lock
@@ -140,13 +147,21 @@ struct SetAsideTotals {
 };
 
 struct SharedState {
-  /// Whether other nodes may hold the same rows, and so have to hear of dead ones.
-  bool has_copies() const { return log.load(std::memory_order_acquire) != nullptr; }
+  /// Whether other nodes may hold the same rows, and so have to hear of deleted keys.
+  bool has_log() const { return log.load(std::memory_order_acquire) != nullptr; }
+  /// Whether another node may write to a value without having seen this node's writes. Only such a
+  /// store needs a tombstone for a removed element, to tell which of two writes was the later one.
+  bool merges() const { return has_log() && (!is_strict_writer.load() || site.is_linked()); }
+  /// Whether a removed element of a spread collection leaves a tombstone. A replica that copies must
+  /// put off each purge until its copy ends, and would have to hold all of them in memory.
+  bool keeps_dead_parts() const {
+    return merges() || (has_log() && log.load()->whole_rows_up_to() != 0);
+  }
   /// Whether a string's expiry gets a version of its own, so that it undoes no write of another node.
-  bool has_expiry_versions() const { return has_copies() && formats.allows(FormatLevel::kTerms); }
+  bool has_expiry_versions() const { return has_log() && formats.allows(FormatLevel::kTerms); }
   /// Whether the log can have no patches, because an older node or another site reads it.
   bool sends_whole_rows() const {
-    return has_copies() && (site.is_linked() || !formats.allows(FormatLevel::kPatches));
+    return has_log() && (site.is_linked() || !formats.allows(kNewestFormatLevel));
   }
   /// Keyspace::unheard_up_to(), but another site may always have rows that never came here.
   HlcStamp unheard_up_to() const {
@@ -175,12 +190,14 @@ struct SharedState {
   DeadSpace dead_space{};
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
+  std::atomic<bool> is_strict_writer{false};  // Keyspace::set_strict_writer()
   KeyInterest interest{};
-  std::shared_ptr<KeyUses> uses{};  // these five are null only where there is no Keyspace
+  std::shared_ptr<KeyUses> uses{};  // these six are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};
   std::shared_ptr<SpoolTable> spools{};
   std::shared_ptr<UnitTable> units{};
   std::shared_ptr<FieldCounts> fields{};
+  std::shared_ptr<DatabaseSlots> slots{};
   SetAsideTotals set_aside{};
   CommitListeners listeners{};
   uint64_t commits = 0;         // the last CommitView::number() that was written

@@ -163,7 +163,8 @@ inline void Tick::save_to(Savepoint* now) {
   now->records = rows_.records().mark();
   now->logged_bytes = rows_.logged_bytes();
   now->events = key_changes().events.size();
-  if (now->databases || databases_.changed()) now->databases = copy_changes(databases_);
+  now->purged_up_to = databases_.changes().purged_up_to;
+  if (now->databases || databases_.rearranged()) now->databases = copy_changes(databases_);
 }
 
 void Tick::rollback_to(const Savepoint& savepoint) {
@@ -173,6 +174,7 @@ void Tick::rollback_to(const Savepoint& savepoint) {
   key_changes().events.resize(std::min(key_changes().events.size(), savepoint.events));
   rows_.forget_located();
   databases_.restore(savepoint.databases ? *savepoint.databases : TickDatabases::Changes{});
+  databases_.set_purged_up_to(savepoint.purged_up_to);
 }
 
 void Tick::release_savepoints() {
@@ -317,7 +319,7 @@ uint64_t Tick::fingerprint(uint16_t db, std::string_view key, HlcStamp since) {
   }
   const auto of_absence = [&](HlcStamp gone_at) { return gone_at > since ? (gone_at << 2) | 1 : 0; };
   // Of what was purged since, nobody knows any more whether it had come and gone.
-  if (!rows_.located().row) return of_absence(databases_.purged_up_to());
+  if (!rows_.located().row) return of_absence(databases_.purged_keys_up_to());
   const Result<RowView> dead = decode_row(rows_.located().row->value());
   return dead.ok() ? of_absence(dead->version.stamp) : 0;
 }

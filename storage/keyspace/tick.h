@@ -120,7 +120,8 @@ class Tick {
     size_t records = 0;
     size_t logged_bytes = 0;
     size_t events = 0;
-    std::shared_ptr<const TickDatabases::Changes> databases;  // null: unchanged
+    HlcStamp purged_up_to = 0;  // TickDatabases::Changes::purged_up_to
+    std::shared_ptr<const TickDatabases::Changes> databases;  // null: none is flushed or exchanged
   };
   Savepoint savepoint();
   /// Undoes what was written since then.

@@ -63,6 +63,11 @@ class TickDatabases {
     return std::max(changes_.purged_up_to, committed_.purged_up_to.load());
   }
 
+  /// Keyspace::purged_keys_up_to(), with what the tick has changed.
+  HlcStamp purged_keys_up_to() const {
+    return std::min(purged_up_to(), committed_.purged_keys_up_to.load());
+  }
+
   /// Nothing survives, unless set_survivors() follows.
   void flush(uint16_t db, HlcStamp stamp) {
     changes_.flush_stamp.resize(committed_.count);

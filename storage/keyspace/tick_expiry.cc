@@ -86,7 +86,7 @@ Status TickExpiry::drain_due(uint64_t limit) {
   // and no later expiry may come. A replicated store purges them by proof.
   const bool is_passed =
       all && !has_watermark_ && !from.row_key.empty() && now_ms_ > from.expires_at_ms;
-  if (is_passed && !shared_.has_copies() && shared_.engine.health().ok())
+  if (is_passed && !shared_.has_log() && shared_.engine.health().ok())
     move_watermark({from.expires_at_ms + 1, {}});
   return index->status();
 }

@@ -25,7 +25,7 @@ void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::
   if (!is_stream_in_row(row)) {
     // Only a linked store writes other rows of a later level, and it has the list of sites before.
     if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
-    if (!shared.has_copies() && !has_subkey(at.row_key)) return;
+    if (!shared.has_log() && !has_subkey(at.row_key)) return;
   }
   const FormatLevel level = format_level_of_row(at.row_key, row);
   if (level <= formats.held()) return;
@@ -269,7 +269,7 @@ void TickStore::splice_row(RowPlace& at, Splices splices, const NewMemo& memo) {
   const bool is_whole = row.value_bytes() < RowBlock::kMinPartialBytes;
   RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
-  if (block->is_partial() && !at.written && shared_.has_copies() && !may_log_patch_of(row, at.db))
+  if (block->is_partial() && !at.written && shared_.has_log() && !may_log_patch_of(row, at.db))
     rows_.set_logged_bytes(rows_.logged_bytes() + block->value_bytes());
   write_block(at, std::move(block));
 }

@@ -23,7 +23,7 @@ namespace {
 std::string_view write_expiring_head(const SharedState& shared, RowView row, Version version,
                                      uint64_t expires_at_ms, std::string* head) {
   if (is_collection(row.kind)) {
-    ExpiringHead changed = expire_head(row, version, expires_at_ms, shared.has_copies());
+    ExpiringHead changed = expire_head(row, version, expires_at_ms, shared.has_log());
     *head = std::move(changed.head);
     return changed.elements;
   }
@@ -268,7 +268,7 @@ void Tick::swap_dbs(uint16_t a, uint16_t b) {
   assert(lock_ == Lock::kExclusive);
   if (is_linked()) return fail(Status::invalid_argument("a linked site can't swap databases"));
   databases_.swap(a, b);
-  if (shared_.has_copies()) write_database_order(store_);
+  if (shared_.has_log()) write_database_order(store_);
   ++key_changes_;
   rows_.forget_located();
   rows_.note_uncommitted();
@@ -286,7 +286,7 @@ uint64_t Tick::drain_expired(uint64_t limit) {
     // Any of them may be a stream, whose groups' clients wait no longer.
     for (const DueKey& due : expired) store_.note_filled(decode_row_key(due.row_key)->key);
   }
-  if (shared_.parts.any && !shared_.has_copies()) {
+  if (shared_.parts.any && !shared_.has_log()) {
     // Compaction may take these rows from now on, so their parts must learn that they are dead.
     const TickRows::UseDisk disk(rows_);
     for (const DueKey& due : expired) {

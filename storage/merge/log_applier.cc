@@ -518,6 +518,10 @@ Status LogApplier::append(uint64_t offset, std::string_view records) {
     keyspace_.shared().versions.note_handed_over();
     return for_each_row(tick, records, [&](const LogItem& item) {
       if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
+      if (item.kind == LogItem::Kind::kPurgeWatermark) {
+        RowPurger(tick).follow_purge_watermark(item.stamp);
+        return Status();
+      }
       const bool is_spooled = item.kind == LogItem::Kind::kSpoolRecord;
       return is_spooled ? store_spool_record(tick, item) : apply_item(tick, item);
     });

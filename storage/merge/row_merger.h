@@ -64,7 +64,7 @@ class RowMerger {
   Result<bool> join_stored(const RowKeyView& key, std::string_view row_key, const RowView& row,
                            std::string_view row_value, Deletions deletions, HlcStamp purged);
   /// Whether this node adds what a merge of a stream adds (stream_merge.h).
-  bool decides() const { return shared_.has_copies() && !rows_.follows_log() && !is_copied_; }
+  bool decides() const { return shared_.has_log() && !rows_.follows_log() && !is_copied_; }
   bool take_successor(std::string_view row_key, std::string_view row_value, const RowView& row);
   bool take_splices(RowPlace& at, Splices splices, std::string_view row_value);
   std::string_view without_flushed(std::string_view row, uint16_t physical_db,

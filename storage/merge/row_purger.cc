@@ -41,6 +41,7 @@ Result<bool> RowPurger::purge_row(std::string_view row_key, HlcStamp stamp, Live
   // A node that copies dead parts knows only by the first row that they are dead.
   if (may_live && has_stored_parts(key)) return false;
   if (!rows_.ok()) return rows_.outcome();
+  note_purged_key(*newest);
   store_.remove_row(**at, stamp);
   return true;
 }
@@ -62,14 +63,24 @@ Result<bool> RowPurger::restamp_row(std::string_view row_key, HlcStamp floor) {
     done = restamp_parts(at, *row, floor, version);
   } else if (is_collection(row->kind)) {
     store_.write_encoded(at, renew_collection(*row, version, all_up_to(above), key_expiry(*row),
-                                              expiry_.now_ms(), shared_.has_copies()));
+                                              expiry_.now_ms(), shared_.has_log()));
   } else {
     store_.write_encoded(at, renew_row(*row, version));
   }
   return rows_.ok() ? Result<bool>(done) : rows_.outcome();
 }
 
+void RowPurger::note_purged_key(HlcStamp stamp) {
+  std::atomic<HlcStamp>& known = shared_.databases.purged_keys_up_to;
+  if (stamp > known.load()) known.store(stamp);
+}
+
 void RowPurger::raise_purge_watermark(HlcStamp stamp) {
+  note_purged_key(stamp);
+  follow_purge_watermark(stamp);
+}
+
+void RowPurger::follow_purge_watermark(HlcStamp stamp) {
   assert(stamp != UINT64_MAX);
   if (stamp <= databases_.purged_up_to()) return;
   databases_.set_purged_up_to(stamp);
@@ -103,12 +114,7 @@ bool RowPurger::is_live_part(const RowKeyView& key, const RowPlace& at, const Ro
 void RowPurger::note_spreading_settled(const PartOwner& owner, const RowView& row) {
   CollectionHead head = parse_collection(row)->head;
   if (head.spread > store_.purged_up_to(slot_of(owner.key))) return;
-  if (head.spread <= std::max(head.purged, head.cleared.stamp)) return;
-  head.purged = head.spread;
-  std::string settled;
-  CollectionBuilder().finish(row.kind, row.version, std::move(head), &settled);
-  RowPlace at = rows_.find(owner.db, owner.head_key());
-  store_.write_encoded(at, settled);
+  if (settle_spreading(&head)) rewrite_head(store_, owner, row, std::move(head));
 }
 
 bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
@@ -191,8 +197,7 @@ bool RowPurger::restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor,
   Parts parts(store_, owner);
   const bool done = parts.restamp_some(floor, version);
   parts.save();
-  const std::string renewed =
-      expire_collection(head, version, key_expiry(head), shared_.has_copies());
+  const std::string renewed = expire_collection(head, version, key_expiry(head), shared_.has_log());
   // In the end the head is what the flush would make of it.
   std::string cleared;
   clear_collection(*decode_row(renewed), done ? all_up_to(floor) : Version{}, &cleared);

@@ -54,11 +54,15 @@ class RowPurger {
   /// From here on Keyspace::purged_up_to() is at least `stamp`, which is not UINT64_MAX, and all
   /// that is written here is stamped above it.
   void raise_purge_watermark(HlcStamp stamp);
+  /// raise_purge_watermark() for a node that follows the log. That log names each purged row, so
+  /// Keyspace::purged_keys_up_to() rises only with these.
+  void follow_purge_watermark(HlcStamp stamp);
   /// Whether this writer has written to the checked row, since the last start that was not clean.
   /// What it has handed over to another primary since then counts as that one's.
   bool is_ours(const RowView& row) const;
 
  private:
+  void note_purged_key(HlcStamp stamp);
   std::optional<RowView> head_of(const PartOwner& owner);
   bool is_live_part(const RowKeyView& key, const RowPlace& at, const RowView& part);
   bool purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,

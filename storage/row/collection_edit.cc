@@ -90,7 +90,8 @@ class Element {
   }
 
   void remove() {
-    if (!terms_.has_copies) {
+    if (!terms_.keeps_dead) {
+      if (is_there_ && row_.kind == RowKind::kTombstone) return;
       changed_ = changed_ || is_there_;
       is_there_ = false;
       return;
@@ -172,7 +173,7 @@ void note_edit(const std::optional<RowView>& present, bool was_empty, const Edit
       head->expiry_version.stamp <= terms.unheard) {
     head->expiry_version = terms.version;
   }
-  if (terms.has_copies) {
+  if (terms.has_log) {
     if (present) head->see(present->version);
     head->see(terms.version);
     // What is settled all have seen, of whomever.
@@ -282,7 +283,7 @@ class Edit {
     const bool searches = index && changes.size() * kStepsPerSearch <= index.count();
     ElementReader reader(old_elements_);
     // Otherwise most elements are neither walked nor copied.
-    if (terms_.has_copies || (changes.size() > 1 && !searches)) reader.prefetch();
+    if (terms_.has_log || (changes.size() > 1 && !searches)) reader.prefetch();
     for (size_t i = 0; i < changes.size();) {
       const std::string_view name = change_at(i)->name;
       const std::string_view ahead = reader.rest();
@@ -299,7 +300,10 @@ class Edit {
         element_.apply(change_at(i));
       }
       changed_ += element_.changed();
-      if (!element_.is_there()) continue;
+      if (!element_.is_there()) {
+        if (element_.changed()) forget(terms_.version.stamp);
+        continue;
+      }
       put_in(element_.row());
       splices_.add_new(name, element_.bytes());
     }
@@ -310,8 +314,8 @@ class Edit {
                           const RowTaker& take) {
     EditedCollection edited{{}, tally_.living - expired_, tally_.count, changed_};
     if (changed_ == 0) return edited;
-    // Nobody else has what is older, except a node that was forgotten or has lost its disk.
-    if (terms_.has_copies) head_.purged = std::max(head_.purged, forgotten_);
+    // A node that still has an older row learns from this that its elements were removed.
+    if (terms_.has_log) head_.purged = std::max(head_.purged, forgotten_);
     note_edit(present, living_before_ == 0, terms_, &head_);
     boost::container::small_vector<char, 160> head(max_head_bytes(head_),
                                                    boost::container::default_init);
@@ -371,13 +375,16 @@ class Edit {
   bool stays(const RowView& row) {
     if (!take_out(row)) return false;
     const bool is_alive = row.kind != RowKind::kTombstone && !row.expired(terms_.now_ms);
-    if (!is_alive && (!terms_.has_copies || newest_stamp(row) <= terms_.settled)) {
-      forgotten_ = std::max(forgotten_, newest_stamp(row));
+    if (!is_alive && (!terms_.keeps_dead || newest_stamp(row) <= terms_.settled)) {
+      forget(newest_stamp(row));
       return false;
     }
     put_in(row);
     return true;
   }
+
+  // The row keeps no trace of an element that died at that stamp, except CollectionHead::purged.
+  void forget(HlcStamp death) { forgotten_ = std::max(forgotten_, death); }
 
   const EditTerms& terms_;
   CollectionHead& head_;
@@ -390,7 +397,7 @@ class Edit {
   ElementSplices splices_{old_elements_};
   ElementTally tally_;
   uint32_t expired_ = 0;    // of those that the tally calls living
-  HlcStamp forgotten_ = 0;  // of the settled deaths the last
+  HlcStamp forgotten_ = 0;  // the last death that the row no longer shows
   size_t changed_ = 0;
 };
 
@@ -426,11 +433,11 @@ std::string edit_head(const RowView& present, CollectionHead head, bool was_empt
 }
 
 ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms,
-                         bool has_copies) {
+                         bool has_log) {
   CollectionView view = *parse_collection(row);
   view.head.expiry_version = version;
   view.head.expires_at_ms = expires_at_ms;
-  if (has_copies) {
+  if (has_log) {
     view.head.see(row.version);
     view.head.see(version);
   }
@@ -448,13 +455,13 @@ ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_a
 }
 
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
-                              bool has_copies) {
-  ExpiringHead changed = expire_head(row, version, expires_at_ms, has_copies);
+                              bool has_log) {
+  ExpiringHead changed = expire_head(row, version, expires_at_ms, has_log);
   return std::move(changed.head.append(changed.elements));
 }
 
 std::string renew_collection(const RowView& row, Version version, Version cleared,
-                             uint64_t expires_at_ms, uint64_t now_ms, bool has_copies) {
+                             uint64_t expires_at_ms, uint64_t now_ms, bool has_log) {
   const CollectionView view = *parse_collection(row);
   CollectionHead head;
   head.cleared = cleared;
@@ -462,7 +469,7 @@ std::string renew_collection(const RowView& row, Version version, Version cleare
     head.expiry_version = version;
     head.expires_at_ms = expires_at_ms;
   }
-  if (has_copies) head.see(version);
+  if (has_log) head.see(version);
   CollectionBuilder builder(view.elements.size());
   ElementReader reader(view.elements);
 

@@ -39,16 +39,18 @@ struct ElementChange {
 
 /// What a collection is changed under.
 struct EditTerms {
-  Version version;          // above all that is in the row
-  Version cleared;          // what was there up to then is dead; zero: nothing
-  uint64_t now_ms = 0;      // elements that have expired by then aren't there
-  bool has_copies = false;  // other nodes may have the row: they hear of deletions
-  HlcStamp settled = 0;     // deletions up to it have come to all of them
-  HlcStamp unheard = 0;     // they may have elements up to it that never came here
+  Version version;       // above all that is in the row
+  Version cleared;       // what was there up to then is dead; zero: nothing
+  uint64_t now_ms = 0;   // elements that have expired by then aren't there
+  bool has_log = false;  // other nodes may have the row, so it says whose writes it has seen
+  HlcStamp settled = 0;  // deletions up to it have come to all nodes
+  HlcStamp unheard = 0;  // other nodes may have elements up to it that never came here
   /// SharedState::has_expiry_versions(): an expiry and a write leave each other's versions alone.
   bool has_expiry_versions = false;
   /// Set at a linked site, where counters get `since`. A new counter's version is above this stamp.
   std::optional<HlcStamp> site_floor = {};
+  /// A removed element leaves a tombstone until it is settled. Needs `has_log`.
+  bool keeps_dead = false;
 };
 
 struct EditedCollection {
@@ -85,15 +87,14 @@ struct ExpiringHead {
   std::string head;
   std::string_view elements;  // those of the row before
 };
-ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms,
-                         bool has_copies);
+ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms, bool has_log);
 /// The same in one piece.
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
-                              bool has_copies);
+                              bool has_log);
 
 /// The same elements, written anew: for a node that would take them for
 /// flushed. Counters begin again from their sums; those that are dead are left out.
 std::string renew_collection(const RowView& row, Version version, Version cleared,
-                             uint64_t expires_at_ms, uint64_t now_ms, bool has_copies);
+                             uint64_t expires_at_ms, uint64_t now_ms, bool has_log);
 
 }  // namespace syntropy

@@ -61,9 +61,9 @@ void remove_ranks(Tick& tick, const ElementWriter::Target& target, const Ordered
   constexpr uint64_t kRemovedPerKept = 4;
   uint64_t removed = 0;
   for (const RankRange& gone : ranks) removed += gone.size();
-  // Where other nodes hold the value, replacing it would also remove what they have yet to hand over.
+  // In a store that merges, replacing the value would also remove what other nodes have yet to hand over.
   const SharedState& shared = tick.store().shared();
-  if (!shared.has_copies() && !shared.part_limits.fits_tick(removed, 0) &&
+  if (!shared.merges() && !shared.part_limits.fits_tick(removed, 0) &&
       removed / kRemovedPerKept >= elements.size() - removed) {
     return keep_other_ranks(tick, target, elements, ranks, others);
   }

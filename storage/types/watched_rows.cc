@@ -54,7 +54,7 @@ bool has_first_row(Tick& tick, uint16_t db, std::string_view key) {
   return static_cast<bool>(tick.store().locate(db, key).row);
 }
 
-HlcStamp purge_watermark(Tick& tick) { return tick.store().databases().purged_up_to(); }
+HlcStamp purged_keys_up_to(Tick& tick) { return tick.store().databases().purged_keys_up_to(); }
 
 HlcStamp last_swap_stamp(Tick& tick) {
   const RowPlace at = tick.store().rows().find(kLibraryDb, database_order_row_key());

@@ -25,8 +25,8 @@ constexpr bool is_of_absent_key(uint64_t fingerprint) { return (fingerprint & 2)
 /// Whether the key has a first row, alive or dead. If not, it may have come, gone and been purged.
 bool has_first_row(Tick& tick, uint16_t db, std::string_view key);
 
-/// Keyspace::purged_up_to(), as the tick sees it.
-HlcStamp purge_watermark(Tick& tick);
+/// Keyspace::purged_keys_up_to(), as the tick sees it.
+HlcStamp purged_keys_up_to(Tick& tick);
 
 /// The stamp of the last SWAPDB in a replicated store. 0: none is known.
 HlcStamp last_swap_stamp(Tick& tick);

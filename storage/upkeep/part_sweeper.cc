@@ -145,7 +145,7 @@ bool has_head(Keyspace& keyspace, std::string_view summary_record) {
 
 bool PartSweeper::has_work() const {
   const SharedState& shared = keyspace_.shared();
-  return shared.parts.any && shared.parts.unswept && !shared.has_copies();
+  return shared.parts.any && shared.parts.unswept && !shared.has_log();
 }
 
 Result<bool> PartSweeper::step() {
@@ -168,7 +168,7 @@ Result<bool> PartSweeper::step() {
     found_ = *std::move(batch);
   }
   const Status done = remove_some(tick);
-  return done.ok() ? Result<bool>(!shared.has_copies()) : done;
+  return done.ok() ? Result<bool>(!shared.has_log()) : done;
 }
 
 // Parts that an error leaves are found again: the sweep records of their slot stay.
@@ -180,7 +180,7 @@ Status PartSweeper::remove_some(Tick& tick) {
   if (Status fetched = fetch_rows(shared.engine, row_keys, shared.cache); !fetched.ok())
     return fetched;
   if (!row_keys.empty()) tick.begin_background_write();
-  if (shared.has_copies()) return {};
+  if (shared.has_log()) return {};
   remove_those_dead(tick.store(), row_keys);
   if (found_.is_done()) {
     for (const std::string& record : found_.finished)

@@ -29,6 +29,8 @@ bool can_hand_over_log(ReplicationLog& log, uint64_t from) {
   LogRecordReader reader(records);
   LogItem item;
   for (Result<bool> more = reader.next(&item); more.ok() && *more; more = reader.next(&item)) {
+    // A strict primary has deleted that element. The new primary may keep it, and must then send it back.
+    if (item.kind == LogItem::Kind::kPurge && has_subkey(item.row_key)) return false;
     if (item.kind != LogItem::Kind::kRow) continue;
     const Result<RowView> row = decode_row(item.row_value);
     if (row.ok() && is_collection(row->kind) && key_expiry(*row) != 0) return false;

@@ -125,6 +125,7 @@ void ReplicationDriver::change_role() {
   const LineageId lineage = leads_ ? LineageId::random(random_) : LineageId();
   work_.change([this, serial = role_serial_, lineage, keep = keep_, empty = empty_first_,
                 lost_clock = lost_clock_, term = lineage_term_] {
+    keyspace_.set_strict_writer(false);
     // Nobody writes while rows are discarded.
     Status done;
     if (!lineage || empty)
@@ -139,6 +140,7 @@ void ReplicationDriver::change_role() {
     }
     // Nothing is handed over to a strict leader.
     if (done.ok() && is_strict) (void)keyspace_.all_heard(UINT64_MAX);
+    keyspace_.set_strict_writer(done.ok() && is_strict);
     if (done.ok() && is_strict) done = keyspace_.engine().sync();
     transport_.post(
         [this, serial, done, offset = log().offset()] { role_changed(serial, done, offset); });

@@ -266,7 +266,11 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       case RowFlow::kPullAfterDiscard: {
         // What a flush has killed may be gone from the disk, so the flush can't be undone.
         const Result<bool> is_flushed = has_later_flush(keyspace.coverage(), theirs.flushes);
-        return is_flushed.ok() && *is_flushed ? discard_rows(keyspace) : is_flushed.status();
+        if (!is_flushed.ok()) return is_flushed.status();
+        if (*is_flushed) return discard_rows(keyspace);
+        // The discarded writes may have raised the watermark above rows that this node has yet to get.
+        return flow_ == RowFlow::kPullAfterDiscard ? lower_purge_watermark(keyspace, theirs.purged)
+                                                   : Status();
       }
       case RowFlow::kPullAfresh: {
         const Status forgotten = sessions_.applier_.stop_writing(LogApplier::Keep::kNothing);

@@ -145,7 +145,7 @@ void client_watch_at_command(Call& call) {
     call.client.transaction.abort();
     return call.reply.error("ERR CLIENT WATCH-AT takes keys, with two integers each");
   }
-  add_watched(call, added, WatchList::Handover{purge_watermark(call.tick)});
+  add_watched(call, added, WatchList::Handover{purged_keys_up_to(call.tick)});
   call.reply.ok();
 }
 

@@ -44,7 +44,7 @@ class WatchList {
  public:
   /// Of a watch that began at another node.
   struct Handover {
-    uint64_t purged_up_to = 0;  // Keyspace::purged_up_to() of this node, when it takes the watch
+    uint64_t purged_up_to = 0;  // Keyspace::purged_keys_up_to() here, when the watch arrives
     WatchVerdict noted = WatchVerdict::kUnchanged;  // Entry::noted() at the other node
   };
 

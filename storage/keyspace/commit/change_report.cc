@@ -26,7 +26,7 @@ bool ChangeReport::covers(const RowView& row, uint16_t physical_db, std::string_
                           const ExpiryWatermark& watermark) const {
   const auto is_drained = [&] { return watermark.covers(row.expires_at_ms, row_key); };
   return is_covered(life_of(row, databases_.flush_stamp(physical_db), is_drained),
-                    shared_.has_copies(), row_key);
+                    shared_.has_log(), row_key);
 }
 
 // Until this tick drained the row that it replaces, if it did.
@@ -37,7 +37,7 @@ bool ChangeReport::was_covered(const Overlay::Entry& entry) {
     return false;
   const bool in_doubt = !has_subkey(entry.base->key()) && row->expires_at_ms != 0 &&
                         row->expires_at_ms <= shared_.expiry.overrun.until_ms;
-  return shared_.has_copies() || !in_doubt ||
+  return shared_.has_log() || !in_doubt ||
          expiry_.is_indexed(row->expires_at_ms, entry.base->key());
 }
 
@@ -63,7 +63,7 @@ const RowChanges& ChangeReport::collect() {
   }
   drained_rows_.clear();
   KilledRows unnamed = killed();
-  if (!shared_.has_copies() && !add_drained_changes() && unnamed == KilledRows::kNone) {
+  if (!shared_.has_log() && !add_drained_changes() && unnamed == KilledRows::kNone) {
     unnamed = KilledRows::kSome;
   }
   if (unnamed == KilledRows::kAll && !add_libraries()) {

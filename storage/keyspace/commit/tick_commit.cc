@@ -66,7 +66,7 @@ bool TickCommit::has_writes() const {
 
 void TickCommit::drop_transient_writes() {
   const bool is_heard =
-      shared_.has_copies() || shared_.interest.in_transient_keys || shared_.interest.in_events != 0;
+      shared_.has_log() || shared_.interest.in_transient_keys || shared_.interest.in_events != 0;
   if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
   bool lasts = false;
   rows_.overlay().for_each_as_written([&](const Overlay::Entry& entry) {
@@ -114,7 +114,7 @@ void TickCommit::for_each_cached(const Visit& visit) {
 // queue, where tombstones are not covered.
 bool TickCommit::changes_covered_rows() const {
   const auto is_transient = [](const auto& row) { return stays_deleted(*row.second); };
-  const bool changes_rows = shared_.has_copies()
+  const bool changes_rows = shared_.has_log()
                                 ? !sorted_.empty()
                                 : !std::all_of(sorted_.begin(), sorted_.end(), is_transient);
   return changes_rows || !expiry_.drained().empty() || !expiry_.recounted().empty() ||
@@ -166,7 +166,7 @@ void TickCommit::fill_batch(EngineBatch& batch) {
   });
   // A record of the replication log has them in the order of their keys. The first eight bytes (slot,
   // database, hash) nearly always tell them apart.
-  if (shared_.has_copies() && !log_change_) {
+  if (shared_.has_log() && !log_change_) {
     std::sort(sorted_.begin(), sorted_.end(), [](const auto& a, const auto& b) {
       if (a.first != b.first) return a.first < b.first;
       return a.second->current->key() < b.second->current->key();
@@ -350,7 +350,7 @@ void TickCommit::publish() {
   }
   if (changes.purged_up_to != 0) shared_.databases.purged_up_to.store(changes.purged_up_to);
   show_rows();
-  if (shared_.has_copies()) publish_site_rows();
+  if (shared_.has_log()) publish_site_rows();
 }
 
 // The marks come first: a store that has the list is linked, and goes by them.

@@ -52,7 +52,7 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   }
   const std::optional<RowView> part = parts.row_at(at);
   const bool goes =
-      part && !store.shared().has_copies() && parts.life(*part, at.row_key) == Life::kDrained;
+      part && !store.shared().has_log() && parts.life(*part, at.row_key) == Life::kDrained;
   if (goes) parts.remove(at, name_of(key), *newest_stamp_of(*part));
   parts.save();
   if (!goes || parts.summary().listed != 0) return;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/container/small_vector.hpp>
+#include <cassert>
 #include <map>
 #include <vector>
 
@@ -54,6 +55,20 @@ bool has_at_most_parts(TickRows& rows, uint16_t slot, uint64_t most) {
               return parts <= most;
             });
   return parts <= most;
+}
+
+bool settle_spreading(CollectionHead* head) {
+  if (head->spread <= std::max(head->purged, head->cleared.stamp)) return false;
+  head->purged = head->spread;
+  return true;
+}
+
+void rewrite_head(TickStore& store, const PartOwner& owner, const RowView& row,
+                  CollectionHead head) {
+  std::string encoded;
+  CollectionBuilder().finish(row.kind, row.version, std::move(head), &encoded);
+  RowPlace at = store.rows().find(owner.db, owner.head_key());
+  store.write_head(at, encoded);
 }
 
 void follow_head(TickStore& store, std::string_view head_row_key, RowKind kind) {
@@ -134,7 +149,7 @@ Version Parts::floor_wanted() const {
   const Version floor = part_floor(*head, owner_.kind);
   // Without peers, compaction takes dead first rows. Then only the summary knows what died.
   if (head->kind != owner_.kind || !has_parts(*head)) return std::max(floor, summary_.floor);
-  const bool may_go = !store_.shared().has_copies() && head->expires_at_ms != 0 &&
+  const bool may_go = !store_.shared().has_log() && head->expires_at_ms != 0 &&
                       store_.expiry().watermark().covers(head->expires_at_ms, head_key_);
   return may_go ? head->version : floor;
 }
@@ -326,6 +341,20 @@ void Parts::remove(RowPlace& at, std::string_view name, HlcStamp up_to) {
   store_.remove_row(at, up_to);
 }
 
+// A replica that catches up by comparison drops the parts that its primary lacks, up to the watermark.
+// The watermark needs no proof here, because no node of a strict shard brings an old row back.
+bool Parts::remove_element(RowPlace& at, std::string_view name, HlcStamp up_to,
+                           CollectionHead* head) {
+  assert(!store_.shared().merges());
+  const std::optional<RowView> part = row_at(at);
+  const HlcStamp newest = part ? *newest_stamp_of(*part) : 0;
+  remove(at, name, up_to);
+  if (!store_.shared().has_log()) return false;
+  const HlcStamp watermark = std::max(newest, head->spread);
+  if (watermark > store_.databases().purged_up_to()) store_.databases().set_purged_up_to(watermark);
+  return settle_spreading(head);
+}
+
 void Parts::relist(const RowPlace& at, std::string_view name) {
   const std::optional<RowView> part = row_at(at);
   if (!part || is_ordered(owner_.kind)) return;
@@ -361,7 +390,7 @@ void Parts::save() {
   order_.trim(summary_.rows);
   if (summary_ == saved_ || (summary_.rows == 0 && saved_.rows == 0)) return;
   store_.write_summary(head_key_, owner_.kind, summary_);
-  const bool has_dead = !store_.shared().has_copies() && summary_.rows > summary_.listed;
+  const bool has_dead = !store_.shared().has_log() && summary_.rows > summary_.listed;
   if (has_dead || (saved_.rows > saved_.listed && summary_.rows == summary_.listed)) {
     rows_.set_record(
         part_record_key(kPartSweepPrefix, head_key_, owner_.kind),

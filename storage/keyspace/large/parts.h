@@ -79,6 +79,10 @@ class Parts {
   bool merge(RowPlace& at, std::string_view name, std::string_view row);
   /// Removes it for good, as TickStore::remove_row().
   void remove(RowPlace& at, std::string_view name, HlcStamp up_to);
+  /// remove() for an element that a command deletes without a tombstone. In a replicated store that is a
+  /// purge, so it raises the purge watermark. Returns whether it has changed `head`, which is the
+  /// value's; the caller must then write it.
+  bool remove_element(RowPlace& at, std::string_view name, HlcStamp up_to, CollectionHead* head);
   /// Lists or unlists a part over which the watermark of expiry has moved.
   void relist(const RowPlace& at, std::string_view name);
   /// Gives `version` to some of the listed elements that are as old as `floor`. True: none is left.
@@ -125,6 +129,14 @@ bool has_at_most_parts(TickRows& rows, uint16_t slot, uint64_t most);
 
 /// How far the expiry records of parts are drained.
 ExpiryWatermark part_watermark(TickRows& rows);
+
+/// Notes in a head that a part may have been purged. A node that still has the elements in one row then
+/// makes no parts of them. False: the head says so already.
+bool settle_spreading(CollectionHead* head);
+
+/// Replaces the head of a spread collection, and keeps its version.
+void rewrite_head(TickStore& store, const PartOwner& owner, const RowView& row,
+                  CollectionHead head);
 
 /// Tells the parts of that kind that the first row of their key has changed, or has been drained.
 void follow_head(TickStore& store, std::string_view head_row_key, RowKind kind);

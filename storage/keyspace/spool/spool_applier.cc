@@ -7,41 +7,51 @@
 #include <utility>
 #include <vector>
 
+#include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/parts.h"
 
 namespace syntropy {
 namespace {
 
-bool is_spools_head(TickStore& store, const SpoolHeader& header, const PartOwner& owner) {
-  if (owner.db >= store.shared().databases.count) return false;
-  if (header.version.stamp <= store.databases().flush_stamp(owner.db)) return false;
+// The checked head of the spool's collection. Null: the key has something else by now.
+RowRef head_of_spool(TickStore& store, const SpoolHeader& header, const PartOwner& owner) {
+  if (owner.db >= store.shared().databases.count) return {};
+  if (header.version.stamp <= store.databases().flush_stamp(owner.db)) return {};
   const RowPlace head = store.rows().find(owner.db, header.head_key);
-  return head.row && kind_of_parts(head.row->value()) == owner.kind;
+  if (!head.row || kind_of_parts(head.row->value()) != owner.kind) return {};
+  const Status sound = check_payload(*head.row.get(), *decode_row(head.row->value()));
+  if (sound.ok()) return head.row;
+  store.rows().fail_at(owner.key, sound);
+  return {};
 }
 
-void apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& change,
-                          Version version) {
+// Returns whether it has changed `head`.
+bool apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& change,
+                          Version version, CollectionHead* head) {
   RowPlace at = parts.find(change.name);
-  if (!at.known) return;  // the step will be made again, or fail
+  if (!at.known) return false;  // the step will be made again, or fail
   const RowView row = spooled_row(change, version);
-  if (row.kind == RowKind::kTombstone && !store.shared().has_copies()) {
+  if (row.kind == RowKind::kTombstone && !store.shared().keeps_dead_parts()) {
     const std::optional<RowView> part = parts.row_at(at);
-    if (part && part->version <= version) parts.remove(at, change.name, version.stamp);
-    return;
+    return part && part->version <= version &&
+           parts.remove_element(at, change.name, version.stamp, head);
   }
-  if (const Status sound = check_row(*decode_row_key(at.row_key), row); !sound.ok())
-    return store.rows().fail(sound);
+  if (const Status sound = check_row(*decode_row_key(at.row_key), row); !sound.ok()) {
+    store.rows().fail(sound);
+    return false;
+  }
   std::string encoded;
   encode_row(row, &encoded);
   parts.merge(at, change.name, encoded);
+  return false;
 }
 
 }  // namespace
 
 void put_spool_record(TickStore& store, const SpoolKey& key, std::string_view value) {
   SharedState& shared = store.shared();
-  if (!value.empty() && shared.has_copies()) {
+  if (!value.empty() && shared.has_log()) {
     const Status allowed =
         store.rows().follows_log() ? Status() : shared.formats.check(FormatLevel::kSpools);
     if (!allowed.ok()) return store.rows().fail(allowed);
@@ -53,16 +63,21 @@ void put_spool_record(TickStore& store, const SpoolKey& key, std::string_view va
 bool apply_spooled_changes(TickStore& store, const SpoolHeader& header,
                            std::span<const ElementChange> changes) {
   const PartOwner owner = header.owner();
-  if (!is_spools_head(store, header, owner)) return false;
+  const RowRef first = head_of_spool(store, header, owner);
+  if (!first) return false;
   const auto expires = [](const ElementChange& change) { return change.expires_at_ms != 0; };
   if (std::ranges::any_of(changes, expires)) rewind_part_expiry(store);
   Parts parts(store, owner);
   parts.follow_head();
   if (parts.summary().floor >= header.version) return false;
   parts.gather_changes(changes.size());
+  const RowView row = *decode_row(first->value());
+  CollectionHead head = parse_collection(row)->head;
+  bool changes_head = false;
   for (const ElementChange& change : changes)
-    apply_spooled_change(store, parts, change, header.version);
+    changes_head |= apply_spooled_change(store, parts, change, header.version, &head);
   parts.save();
+  if (changes_head) rewrite_head(store, owner, row, std::move(head));
   return true;
 }
 
@@ -159,7 +174,7 @@ Status SpoolApplier::apply(const SpoolTable::Pending& spool, uint32_t number,
 void SpoolApplier::end_spool(TickStore& store, const SpoolTable::Pending& spool) const {
   put_spool_record(store, {kSpoolPrefix, spool.id, 0}, {});
   store.note_filled(spool.header.owner().key);
-  if (store.shared().has_copies())
+  if (store.shared().has_log())
     table_.note_finished(spool.header.version.stamp, store.stamp_above(0));
 }
 

@@ -134,7 +134,7 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   uint64_t delivered = 0;
   TickStore& store = tick_.store();
   std::optional<Parts> parts;
-  if (store.shared().has_copies())
+  if (store.shared().merges())
     parts.emplace(store, PartOwner{store.locate(db_, key_).db, key_, RowKind::kStream});
   bool is_new = false;  // the pending entry has no row yet
   const auto hand_out = [&](TaggedId entry, std::string_view fields) {

@@ -22,6 +22,7 @@ syntropy_test(
     faulty_disk_test.cc
     long_write_test.cc
     strict_long_write_test.cc
+    strict_removal_test.cc
     majority_test.cc
     promotion_clock_test.cc
     purger_test.cc

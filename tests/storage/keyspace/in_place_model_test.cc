@@ -43,7 +43,7 @@ class InPlaceModel {
     size_t ordered_elements = 4;
     size_t elements = 60;
     bool has_long_ticks = false;  // so that a tick changes one row many times
-    bool has_copies = false;
+    bool has_log = false;
     bool deletes_often = false;  // so that collections are spread again, over their dead parts
     int min_buffer_bits = 18;    // below 16, changes of long rows become patch chains
   };
@@ -95,7 +95,7 @@ class InPlaceModel {
     fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : roomy_bytes,
                   shape_.ordered_elements, shape_.elements);
     plain_.emplace(plain_engine_, clock_, 0, shape_.ordered_elements, shape_.elements);
-    if (shape_.has_copies) {
+    if (shape_.has_log) {
       const LineageId lineage = LineageId::random(random_);
       fast_->lead(lineage);
       plain_->lead(lineage);
@@ -363,7 +363,7 @@ class InPlaceModel {
   MemoryEngine plain_engine_;
   std::optional<InPlaceStore> fast_;
   std::optional<InPlaceStore> plain_;
-  // With Shape::has_copies.
+  // With Shape::has_log.
   testing::MemoryDisk replica_disk_{1, nullptr};
   std::optional<InPlaceStore> replica_;
   std::string unapplied_;  // records
@@ -385,7 +385,7 @@ void run_model(InPlaceModel::Shape shape, uint64_t seeds, int steps) {
     InPlaceModel model(seed, shape);
     for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) model.step();
     model.compare();
-    EXPECT_EQ(model.patched_ticks() != 0, shape.has_copies);
+    EXPECT_EQ(model.patched_ticks() != 0, shape.has_log);
     EXPECT_TRUE(!model.has_chains() || model.chained_ticks() != 0);
     if (::testing::Test::HasFailure()) return;
   }
@@ -404,18 +404,18 @@ TEST(InPlaceModel, WorkingCopiesGiveTheBytesOfThePlainPath) {
 }
 
 TEST(InPlaceModel, WorkingCopiesOfAClusterNodeGiveTheBytesOfThePlainPath) {
-  run_model({.ordered_elements = 60, .has_long_ticks = true, .has_copies = true}, 2, 400);
+  run_model({.ordered_elements = 60, .has_long_ticks = true, .has_log = true}, 2, 400);
 }
 
 TEST(InPlaceModel, PatchesGiveAReplicaTheBytesOfThePlainPath) {
-  run_model({.has_copies = true}, 2, 1000);
-  run_model({.elements = 6, .has_copies = true, .deletes_often = true}, 2, 1000);
+  run_model({.has_log = true}, 2, 1000);
+  run_model({.elements = 6, .has_log = true, .deletes_often = true}, 2, 1000);
 }
 
 TEST(InPlaceModel, PatchChainsGiveTheBytesOfThePlainPath) {
   run_model({.ordered_elements = 60, .min_buffer_bits = 13}, 3, 1500);
   run_model({.has_long_ticks = true, .min_buffer_bits = 14}, 1, 400);
-  run_model({.has_copies = true, .min_buffer_bits = 13}, 1, 1000);
+  run_model({.has_log = true, .min_buffer_bits = 13}, 1, 1000);
 }
 
 }  // namespace

@@ -1,6 +1,4 @@
 // find_succession() against check_collection() and merge(), and what it spares a replica.
-#include "storage/merge/successor.h"
-
 #include <gtest/gtest.h>
 
 #include <array>
@@ -9,6 +7,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
+#include "storage/merge/successor.h"
 #include "storage/row/collection_edit.h"
 #include "storage/row/merge.h"
 #include "storage/types/hash.h"
@@ -50,8 +49,11 @@ std::vector<std::string> states_of_a_hash(Random& random) {
     const WriterId writer = random.one_in(2) ? 0 : random.below(rows.size());
     std::string& row = rows[writer];
     const std::string& other = rows[random.below(rows.size())];
-    EditTerms terms{
-        .version = {stamp, writer + 1}, .cleared = {}, .now_ms = 1000, .has_copies = true};
+    EditTerms terms{.version = {stamp, writer + 1},
+                    .cleared = {},
+                    .now_ms = 1000,
+                    .has_log = true,
+                    .keeps_dead = true};
     terms.settled = random.one_in(5) ? stamp - 4 : 0;
     if (random.one_in(40)) terms.cleared = all_up_to(stamp - 3);
     if (!other.empty() && random.one_in(4)) {

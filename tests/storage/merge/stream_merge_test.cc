@@ -256,12 +256,12 @@ TEST(StreamInOneRow, AnEntryThatComesAheadOfItsHeadIsLateThoughAClientWritesFirs
 }
 
 TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
-  for (const bool has_copies : {false, true}) {
+  for (const bool has_log : {false, true}) {
     for (const bool expires : {false, true}) {
       StreamSide side(1, {}, /*replicated=*/false);
       side.add(1, "entry");
       side.with_tick([&](Tick& tick) { tick.set_expiry(0, "s", side.clock().wall_ms() + 100); });
-      if (has_copies) side.join_cluster();
+      if (has_log) side.join_cluster();
       ASSERT_TRUE(side.is_one_row());
       side.keyspace().shared().interest.in_fills = 1;
       if (expires) side.clock().advance_ms(60'000);

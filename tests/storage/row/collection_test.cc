@@ -36,11 +36,11 @@ ElementChange removal(std::string_view name) {
   return change;
 }
 
-EditTerms terms(HlcStamp stamp, WriterId writer = 1, bool has_copies = true) {
+EditTerms terms(HlcStamp stamp, WriterId writer = 1, bool has_log = true) {
   EditTerms terms;
   terms.version = {stamp, writer};
   terms.now_ms = kNowMs;
-  terms.has_copies = has_copies;
+  terms.has_log = terms.keeps_dead = has_log;
   return terms;
 }
 
@@ -78,7 +78,7 @@ std::string shown(const std::string& row) {
 
 TEST(Collection, HasTheBytesOfTheManual) {
   // docs/row-format.md
-  const std::string row = edit({}, {put("f", "v")}, terms(3, 2, /*has_copies=*/false));
+  const std::string row = edit({}, {put("f", "v")}, terms(3, 2, /*has_log=*/false));
   EXPECT_EQ(to_hex(row),
             "0103"
             "0300000000000000"
@@ -173,7 +173,7 @@ TEST(Collection, DiesWithItsLastElement) {
   EXPECT_EQ(decode_row(row)->expires_at_ms, kNowMs + 20);
   EXPECT_EQ(key_expiry(*decode_row(row)), 0u);
   const std::string expiring =
-      expire_collection(*decode_row(row), {20, 1}, kNowMs + 15, /*has_copies=*/true);
+      expire_collection(*decode_row(row), {20, 1}, kNowMs + 15, /*has_log=*/true);
   EXPECT_EQ(decode_row(expiring)->expires_at_ms, kNowMs + 15);
   EXPECT_EQ(key_expiry(*decode_row(expiring)), kNowMs + 15);
   EXPECT_EQ(decode_row(edit(row, {put("c", "1")}, terms(30)))->expires_at_ms, 0u);
@@ -250,6 +250,7 @@ std::string edit_plainly(const std::string& row, std::vector<ElementChange> chan
     was_empty = was_empty && !is_alive(element.row());
   }
   bool changed = false;
+  std::set<std::string> removed;
   std::set<std::string> named;
   for (ElementChange& change : changes) {
     const std::string name(*named.emplace(change.name).first);
@@ -259,15 +260,17 @@ std::string edit_plainly(const std::string& row, std::vector<ElementChange> chan
     if (!after) continue;
     changed = true;
     after->empty() ? void(elements.erase(name)) : void(elements[name] = *after);
+    after->empty() ? void(removed.insert(name)) : void(removed.erase(name));
   }
   if (!changed) return row;
+  if (terms.has_log && !removed.empty()) head.purged = terms.version.stamp;
   CollectionBuilder builder;
   for (const auto& [name, value] : elements) {
     const RowView element = *decode_row(value);
     const HlcStamp newest = *newest_stamp_of(element);
-    if (named.contains(name) || is_alive(element) || (terms.has_copies && newest > terms.settled)) {
+    if (named.contains(name) || is_alive(element) || (terms.keeps_dead && newest > terms.settled)) {
       builder.add(name, value, element);
-    } else if (terms.has_copies) {
+    } else if (terms.has_log) {
       head.purged = std::max(head.purged, newest);
     }
   }
@@ -292,7 +295,10 @@ TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
       ++now.version.stamp;
       now.now_ms += random.below(3);
       if (random.one_in(history % 2 == 0 ? 10 : 1)) now.version.writer = 1 + random.below(30);
-      if (random.one_in(20)) now.has_copies = !now.has_copies;
+      if (random.one_in(10)) {
+        now.has_log = !random.one_in(3);
+        now.keeps_dead = now.has_log && random.one_in(2);
+      }
       if (random.one_in(8)) now.settled = now.version.stamp - 1 - random.below(4);
       if (random.one_in(30)) now.cleared = all_up_to(now.version.stamp - 1 - random.below(3));
       now.unheard = random.one_in(20) ? now.version.stamp - 1 : 0;
@@ -312,7 +318,7 @@ TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
       ASSERT_TRUE(row == expected) << history << ' ' << step;
       if (!random.one_in(20)) continue;
       ++now.version.stamp;
-      row = expire_collection(*decode_row(row), now.version, 3 * kNowMs, now.has_copies);
+      row = expire_collection(*decode_row(row), now.version, 3 * kNowMs, now.has_log);
     }
   }
 }
@@ -327,7 +333,7 @@ TEST(Collection, DifferingElementsAreThoseThatAComparisonOfAllFinds) {
       const std::string name = std::to_string(random.below(60));
       const std::string value(random.below(300), 'v');
       after = edit(after, {random.below(3) == 0 ? removal(name) : put(name, value)},
-                   terms(4 * stamp - edits, 1, /*has_copies=*/stamp % 2 == 0));
+                   terms(4 * stamp - edits, 1, /*has_log=*/stamp % 2 == 0));
     }
     const std::string_view olds = parse_collection(*decode_row(before))->elements;
     const std::string_view news = parse_collection(*decode_row(after))->elements;

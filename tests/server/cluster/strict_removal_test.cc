@@ -1,0 +1,210 @@
+// A strict shard removes an element without a tombstone, and the element never comes back.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <functional>
+#include <set>
+#include <string>
+
+#include "storage/keyspace/spool/spool_applier.h"
+#include "storage/row/collection.h"
+#include "storage/types/element_writer.h"
+#include "storage/types/set.h"
+#include "tests/server/cluster/quorum_scene.h"
+#include "tests/simulation/long_writes.h"
+
+namespace syntropy::testing {
+namespace {
+
+class StrictRemoval : public QuorumScene {
+ protected:
+  static constexpr int kSpread = 20;  // so many members are parts
+
+  // Node 0 becomes the primary.
+  void SetUp() override {
+    settings_.part_limits.elements = 12;
+    settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 4;
+    settings_.strict = true;
+    form(1, 3);
+    ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
+    run(5000);  // until each replica's first check has ended
+  }
+
+  void write(size_t at, const std::function<void(Tick&)>& command) {
+    ASSERT_TRUE(node(at).write(node(at).generation(), command).ok());
+  }
+  void add(int from, int to) {
+    for (int i = from; i < to; ++i) {
+      const std::string name = std::to_string(i);
+      const std::string_view names[] = {name};
+      write(0, [&](Tick& tick) { add_members(tick, 0, key_, names); });
+    }
+  }
+  void remove(int from, int to, size_t at = 0) {
+    for (int i = from; i < to; ++i) {
+      const std::string name = std::to_string(i);
+      const std::string_view names[] = {name};
+      write(at, [&](Tick& tick) { remove_elements(tick, 0, key_, RowKind::kSet, names); });
+    }
+  }
+  void remove_by_spool(int from, int to) {
+    const auto command = [&](Tick& tick) {
+      ElementWriter writer(tick, {0, key_, RowKind::kSet, /*replaces=*/false});
+      for (int i = from; i < to; ++i) writer.remove(std::to_string(i));
+      writer.finish();
+    };
+    ASSERT_TRUE(write_through_spool(node(0), node(0).generation(), key_, command).ok());
+    ASSERT_TRUE(SpoolApplier(node(0).keyspace()).finish().ok());
+  }
+
+  size_t stored_parts(size_t index) {
+    const uint16_t slot = slot_of(key_);
+    return scan(node(index).engine(), parts_begin(slot), parts_end(slot)).size();
+  }
+  std::string first_row(size_t index) {
+    return testing::get(node(index).engine(), row_key_of(key_)).value_or("");
+  }
+  ReplicationStatus::Link::State link_of(size_t index) {
+    return node(index).cluster().replication().primary.state;
+  }
+  void await_sync(size_t index, size_t primary = 0) {
+    const auto is_in_sync = [&] {
+      return link_of(index) == ReplicationStatus::Link::State::kConnected &&
+             node(index).log().position() == node(primary).log().position();
+    };
+    ASSERT_TRUE(run_until(is_in_sync, kFailoverMs));
+  }
+  /// Node 2 misses `writes`, and then has to compare its rows.
+  void miss(const std::function<void()>& writes) {
+    await_sync(2);
+    node(2).kill();
+    run(100);
+    writes();
+    for (const uint64_t end = node(0).log().offset() + 2 * settings_.backlog_bytes;
+         node(0).log().offset() < end;) {
+      ASSERT_TRUE(put(node(0), other_key_).ok());
+      run(1);
+    }
+    node(2).start();
+  }
+  /// Looks as soon as the replicas follow, so before a check could mend anything.
+  void expect_members(int from, int to, size_t primary = 0) {
+    std::set<std::string> wanted;
+    for (int i = from; i < to; ++i) wanted.insert(std::to_string(i));
+    for (size_t i = nodes_.size(); i-- > 0;) {
+      if (i != primary) await_sync(i, primary);
+      EXPECT_EQ(members_at(node(i), key_), wanted) << i;
+      EXPECT_EQ(first_row(i), first_row(primary)) << i;
+    }
+  }
+};
+
+TEST_F(StrictRemoval, AShortQueueStaysOneRow) {
+  add(0, 10);
+  for (int job = 0; job < 1000; ++job) {
+    add(job + 10, job + 11);
+    remove(job, job + 1);
+    run(1);
+  }
+  expect_members(1000, 1010);
+  const std::string row = first_row(0);
+  EXPECT_EQ(element_count(*decode_row(row)), 10U);
+  EXPECT_EQ(stored_parts(0), 0U);
+}
+
+TEST_F(StrictRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
+  add(0, kSpread);
+  remove(0, 5);
+  remove_by_spool(5, 15);
+  expect_members(15, kSpread);
+  for (size_t i = 0; i < 3; ++i) EXPECT_EQ(stored_parts(i), 5U) << i;
+  remove(15, kSpread);
+  add(0, 1);
+  expect_members(0, 1);
+  for (size_t i = 0; i < 3; ++i) EXPECT_EQ(stored_parts(i), 0U) << i;
+}
+
+TEST_F(StrictRemoval, AReplicaThatComparesDropsTheParts) {
+  add(0, kSpread);
+  miss([&] { remove(0, 5); });
+  expect_members(5, kSpread);
+}
+
+TEST_F(StrictRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading) {
+  add(0, 10);
+  miss([&] {
+    remove(0, 5);
+    add(10, 2 * kSpread);
+  });
+  expect_members(5, 2 * kSpread);
+}
+
+TEST_F(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
+  add(0, 10);
+  miss([&] {
+    add(10, kSpread);
+    remove(0, 5);
+  });
+  expect_members(5, kSpread);
+}
+
+TEST_F(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
+  add(0, 10);
+  miss([&] {
+    add(10, kSpread);
+    remove_by_spool(0, 5);
+  });
+  expect_members(5, kSpread);
+}
+
+TEST_F(StrictRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
+  add(0, kSpread);
+  miss([] {});
+  const auto copies = [&] { return link_of(2) == ReplicationStatus::Link::State::kSyncing; };
+  ASSERT_TRUE(run_until(copies, kFailoverMs));
+  remove(0, 5);
+  EXPECT_EQ(stored_parts(0), size_t{kSpread});
+  expect_members(5, kSpread);
+}
+
+TEST_F(StrictRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
+  add(0, kSpread);
+  expect_members(0, kSpread);
+  cut_off(0);
+  add(kSpread, kSpread + 1);
+  remove(kSpread - 1, kSpread + 1);
+  const HlcStamp uncommitted = node(0).keyspace().purged_up_to();
+  const SimNode* const heir = await_heir(1, 2);
+  ASSERT_NE(heir, nullptr);
+  heal(0);
+  expect_members(0, kSpread, heir == &node(1) ? 1 : 2);
+  EXPECT_LT(node(0).keyspace().purged_up_to(), uncommitted);
+}
+
+// WATCH goes by that stamp when a failover has brought it to another node.
+TEST_F(StrictRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
+  const HlcStamp watched_since = node(0).keyspace().latest_stamp();
+  run(1);
+  add(0, kSpread);
+  remove(0, 5);
+  expect_members(5, kSpread);
+  for (size_t i = 0; i < 3; ++i) {
+    EXPECT_GT(node(i).keyspace().purged_up_to(), watched_since) << i;
+    EXPECT_LE(node(i).keyspace().purged_keys_up_to(), watched_since) << i;
+  }
+}
+
+TEST_F(StrictRemoval, AShardThatBeginsToMergeKeepsTombstonesAgain) {
+  add(0, kSpread);
+  remove(0, 5);
+  settings_.strict = false;
+  for (const auto& one : nodes_) one->configure();
+  const auto merges = [&] { return node(0).keyspace().shared().merges() && admits(node(0)); };
+  ASSERT_TRUE(run_until(merges, kFailoverMs));
+  remove(5, 10);
+  EXPECT_EQ(stored_parts(0), size_t{kSpread} - 5);
+  expect_members(10, kSpread);
+}
+
+}  // namespace
+}  // namespace syntropy::testing
