@@ -436,7 +436,10 @@ Status LogApplier::finish_spools() {
 Status LogApplier::owe_spools() {
   LogChange change;
   change.kind = LogChange::Kind::kMerge;
-  change.owed = LogPoint{log().position().lineage(), kAnyRow};
+  // Without a history, only the debt tells from which log the node has copied its transactions.
+  const LogPosition position = log().position();
+  const bool has_copied = position.history.empty() && position.owed;
+  change.owed = LogPoint{has_copied ? position.owed->lineage : position.lineage(), kAnyRow};
   return SpoolApplier(keyspace_, change).finish();
 }
 
