@@ -213,6 +213,7 @@ void Clients::execute(const Admitted& request, const std::string& key) {
     const bool counter = key.front() == 'n';
     if (key.front() == '{') {
       change_element(tick, key, &write);
+      write.may_be_traceless = write.kind == Write::Kind::kErase && !tick.store().shared().merges();
       wrote = tick.pending_bytes() != 0;
     } else if (counter || (key.front() == 'm' && world_.random().one_in(2))) {
       write.kind = Write::Kind::kIncrement;

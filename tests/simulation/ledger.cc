@@ -51,10 +51,14 @@ std::optional<std::string> read_row(const std::string& row_key, const ReadRow& r
   return std::nullopt;
 }
 
-std::optional<std::string> row_of(Engine& engine, const std::string& row_key) {
-  return read_row(row_key, [&](const std::string& key, std::string* value) {
+ReadRow reader_of(Engine& engine) {
+  return [&engine](const std::string& key, std::string* value) {
     return engine.get(key, ReadTier::kDisk, value);
-  });
+  };
+}
+
+std::optional<std::string> row_of(Engine& engine, const std::string& row_key) {
+  return read_row(row_key, reader_of(engine));
 }
 
 // Whether a flush that the store knows of has killed the row.
@@ -96,18 +100,31 @@ HlcStamp watermark_in(const std::string& value) {
   return stamp.ok() ? *stamp : 0;
 }
 
-// Whether the store may have purged the write: it has no such row.
-bool knows_purge(Engine& engine, const Write& write) {
-  if (row_of(engine, write.row_key)) return false;
-  const std::optional<std::string> watermark = row_of(engine, purged_record_key());
-  if (watermark && write.version.stamp <= watermark_in(*watermark)) return true;
-  // A collection says so itself, also where the record was lost with a file.
+// Empty: the key of the write has none.
+std::string first_row_of(const ReadRow& read, const Write& write) {
   std::string row_key;
   encode_row_key(0, whole_key(write), {}, &row_key);
-  const std::string value = row_of(engine, row_key).value_or("");
+  return read_row(row_key, read).value_or("");
+}
+
+// Whether the store may have purged the write: it has no such row.
+bool knows_purge(const ReadRow& read, const Write& write) {
+  if (read_row(write.row_key, read)) return false;
+  const std::optional<std::string> watermark = read_row(purged_record_key(), read);
+  if (watermark && write.version.stamp <= watermark_in(*watermark)) return true;
+  // A collection says so itself, also where the record was lost with a file.
+  const std::string value = first_row_of(read, write);
   const Result<RowView> row = decode_row(value);
-  return row.ok() && is_collection(row->kind) &&
-         write.version.stamp <= parse_collection(*row)->head.purged;
+  if (!row.ok()) return false;
+  // A strict shard deletes a collection with its last element, and so drops its older tombstones too.
+  if (write.is_traceless || row->kind == RowKind::kTombstone) return write.version <= row->version;
+  if (!is_collection(row->kind)) return false;
+  const CollectionHead head = parse_collection(*row)->head;
+  return write.version.stamp <= head.purged || write.version <= head.cleared;
+}
+
+bool knows_purge(Engine& engine, const Write& write) {
+  return knows_purge(reader_of(engine), write);
 }
 
 // Whether the deletion took the write with it. A counter that began after a deletion has that one's
@@ -117,10 +134,12 @@ bool deletes(const Write& erased, const Write& write) {
   return !(erased.version < write.version);
 }
 
-bool has_write(Engine& engine, const Write& write) {
-  const std::optional<std::string> value = row_of(engine, write.row_key);
-  return value && shows(*value, write);
+bool has_write(const ReadRow& read, const Write& write) {
+  const std::optional<std::string> value = read_row(write.row_key, read);
+  return value ? shows(*value, write) : write.is_traceless && knows_purge(read, write);
 }
+
+bool has_write(Engine& engine, const Write& write) { return has_write(reader_of(engine), write); }
 
 // Whether the node of the later write could know the clock of the other one.
 bool knew_clock(const Write& later, const Write& earlier) {
@@ -148,11 +167,13 @@ bool undone(const Write& later, const Write& earlier) {
 
 std::string Ledger::add(Write write, WriterId writer, Engine& engine, Number* number) {
   encode_row_key(0, write.key, {}, &write.row_key);
-  const std::optional<std::string> value = row_of(engine, write.row_key);
+  std::optional<std::string> value = row_of(engine, write.row_key);
+  write.is_traceless = !value && write.may_be_traceless;
+  if (write.is_traceless) value = first_row_of(reader_of(engine), write);
   if (!value) return "a row isn't there after its commit: " + write.key;
   const Result<RowView> row = decode_row(*value);
   if (!row.ok()) return "a row is ill-formed: " + write.key;
-  write.row = *value;
+  if (!write.is_traceless) write.row = *value;
   write.version = row->version;
   if (write.kind == Write::Kind::kIncrement) write.entry = entry_of(*row, writer);
   *number = writes_.size();
@@ -236,8 +257,14 @@ void Ledger::note_purges(size_t node, Engine& engine,
   const auto is_above = [&](Number number) { return writes_[number].version.stamp > watermark; };
   for (auto& [row_key, erasures] : erased_) {
     auto& [erased, keepers] = erasures;
-    const auto covered = std::find_if(std::ranges::partition_point(erased, is_above), erased.end(),
-                                      [&](const Number number) { return !writes_[number].lost; });
+    // A strict shard may yet discard a removal that it has not acknowledged.
+    const auto is_certain = [&](Number number) {
+      return writes_[number].acknowledged || !writes_[number].is_traceless;
+    };
+    if (!is_certain(erased.front())) continue;
+    const auto covered =
+        std::find_if(std::ranges::partition_point(erased, is_above), erased.end(),
+                     [&](Number number) { return !writes_[number].lost && is_certain(number); });
     if (covered == erased.end()) continue;
     const Write* const newest = &writes_[*covered];
     if (newest->gone && keepers.contains(node)) continue;
@@ -316,10 +343,8 @@ bool Ledger::has(MemoryDisk& disk, Number number, bool durable) const {
   const Write& write = writes_[number];
   if (write.gone || write.rowless || write.flushed || superseded(write, engine)) return true;
   if (!durable) return has_write(engine, write);
-  const std::optional<std::string> value = read_row(
-      write.row_key,
-      [&](const std::string& key, std::string* bytes) { return disk.get_durable(key, bytes); });
-  return value && shows(*value, write);
+  return has_write(
+      [&](const std::string& key, std::string* bytes) { return disk.get_durable(key, bytes); }, write);
 }
 
 std::vector<Ledger::Number> Ledger::held(Engine& engine) const {

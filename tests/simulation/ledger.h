@@ -11,7 +11,9 @@
 // know by how much the clock of the earlier one is ahead: it has begun its life, or that clock was
 // set, in between, or what it had of that one's log was long on its way, or nothing.)
 //
-// An element of a collection is judged as a key: one named "hash\nelement".
+// An element of a collection is judged as a key: one named "hash\nelement". A strict shard removes it
+// without a trace. That removal has the version of the key's first row, and a store has the removal when
+// the element is absent and the first row is no older.
 //
 // A deletion of a key that isn't there is one all the same: what was acknowledged before it is gone
 // from then on, whoever still has it. It is required only if it has left a row.
@@ -68,6 +70,8 @@ struct Write {
   /// What its shard had purged already, if its node had lost a disk and was cut off. A write up to
   /// this stamp may be set aside.
   HlcStamp lost_watermark = 0;
+  bool may_be_traceless = false;  // it removes an element in a store that doesn't merge
+  bool is_traceless = false;      // and has left no tombstone
   bool flushed = false;  // a flush has killed it
 };
 
