@@ -1,10 +1,5 @@
 # What tools/bench needs besides its Python files.
 syntropy_executable(
-  syntropy_raw_rocksdb
-  SOURCES raw_rocksdb.cc
-  LINK syntropy_keyspace CLI11::CLI11 syntropy::jemalloc
-  PRECOMPILED precompiled_cli)
-syntropy_executable(
   syntropy_bench_bus
   SOURCES bus.cc
   LINK syntropy_rpc fmt::fmt CLI11::CLI11 syntropy::jemalloc

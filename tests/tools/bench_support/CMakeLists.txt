@@ -5,7 +5,7 @@ if(SYNTROPY_E2E_PYTHON) # some benchmarks import python3-redis
   set_tests_properties(bench_support PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT})
 endif()
 
-# The load generator, and each mode of tools/bench at a tiny scale. The modes wait until a server
+# The load generator, and the rows of tools/bench at a tiny scale. The runs wait until a server
 # takes almost no processor time, which an instrumented one never does.
 if(SYNTROPY_E2E_PYTHON AND TARGET syntropy_bench_load AND NOT SYNTROPY_SANITIZE
    AND NOT SYNTROPY_COVERAGE)

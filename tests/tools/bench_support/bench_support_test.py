@@ -13,9 +13,8 @@ sys.path.insert(0, TOOLS)
 
 from bench_support.shared import client, load, repeats, report  # noqa: E402
 from bench_support.shared.program import BenchError, Flags  # noqa: E402
-from bench_support.throughput import tables  # noqa: E402
-from bench_support.throughput.turns import Measurement  # noqa: E402
-from bench_support.throughput.workloads import ALL_CASES, QUICK_CASES, Case, matching  # noqa: E402
+from bench_support.throughput import large_values, tables, workloads  # noqa: E402
+from bench_support.throughput.turns import Measurement, Spent  # noqa: E402
 
 BENCHMARK_OUTPUT = """
 Latency by percentile distribution:
@@ -30,7 +29,6 @@ Summary:
           avg       min       p50       p95       p99       max
         0.350     0.104     0.303     0.703     1.103     3.103
 """
-SET = Case("everysec", "set", 100, 16)
 
 
 def printed(function, *arguments):
@@ -39,13 +37,13 @@ def printed(function, *arguments):
     return output.getvalue().splitlines()
 
 
-def labels(words):
-    return [case.label for case in matching(ALL_CASES, words)]
+def names(words):
+    return list(workloads.matching(words))
 
 
-def sample(rps, serving_us=1.0, flushing_us=0.0):
-    return {"rps": rps, "requests": rps, "p99": 2.0, "longest": rps / 100,
-            "cpu": {"io": serving_us, "rocksdb:high": flushing_us}}
+def measurement(*rates, spent=Spent()):
+    return Measurement([{"rps": rps, "requests": rps, "p99": 2.0, "longest": rps / 100,
+                         "cpu_us": 1e6 / rps, "resident_bytes": rps * 1e4} for rps in rates], spent)
 
 
 def launch(name, *arguments):
@@ -55,22 +53,27 @@ def launch(name, *arguments):
 
 class Launchers(unittest.TestCase):
     def test_each_has_a_help_of_its_own(self):
-        names = [os.path.basename(path) for path in glob.glob(os.path.join(TOOLS, "bench*"))
-                 if os.path.isfile(path)]
-        self.assertIn("bench_purge", names)
+        launchers = [os.path.basename(path) for path in glob.glob(os.path.join(TOOLS, "bench*"))
+                     if os.path.isfile(path)]
+        self.assertIn("bench_purge", launchers)
         descriptions = set()
-        for name, *mode in [[name] for name in names] + [["bench", "reconcile"]]:
+        for name, *mode in [[name] for name in launchers] + [["bench", "reconcile"]]:
             done = launch(name, *mode, "--help")
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertTrue(os.access(os.path.join(TOOLS, name), os.X_OK), name)
             descriptions.add(done.stdout.split("\n\n")[1])
-        self.assertEqual(len(descriptions), len(names) + 1)
+        self.assertEqual(len(descriptions), len(launchers) + 1)
 
     def test_a_missing_server_is_one_line_of_error(self):
-        for name, status in (("bench_streams", 1), ("bench_purge", 2)):
+        for name, status in (("bench_replica_set", 1), ("bench_purge", 2)):
             done = launch(name, "--syntropyd", "no-such-server")
             self.assertEqual(done.returncode, status)
             self.assertRegex(done.stderr, rf"\Atools/{name}: no-such-server can't be started.*\n\Z")
+
+    def test_a_dropped_mode_says_what_to_use(self):
+        done = launch("bench", "--larger-than-memory")
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("--larger-than-memory is gone: use --filter disk", done.stderr)
 
 
 class CommandLines(unittest.TestCase):
@@ -110,7 +113,8 @@ class Repeats(unittest.TestCase):
                          [101, 199, 200])
 
     def test_interval_of_a_median_has_the_ranks_of_the_sign_test(self):
-        for count, ranks in ((5, None), (6, (1, 6)), (9, (2, 8)), (21, (6, 16)), (100, (40, 61))):
+        for count, ranks in ((1, (1, 1)), (5, (1, 5)), (6, (1, 6)), (9, (2, 8)), (21, (6, 16)),
+                             (100, (40, 61))):
             self.assertEqual(repeats.median_interval(range(count, 0, -1)), ranks)
 
 
@@ -130,60 +134,57 @@ class Load(unittest.TestCase):
 
 
 class Workloads(unittest.TestCase):
-    def test_get_has_one_policy_and_incr_one_size(self):
-        self.assertEqual({case.policy for case in matching(ALL_CASES, "get", True)}, {"everysec"})
-        self.assertEqual(len({case.value_bytes for case in matching(ALL_CASES, "incr", True)}), 1)
-        self.assertLess(set(QUICK_CASES), set(ALL_CASES))
+    def test_each_type_is_written_and_read_at_each_size(self):
+        for kind in ("hashes", "sets", "zsets", "lists", "streams"):
+            for way in ("reads", "writes"):
+                rows = workloads.matching(f"{kind} {way}").values()
+                self.assertEqual({row.data.elements for row in rows},
+                                 {10, 100, 1000, 10_000, 1_000_000}, (kind, way))
 
     def test_filter_needs_all_words_and_one_of_each_list(self):
-        self.assertEqual(matching(ALL_CASES, "everysec SET p16 100B"), [SET])
-        self.assertEqual(labels("p1 lpop,hset"), ["hset-10 p1", "hset-100 p1", "rpush-lpop p1"])
+        self.assertEqual(names("WRITES 10 lists,hashes"), ["hset-10", "queue-10"])
+        self.assertEqual(names("disk reads"), ["disk-get", "disk-get-skewed"])
+        self.assertEqual(names("large"), [])
+        self.assertEqual(large_values.matching("get,rename"), ["rename"])
 
-    def test_rare_settings_are_measured_only_if_they_are_named(self):
-        self.assertEqual(labels("set p16"), ["set 100B p16", "set 1024B p16"])
-        self.assertEqual(labels("set p64 always 16B"), ["set 16B p64 always"])
+    def test_a_name_chooses_its_own_row(self):
+        for name in names(""):
+            self.assertEqual(names(name), [name])
 
-    def test_a_label_chooses_its_own_case(self):
-        for case in ALL_CASES:
-            self.assertEqual(matching(ALL_CASES, case.label), [case])
-
-    def test_large_strings_have_fewer_keys(self):
-        self.assertEqual([SET._replace(value_bytes=size).data.keys for size in (100, 1024, 10240)],
-                         [1_000_000, 500_000, 209_715])
+    def test_a_sweep_takes_any_size_that_is_named(self):
+        rows = workloads.matching("queue-200,xadd-5000,hset-0,hset-x,get-5")
+        self.assertEqual({name: (row.data.keys, row.data.elements) for name, row in rows.items()},
+                         {"queue-200": (1000, 200), "xadd-5000": (40, 5000)})
 
 
 class Tables(unittest.TestCase):
     def test_spread(self):
         self.assertEqual(report.spread([3000, 1000, 1500], ",.0f"), "1,500 (1,000 - 3,000)")
 
-    def test_a_row_compares_with_the_better_peer_and_counts_all_turns(self):
-        measured = {"syntropy": Measurement([sample(900), sample(2100), sample(1000)], 0.02, 8000),
-                    "redis": Measurement([sample(500)], 0.001, 500),
-                    "valkey": Measurement([sample(1250)], 0.005, 5000)}
+    def test_a_row_counts_all_turns_and_has_dashes_for_a_peer_that_refused(self):
+        measured = {"syntropy": measurement(900, 2100, 1000, spent=Spent(0.02, 0.05, 8000)),
+                    "valkey": measurement(1000, 3000, 1000, spent=Spent(0.005, 0.01, 5000))}
+        table = tables.RateTable([*measured, "kvrocks"])
+        self.assertEqual(printed(table.add, "hset-10", measured)[-1],
+                         "| hset-10 | **0.90** (0.70 - 1.00) | - | 1,000 / 1,000 / - "
+                         "| 5.0 / 1.0 / - | 12.5 / 2.0 / - | 2 / 1 / - | 2.0 / 2.0 / - "
+                         "| 21 / 30 / - | 21 / 30 / - |")
 
-        def print_table():
-            table = tables.RateTable([*measured, "kvrocks"])
-            table.add("hset", measured, tables.COLLECTION_GOALS)
-
-        self.assertEqual(printed(print_table)[-1],
-                         "| hset | **0.80** enough (0.8, 1.1) | - | 1,000 / 500 / 1,250 / - "
-                         "| 2.00 / 2.00 / 2.00 / - | 21 / 5 / 12 / - | 5.0 / 2.0 / 4.0 / - "
-                         "| 2 / 1 / 4 / - |")
-
-    def test_a_ratio_is_judged_by_its_goal(self):
-        for rate, verdict in ((199, "MISSED"), (200, "enough"), (400, "goal")):
-            measured = {"syntropy": Measurement([sample(rate)]),
-                        "kvrocks": Measurement([sample(100)])}
-            self.assertIn(verdict, tables.ratio_cell(measured, "kvrocks", tables.Goal(2, 4)))
-
-    def test_paired_ratios_cancel_the_speed_of_the_machine(self):
+    def test_ratios_of_rounds_cancel_the_speed_of_the_machine(self):
         speeds = [1, 3, 2, 5, 1, 4]
-        before = Measurement([sample(100 * s, 4 / s, 1 / s) for s in speeds])
-        now = Measurement([sample(90 * s, 5 / s, 1 / s) for s in speeds])
-        rows = {"set": {"previous": before, "syntropy": now}}
-        self.assertEqual(printed(tables.print_paired, rows)[2],
-                         "| set | 0.900 (0.900 - 0.900) "
-                         "| 1.200 (1.200 - 1.200) | 1.250 (1.250 - 1.250) |")
+        measured = {"syntropy": measurement(*(80 * speed for speed in speeds)),
+                    "previous": measurement(*(100 * speed for speed in speeds))}
+        self.assertIn("| set | **0.80** (0.80 - 0.80) | **1.25** (1.25 - 1.25) |",
+                      printed(tables.RateTable(list(measured)).add, "set", measured)[-1])
+
+    def test_a_sweep_is_one_line_of_the_summary(self):
+        rows = {name: {"syntropy": measurement(rate, spent=Spent(cpu_s=0.01)),
+                       "valkey": measurement(1000)}
+                for name, rate in (("get", 1), ("set", 1), ("sadd-srem-1000", 500),
+                                   ("sadd-srem-10", 2000), ("hset-100", 1))}
+        self.assertEqual(printed(tables.print_sweeps, rows)[-3:],
+                         ["| sweep | 10 | 1,000 |", "|---|---|---|",
+                          "| sadd-srem | **2.00**, 5.0 | **0.50**, 20.0 |"])
 
 
 if __name__ == "__main__":

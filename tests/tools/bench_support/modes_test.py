@@ -1,13 +1,15 @@
-"""The load generator on a real server, and each mode of tools/bench at a tiny scale.
+"""The load generator on a real server, the turns of tools/bench, and its rows at a tiny scale.
 
 Judges no speed. Needs no peer and no root. SYNTROPY_E2E_TOOLS names the folder of the programs.
 """
 
+import contextlib
 import json
 import os
 import subprocess
 import sys
 import tempfile
+import types
 import unittest
 import zlib
 from concurrent.futures import ThreadPoolExecutor
@@ -18,10 +20,14 @@ sys.path.insert(0, TOOLS)
 from bench_support.shared.generator import Generator, Load, Refused, once_each  # noqa: E402
 from bench_support.shared.program import BenchError  # noqa: E402
 from bench_support.shared.servers import Server  # noqa: E402
-from bench_support.throughput import large_values, workloads  # noqa: E402
+from bench_support.throughput import large_values, rates, workloads  # noqa: E402
+from bench_support.throughput.contenders import BUILDS, Contender  # noqa: E402
+from bench_support.throughput.teams import FORMS  # noqa: E402
+from bench_support.throughput.turns import Bench, take_turns  # noqa: E402
+from harness.server import wait_until  # noqa: E402
 
 BINARIES = os.environ["SYNTROPY_E2E_TOOLS"]
-TINY = ("--keys", "500", "--elements", "200", "--requests", "10", "--repeats", "1")
+TINY = ("--keys", "500", "--elements", "200", "--requests", "80", "--repeats", "2")
 
 
 class LoadGenerator(unittest.TestCase):
@@ -78,6 +84,42 @@ class LoadGenerator(unittest.TestCase):
             self.send(Load(("GET {z}",), requests=1))
 
 
+class Turns(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        builds = [Contender(name, os.path.join(BINARIES, "syntropyd"), []) for name in BUILDS]
+        setup = Bench(types.SimpleNamespace(keys=1000),
+                      stack.enter_context(tempfile.TemporaryDirectory()), FORMS["strict"], builds,
+                      Generator(BINARIES))
+        data = workloads.LISTS._replace(keys=3, elements=7)
+        cls.teams = stack.enter_context(rates.teams_with(setup, data))
+
+    def test_a_strict_set_holds_only_the_data_after_other_keys_have_expired(self):
+        primary = self.teams[0].primary
+        info = primary.info("replication")
+        self.assertEqual((info["role"], info["connected_slaves"], info["shard_consistency"]),
+                         ("master", "2", "strict"))
+        self.assertEqual([primary.ask("LLEN", key) for key in primary.ask("KEYS", "*")], [7] * 3)
+        self.assertEqual(primary.info("stats")["expired_keys"], "50")
+
+    def test_a_team_runs_only_in_its_own_turns(self):
+        def is_stopped(node):
+            return node.proc_file("stat").rpartition(")")[2].split()[0] == "T"
+
+        def turn(team, _):
+            order.append(team.name)
+            other, = (one for one in self.teams if one is not team)
+            wait_until(lambda: all(map(is_stopped, other.nodes)), 60, "the other team is paused")
+            return {"requests": team.primary.ask("EXISTS", f"l:{0:012}")}
+
+        order = []
+        take_turns("test", self.teams, 2, turn)
+        self.assertEqual(order, ["syntropy", "previous", "previous", "syntropy"])
+        self.assertFalse(any(is_stopped(node) for team in self.teams for node in team.nodes))
+
+
 def bench(*arguments):
     """Runs tools/bench where no peer is installed. Returns its JSON, and its output as "text"."""
     with tempfile.TemporaryDirectory() as folder:
@@ -93,78 +135,43 @@ def bench(*arguments):
             return {**json.load(file), "text": done.stdout}
 
 
-class Modes(unittest.TestCase):
-    """The runs mostly wait for servers to be idle, so all of them run at once."""
-    WORKLOADS = [name for name in workloads.WORKLOADS if name != workloads.BULLMQ]  # it needs npm
-    CASES = [name for name in large_values.CASES if name != "reclaim"]  # it may take a minute
+class Rows(unittest.TestCase):
+    """The runs mostly wait for servers to be idle, so several of them run at once."""
+    NAMES = [*(name for name in workloads.WORKLOADS if name != "bullmq"),  # it needs npm
+             *(f"{sweep}-100" for sweep in workloads.SWEEPS), *large_values.COMMANDS]
 
     @classmethod
     def setUpClass(cls):
-        pool = ThreadPoolExecutor(16)
+        pool = ThreadPoolExecutor(6)
         cls.addClassCleanup(pool.shutdown)
-        cls.in_memory = [pool.submit(bench, "--filter", "p16 " + ",".join(cls.WORKLOADS[at:at + 8]))
-                         for at in range(0, len(cls.WORKLOADS), 8)]
-        cls.large = [pool.submit(bench, "--large-values", "--filter", ",".join(cls.CASES[at::2]))
-                     for at in range(2)]
-        cls.runs = {name: pool.submit(bench, *arguments) for name, arguments in {
-            "replica": ("--replica", "--filter", "p16,hset-10,fill"),
-            "disk": ("--larger-than-memory", "--memory-limit", "0"),
-            "sizes": ("--sizes", "--filter", "hash"),
-            "recovery": ("--recovery", "--filter", "hset-100", "--seconds", "0.2"),
-            "memory": ("--memory",),
-            "archive": ("--archive", "--filter", "hset-100,rename"),
-            "paired": ("--previous", BINARIES, "--paired", "--filter", "incr p1", "--requests", "0",
-                       "--seconds", "0.1"),
-            "peers": ("--peers", "redis,kvrocks", "--filter", "get p1"),
-        }.items()}
+        cls.all = [pool.submit(bench, "--memory-limit", "0", "--filter",
+                               ",".join(cls.NAMES[at:at + 8]))
+                   for at in range(0, len(cls.NAMES), 8)]
+        cls.builds = pool.submit(bench, "--previous", BINARIES, "--filter", "set-ex", "--form",
+                                 "merge", "--requests", "0", "--seconds", "0.1")
+        cls.peers = pool.submit(bench, "--peers", "redis,kvrocks", "--filter", "get", "--form",
+                                "node")
 
-    def rows(self, name):
-        return {row["workload"]: row for row in self.runs[name].result()["rows"]}
-
-    def test_each_workload_in_memory_is_answered(self):
-        rows = [row for run in self.in_memory for row in run.result()["rows"]]
-        self.assertEqual({row["workload"].split()[0] for row in rows}, set(self.WORKLOADS))
-        for row in rows:
-            self.assertGreaterEqual(row["syntropy"]["samples"][0]["requests"], 80)
-
-    def test_each_large_value_is_timed(self):
-        rows = {name: row for run in self.large
-                for name, row in run.result()["large_values"].items()}
-        self.assertEqual(set(rows), set(self.CASES))
-        for row in rows.values():
-            self.assertGreater(row["syntropy"][0]["longest"], 0)
-
-    def test_a_replica_follows_and_is_filled(self):
-        self.assertEqual(list(self.rows("replica")), ["set p16", "hset-10 p16", "fill"])
-
-    def test_a_store_is_loaded_overwritten_and_read(self):
-        rows = self.rows("disk")
-        self.assertEqual(len(rows), 5)
-        self.assertEqual(rows["load p16"]["syntropy"]["samples"][0]["requests"], 2000)
-
-    def test_an_element_takes_at_least_half_of_its_value_on_disk(self):
-        self.assertGreater(self.runs["sizes"].result()["sizes"]["hash"]["syntropy"]["tables"], 10)
-
-    def test_a_killed_server_serves_again(self):
-        times = self.runs["recovery"].result()["recovery_s"]
-        self.assertGreater(times["hset-100 p16"]["syntropy"][0], 0)
-        self.assertEqual(self.runs["memory"].result()["restart"]["syntropy"]["keys"], 2500)
-
-    def test_writes_are_archived(self):
-        rows = self.runs["archive"].result()["archive"]
-        sample = rows["hset-100 p16"]["syntropy"][0]
-        self.assertGreater(sample["bytes"], 5)  # the few values repeat, so they compress well
-        self.assertEqual(sample["gaps"], 0)
-        self.assertGreater(rows["rename"]["syntropy"][0]["archived"], 1000)
+    def test_each_row_is_measured_on_a_strict_set(self):
+        rows = {name: row["syntropy"] for run in self.all
+                for name, row in run.result()["rows"].items()}
+        self.assertEqual(set(rows), set(self.NAMES))
+        for name, row in rows.items():
+            self.assertEqual(len(row["samples"]), 2, name)
+            for sample in row["samples"]:
+                self.assertGreaterEqual(sample["requests"],
+                                        1 if name in large_values.COMMANDS else 40, name)
+                self.assertGreater(sample["cpu_us"], 0, name)
 
     def test_two_builds_take_turns_of_the_given_length(self):
-        for build in ("syntropy", "previous"):
-            self.assertGreaterEqual(self.rows("paired")["incr p1"][build]["samples"][0]["seconds"],
-                                    0.1)
-        self.assertIn("too few repeats", self.runs["paired"].result()["text"])
+        for build in BUILDS:
+            for sample in self.builds.result()["rows"]["set-ex"][build]["samples"]:
+                self.assertGreaterEqual(sample["seconds"], 0.1)
+        self.assertIn("| rate to previous | processor time to previous |",
+                      self.builds.result()["text"])
 
     def test_missing_peers_are_named(self):
-        text = self.runs["peers"].result()["text"]
+        text = self.peers.result()["text"]
         self.assertRegex(text, "redis-8.8 is not in .*(redis-server instead|left out)")
         self.assertRegex(text, "kvrocks-2.14 is not in .*left out")
 

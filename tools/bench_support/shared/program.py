@@ -18,6 +18,15 @@ class BenchError(Exception):
     """A measurement could not be taken."""
 
 
+def subset_of(choices: tuple[str, ...]) -> Callable[[str], list[str]]:
+    """The type of a flag that lists some of `choices`, with commas."""
+    def subset(words: str) -> list[str]:
+        if not set(words.split(",")) <= set(choices):
+            raise argparse.ArgumentTypeError(f"{words}: choose from {', '.join(choices)}")
+        return words.split(",")
+    return subset
+
+
 class Flags(argparse.ArgumentParser):
     """A benchmark's command line, with the flags that several benchmarks have."""
 
@@ -33,11 +42,8 @@ class Flags(argparse.ArgumentParser):
 
     def add_subset(self, name: str, choices: tuple[str, ...], text: str = "") -> None:
         """A flag that lists some of `choices`, with commas. By default it has all."""
-        def subset(words: str) -> list[str]:
-            if not set(words.split(",")) <= set(choices):
-                raise argparse.ArgumentTypeError(f"{words}: choose from {', '.join(choices)}")
-            return words.split(",")
-        self.add_argument(name, type=subset, default=choices, help=f"{text} ({','.join(choices)})")
+        self.add_argument(name, type=subset_of(choices), default=choices,
+                          help=f"{text} ({','.join(choices)})")
 
     def add_syntropyd(self) -> None:
         self.add_argument("--syntropyd", default=os.path.join(BUILD, "bin", "syntropyd"))

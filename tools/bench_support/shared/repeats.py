@@ -5,7 +5,7 @@ A machine's speed drifts. So the things that are compared take turns within each
 
 import math
 import statistics
-from typing import Any, Callable, Iterable, Mapping, Optional, Sequence, TypeVar
+from typing import Any, Callable, Iterable, Mapping, Sequence, TypeVar
 
 T = TypeVar("T")
 
@@ -29,10 +29,10 @@ def percentile(values: Sequence[float], share: float) -> float:
     return sorted(values)[min(len(values) - 1, int(len(values) * share))]
 
 
-def median_interval(values: Sequence[float]) -> Optional[tuple[float, float]]:
+def median_interval(values: Sequence[float]) -> tuple[float, float]:
     """The interval that holds the true median with a confidence of 95%, whatever the distribution
-    is (the sign test). None for fewer than six values, which are too few."""
-    count, ordered, interval = len(values), sorted(values), None
+    is (the sign test). Fewer than six values are too few for that, and give their range."""
+    count, ordered, interval = len(values), sorted(values), (min(values), max(values))
     ways_below = 0  # in which at most `rank` values lie below the true median
     for rank in range(count):
         ways_below += math.comb(count, rank)

@@ -1,1 +1,1 @@
-"""tools/bench. main.py names its modes, and turns.py says how it measures."""
+"""tools/bench. workloads.py names its rows, and turns.py says how it measures."""

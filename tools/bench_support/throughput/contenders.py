@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from typing import Iterable, NamedTuple
+from typing import Container, Iterable, NamedTuple
 
 from bench_support import ROOT
 from bench_support.shared import report
@@ -18,9 +18,8 @@ PEERS = {REDIS: "redis-8.8", VALKEY: "valkey-9.1", KVROCKS: "kvrocks-2.14"}  # a
 # Redis and Valkey rewrite their log, as they do by default. Their replicas are filled at once.
 REDIS_OPTIONS = ("--bind", "127.0.0.1", "--auto-aof-rewrite-percentage", "100",
                  "--repl-diskless-sync-delay", "0")
-BUILD_OPTIONS = ("--enable-debug-command", "yes")  # for write_back()
-OPTIONS = {OURS: BUILD_OPTIONS, PREVIOUS: BUILD_OPTIONS, REDIS: REDIS_OPTIONS,
-           VALKEY: REDIS_OPTIONS, KVROCKS: ("--bind", "127.0.0.1", "--workers", "2")}
+OPTIONS = {OURS: (), PREVIOUS: (), REDIS: REDIS_OPTIONS, VALKEY: REDIS_OPTIONS,
+           KVROCKS: ("--bind", "127.0.0.1", "--workers", "2")}
 
 
 class Contender(NamedTuple):
@@ -48,12 +47,12 @@ def find_peer(name: str, options: Options) -> str:
     return binary
 
 
-def find(options: Options, useful: Iterable[str]) -> list[Contender]:
-    """This build, the previous one, and the peers that are `useful`, wanted and installed."""
+def find(options: Options, wanted: Container[str]) -> list[Contender]:
+    """This build, the previous one, and the peers that are wanted and installed."""
     found = [Contender(name, os.path.join(folder, "syntropyd"), options.server_option)
              for name, folder in zip(BUILDS, (options.binaries, options.previous)) if folder]
-    for name in useful:
-        if name in options.peers and not options.paired and (binary := find_peer(name, options)):
+    for name in PEERS:
+        if name in wanted and (binary := find_peer(name, options)):
             words = [word for peer, *rest in options.peer_option if peer == name for word in rest]
             found.append(Contender(name, binary, words))
     return found
@@ -65,27 +64,28 @@ def versions(contenders: Iterable[Contender]) -> dict[str, str]:
 
 
 def write_back(server: Server) -> None:
-    """Makes the server write the changes that it holds in memory to its tables, and waits until it
-    is idle. That empties Syntropy's row cache. Redis and Valkey have no tables."""
+    """Makes the server write the changes that it holds in memory to its tables. It keeps its
+    caches. Redis and Valkey have no tables."""
     if server.name in BUILDS:
-        server.ask("DEBUG", "RELOAD")
+        server.ask("SAVE")
     elif server.name == KVROCKS:
         server.ask("FLUSHMEMTABLE")
-    server.rest()
 
 
 def compact(server: Server) -> None:
-    """Makes a server with tables compact them all, and waits for the end."""
-    write_back(server)
-    if server.name in BUILDS:
+    """Makes the server's files as small as it can, and waits for the end."""
+    server.rest()
+    if server.name == KVROCKS:
+        write_back(server)
+        server.rest()
+        server.ask("COMPACT")
+        server.rest()
+        wait_until(lambda: server.info("rocksdb")["is_compacting"] == "no", REST_TIMEOUT_S,
+                   "the compaction ends")
+    else:
         server.ask("BGREWRITEAOF")
         wait_until(lambda: server.info("persistence")["aof_rewrite_in_progress"] == "0",
                    REST_TIMEOUT_S, "the compaction ends")
         if server.info("persistence")["aof_last_bgrewrite_status"] != "ok":
             raise BenchError(f"{server.name} could not compact:\n{server.log_tail()}")
-    elif server.name == KVROCKS:
-        server.ask("COMPACT")
-        server.rest()
-        wait_until(lambda: server.info("rocksdb")["is_compacting"] == "no", REST_TIMEOUT_S,
-                   "the compaction ends")
     server.rest()

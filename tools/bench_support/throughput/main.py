@@ -1,10 +1,11 @@
-"""Measures Syntropy beside Redis, Valkey and Kvrocks, in interleaved turns of one run.
+"""Measures a strict replica set of Syntropy beside Valkey with two replicas, in interleaved turns.
+A store that is larger than memory stands beside Kvrocks; those rows need root.
 
 Prints Markdown tables, each row as soon as it is measured; docs/performance.md explains them.
-Without a mode it measures data in memory, with 50 clients at pipelines of 1 and 16. That takes
-hours, so choose with --filter, --peers, --seconds and --repeats:
+A whole run takes up to half an hour. Words choose rows:
 
-  tools/bench --filter 'hset-100,pfadd p16' --peers redis --seconds 1 --repeats 3
+  tools/bench --filter 'sweep writes'
+  tools/bench --filter hset-100,queue-4000,rename --previous ../before/build/bin
 
 The peers are found in $SYNTROPY_PEERS, or in build-peers, where tools/test --peers installs them.
 tools/bench reconcile (--help) measures how two nodes find the rows in which they differ.
@@ -12,105 +13,102 @@ tools/bench reconcile (--help) measures how two nodes find the rows in which the
 
 import sys
 import textwrap
-from typing import Any, Callable, NamedTuple
 
 from bench_support import reconcile_nodes
 from bench_support.shared import report
 from bench_support.shared.generator import Generator
-from bench_support.shared.program import Flags, Options, data_folder, execute
-from bench_support.throughput import (archive, contenders, in_memory, large_values,
-                                      larger_than_memory, memory, overview, recovery, replica,
-                                      sizes, workloads)
-from bench_support.throughput.contenders import IN_MEMORY, KVROCKS, PEERS, REDIS, VALKEY
+from bench_support.shared.program import (BenchError, Flags, Options, data_folder, execute,
+                                          subset_of)
+from bench_support.throughput import contenders, large_values, overview, rates, workloads
+from bench_support.throughput.contenders import KVROCKS, PEERS, VALKEY
+from bench_support.throughput.teams import FORMS
 from bench_support.throughput.turns import NOMINAL_KEYS, Bench
 
-
-class Mode(NamedTuple):
-    measure: Callable[[Bench], dict[str, Any]]  # prints, and returns what goes into the JSON file
-    peers: tuple[str, ...]  # that it can be compared with
-    help: str = ""
-
-
-DEFAULT_MODE = Mode(in_memory.measure, tuple(PEERS))
-MODES = {
-    "--overview": Mode(overview.measure, tuple(PEERS),
-                       "the README's table: a failover, four rates and the disk (as root)"),
-    "--larger-than-memory": Mode(larger_than_memory.measure, (KVROCKS,),
-                                 "load, overwrite and get four million values of 1 KiB (as root)"),
-    "--sizes": Mode(sizes.measure, (VALKEY, KVROCKS), "an element's bytes on disk and in memory"),
-    "--replica": Mode(replica.measure, (VALKEY, KVROCKS), "write with a replica; fill a new one"),
-    "--large-values": Mode(large_values.measure, (REDIS,),
-                           "single commands on a large value, and how long other clients wait"),
-    "--archive": Mode(archive.measure, (), "writes and large values beside a backup's archiver"),
-    "--recovery": Mode(recovery.measure, tuple(PEERS),
-                       "the time until a server serves after kill -9 under full load"),
-    "--memory": Mode(memory.measure, IN_MEMORY,
-                     "resident memory of a million keys, restart with five million"),
+# Flags that releases had, and what takes their place.
+DROPPED = {
+    "--quick": "use --filter get,set",
+    "--all": "use --pipeline, --form and --server-option",
+    "--larger-than-memory": "use --filter disk",
+    "--large-values": "use --filter large",
+    "--replica": "replicas are the default; see --form",
+    "--paired": "all ratios are paired; use --previous with --peers none",
+    **dict.fromkeys(("--memory", "--sizes"), "each row shows its memory"),
+    **dict.fromkeys(("--raw", "--no-raw", "--raw-seconds"), "RocksDB alone is not measured"),
+    **dict.fromkeys(("--archive", "--recovery"), "nothing takes its place"),
 }
+
+
+def measure(bench: Bench) -> dict[str, object]:
+    """Prints the tables. Returns all samples, by the row and the server."""
+    rows = workloads.matching(bench.options.filter)
+    commands = large_values.matching(bench.options.filter)
+    if not rows and not commands:
+        raise BenchError("no row has all words of --filter; --help lists the words")
+    print(f"- form: {bench.form.text}")
+    measured = rates.measure(bench, rows)
+    if commands:
+        measured |= large_values.measure(bench.without([KVROCKS]), commands)
+    return {"rows": {row: {server: one.as_json() for server, one in measurements.items()}
+                     for row, measurements in measured.items()}}
 
 
 def run(options: Options) -> None:
     generator = Generator(options.binaries)
-    found = contenders.find(options, options.mode.peers)
+    usual_peers = PEERS if options.overview else (VALKEY, KVROCKS)
+    found = contenders.find(options, options.peers or usual_peers)
     machine = report.print_machine(with_redis=False, versions=contenders.versions(found))
     with data_folder(options) as folder:
-        result = options.mode.measure(Bench(options, folder, found, generator))
-    report.write_json(options.json, {"machine": machine, "repeats": options.repeats, **result})
+        bench = Bench(options, folder, FORMS[options.form], found, generator)
+        result = overview.measure(bench) if options.overview else measure(bench)
+    report.write_json(options.json, {"machine": machine, **result})
 
 
-def add_choices(flags: Flags) -> None:
-    """The flags that say what is measured."""
-    modes = flags.add_argument_group("modes").add_mutually_exclusive_group()
-    for flag, mode in MODES.items():
-        modes.add_argument(flag, dest="mode", action="store_const", const=mode, help=mode.help)
-    modes.add_argument("--quick", action="store_true",
-                       help="only GET, SET and SET always with 100 B, at pipelines 1, 16 and 64")
-    modes.add_argument("--all", action="store_true",
-                       help="also strings of 16 B to 10 KiB, pipelines of 64, every fsync policy")
-    flags.set_defaults(mode=DEFAULT_MODE)
-    flags.add_argument("--filter", default="",
-                       help="words that a row must have, like 'set 100B p16 always' or 'reads p1'; "
-                            "'hset,zadd' is either")
-    flags.add_subset("--peers", (*PEERS, "none"), "the servers to compare with")
-    flags.add_argument("--previous", metavar="DIR",
-                       help="folder of an earlier build's syntropyd, to measure in the same run")
-    flags.add_argument("--paired", action="store_true",
-                       help="with --previous: measure only the two builds, and compare them round "
-                            "by round, with confidence intervals")
-    flags.add_argument("--raw", action="store_const", const=True,
-                       help="measure RocksDB alone for SET and GET, even with --filter")
-    flags.add_argument("--no-raw", dest="raw", action="store_const", const=False,
-                       help="leave RocksDB alone out")
-    flags.epilog = "\n\n".join(
-        textwrap.fill(f"{title}: {', '.join(names)}", 100, break_on_hyphens=False)
-        for title, names in (("workloads", list(workloads.WORKLOADS)),
-                             ("cases of --large-values", list(large_values.CASES))))
+def words_of_filter() -> str:
+    kinds = {one.data.kind for one in (workloads.WORKLOADS | workloads.SWEEPS).values()}
+    lists = {
+        "rows": [*workloads.WORKLOADS, *large_values.COMMANDS],
+        "sweeps, whose rows have a size, as in hset-100; any size may be named": workloads.SWEEPS,
+        "groups of rows": ["reads", "writes", "sweep", "large", *sorted(kinds),
+                           *map(str, workloads.SIZES)]}
+    return "\n\n".join(textwrap.fill(f"{title}: {', '.join(names)}", 100, break_on_hyphens=False)
+                       for title, names in lists.items())
 
 
 def main() -> None:
     if sys.argv[1:2] == ["reconcile"]:
         return reconcile_nodes.main(sys.argv[2:])
     flags = Flags(__doc__)
-    add_choices(flags)
+    flags.epilog = words_of_filter()
+    flags.add_argument("--filter", default="",
+                       help="words that a row must have, like 'lists writes'; 'get,set' is either")
+    flags.add_argument("--form", choices=list(FORMS), default="strict",
+                       help=". ".join(f"{name}: {form.text}" for name, form in FORMS.items()))
+    flags.add_argument("--overview", action="store_true",
+                       help="instead the README's table: a failover, rates and the disk (as root)")
+    flags.add_argument("--peers", type=subset_of((*PEERS, "none")),
+                       help=f"to compare with: some of {','.join(PEERS)}, or none")
+    flags.add_argument("--previous", metavar="DIR",
+                       help="folder of an earlier build's syntropyd, to measure in the same run")
     flags.add("--repeats", 5, "rounds, in which each server has one turn")
-    flags.add("--seconds", 10.0, "of a turn")
-    flags.add("--requests", 0, "of a turn at pipeline 1, instead of --seconds; more with pipelines")
-    flags.add("--keys", NOMINAL_KEYS, "of GET and SET; all other data sets are scaled with it")
-    flags.add("--elements", 1_000_000, "of a value, with --large-values or --archive")
-    flags.add("--memory-limit", 768, "with --larger-than-memory; 0 is none", metavar="MIB")
-    flags.add("--raw-seconds", 2.0, "length of a raw measurement")
+    flags.add("--seconds", 1.0, "of a turn; some rows take a multiple")
+    flags.add("--requests", 0, "of a turn, instead of --seconds")
+    flags.add("--pipeline", 16, "requests that a client sends at once")
+    flags.add("--keys", NOMINAL_KEYS, "of get and set; all other data sets are scaled with it")
+    flags.add("--elements", 1_000_000, "of the value in the large rows")
+    flags.add("--memory-limit", 768, "of each node in the disk rows; 0 is none", metavar="MIB")
     flags.add_json()
-    flags.add_folders("syntropyd, syntropy_bench_load and syntropy_raw_rocksdb")
-    flags.add_argument("--redis-server", help="another Redis to compare with")
+    flags.add_folders("syntropyd and syntropy_bench_load")
+    flags.add_argument("--redis-server", help="another Redis for --peers redis")
     flags.add_server_option()
     flags.add_argument("--peer-option", type=str.split, action="append", default=[],
                        metavar="'PEER --NAME VALUE'",
                        help="a further option for that peer; may be repeated")
+    for word in sys.argv[1:]:
+        if word in DROPPED:
+            flags.error(f"{word} is gone: {DROPPED[word]}")
     options = flags.parse_args()
-    if options.paired and not options.previous:
-        flags.error("--paired needs --previous")
-    if min(options.repeats, options.seconds, options.keys) <= 0 or options.elements < 20:
-        flags.error("--repeats, --seconds and --keys must be above 0, and --elements at least 20")
+    if min(options.repeats, options.seconds, options.pipeline, options.keys, options.elements) <= 0:
+        flags.error("--repeats, --seconds, --pipeline, --keys and --elements must be above 0")
     if any(len(words) < 2 or words[0] not in PEERS for words in options.peer_option):
         flags.error(f"--peer-option begins with one of {', '.join(PEERS)}")
     execute(run, options)

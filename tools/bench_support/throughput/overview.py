@@ -1,6 +1,5 @@
 """tools/bench --overview: the README's table, from one run."""
 
-import contextlib
 import statistics
 from typing import Any
 
@@ -8,26 +7,27 @@ from bench_support.shared import report
 from bench_support.shared.generator import Load, once_each
 from bench_support.shared.program import BenchError
 from bench_support.shared.repeats import in_turn
-from bench_support.throughput import in_memory
+from bench_support.throughput import rates
 from bench_support.throughput.contenders import BUILDS, IN_MEMORY, Contender, compact
+from bench_support.throughput.teams import FORMS
 from bench_support.throughput.trio import Failover, running_trio
 from bench_support.throughput.turns import Bench
-from bench_support.throughput.workloads import STRINGS, WORKLOADS, Case
+from bench_support.throughput.workloads import STRINGS, WORKLOADS, workload_named
 from harness import netns
 
 RATES = {"get": "GET", "set": "SET", "hset-100": "HSET in hashes of 100",
-         "rpush-lpop": "RPUSH and LPOP"}
+         "queue-200": "RPUSH and LPOP"}
 TRIO_KEYS = 100_000
 Rows = dict[str, dict[str, str]]  # the cells, by the row's title and the server's name
 
 
 def measure_rates(bench: Bench) -> Rows:
     rows = {}
-    for test, title in RATES.items():
-        case = Case("everysec", test, WORKLOADS[test].data.value_bytes, 16)
-        for _, measured in in_memory.measure_group(bench, [case]):
+    for name, title in RATES.items():
+        for _, measured in rates.measure_group(bench._replace(form=FORMS["node"]),
+                                               {name: workload_named(name)}):
             rows[f"{title}, thousands a second"] = {
-                name: f"{one.median('rps') / 1000:.0f}" for name, one in measured.items()}
+                server: f"{one.median('rps') / 1000:.0f}" for server, one in measured.items()}
     return rows
 
 
@@ -35,17 +35,13 @@ def disk_bytes(bench: Bench, contender: Contender) -> int:
     """Of all files, once they are as small as the server can make them."""
     with contender.server(bench.folder) as server:
         bench.generator.run(server, once_each(STRINGS.fill, bench.scaled(STRINGS.keys)))
-        server.rest()
-        if server.name in IN_MEMORY:
-            with contextlib.suppress(BenchError):  # it has begun one itself
-                server.ask("BGREWRITEAOF")
         compact(server)
         return server.disk_bytes()
 
 
 def measure_trios(bench: Bench) -> Rows:
     sentinels = {one.name: one.binary for one in bench.contenders if one.name in IN_MEMORY}
-    rates: dict[str, list[float]] = {one.name: [] for one in bench.contenders}
+    set_rates: dict[str, list[float]] = {one.name: [] for one in bench.contenders}
     failovers: dict[str, list[Failover]] = {one.name: [] for one in bench.contenders}
     for repeat in range(bench.options.repeats):
         for one in in_turn(bench.contenders, repeat):
@@ -58,8 +54,8 @@ def measure_trios(bench: Bench) -> Rows:
                 primary = trio.primary()
                 load = Load(WORKLOADS["set"].commands, bench.scaled(TRIO_KEYS))
                 with primary.place.inside():
-                    sample = bench.generator.run(primary.server, bench.turn_of(load, repeat))
-                rates[one.name].append(sample["rps"])
+                    sample = bench.generator.run(primary.server, bench.turn_of(load, repeat + 1))
+                set_rates[one.name].append(sample["rps"])
     return {
         "acknowledged writes lost when the primary is cut off": {
             name: f"{sum(one.lost for one in some):,} of {sum(one.acknowledged for one in some):,}"
@@ -68,7 +64,7 @@ def measure_trios(bench: Bench) -> Rows:
             name: f"{statistics.median(one.pause_s for one in some):.1f}"
             for name, some in failovers.items()},
         "SET with two replicas, thousands a second": {
-            name: f"{statistics.median(some) / 1000:.0f}" for name, some in rates.items()}}
+            name: f"{statistics.median(some) / 1000:.0f}" for name, some in set_rates.items()}}
 
 
 def measure(bench: Bench) -> dict[str, Any]:

@@ -1,32 +1,32 @@
-"""How tools/bench measures a workload: servers take turns, and all their work is counted.
+"""How tools/bench measures a workload: teams take turns, and all their work is counted.
 
-1. Each server is idle, and has written back what it held in memory. Its counters are read.
-2. In each round, each server has one turn, and then finishes its background work. The others are
-   paused, so that no timer of theirs starts work in that time.
-3. After its last turn, a server that has written is made to write back. Its counters are read.
+1. Each team has settled: it is idle, and has written back what it held in memory.
+2. In each round, each team has one turn. It runs only during its turns, and is paused between them.
+   So its clients never rest, and work that it puts off in one turn slows the next.
+3. After the last round of writes, each team settles again. That work counts too.
 """
 
-import contextlib
 import dataclasses
+import math
 from concurrent.futures import ThreadPoolExecutor
-from typing import Callable, Iterable, Iterator, NamedTuple, Sequence
+from typing import Callable, Iterable, NamedTuple, Sequence
 
 from bench_support.shared import report
 from bench_support.shared.generator import Generator, Load, Refused
 from bench_support.shared.load import Sample
 from bench_support.shared.program import Options
 from bench_support.shared.repeats import in_turn, median
-from bench_support.shared.servers import Server
-from bench_support.throughput.contenders import BUILDS, Contender, write_back
+from bench_support.throughput.contenders import BUILDS, Contender
+from bench_support.throughput.teams import Form, Team
 
 NOMINAL_KEYS = 1_000_000  # the --keys for which the workloads state their sizes
-PIPELINE_FACTOR = {1: 1, 16: 8, 64: 16}  # of --requests
 
 
 class Bench(NamedTuple):
-    """What each mode is given."""
+    """What each part of a run is given."""
     options: Options
     folder: str  # for the servers' data
+    form: Form
     contenders: list[Contender]
     generator: Generator
 
@@ -34,20 +34,36 @@ class Bench(NamedTuple):
         """A workload's number of keys, as --keys changes it."""
         return max(1, count * int(self.options.keys) // NOMINAL_KEYS)
 
-    def turn_of(self, load: Load, repeat: int) -> Load:
-        """The load with a turn's limit. In one round, all servers get the same requests."""
+    def turn_of(self, load: Load, seed: int, length: float = 1) -> Load:
+        """The load, limited to `length` times a usual turn."""
         if self.options.requests:
-            return load._replace(requests=self.options.requests * PIPELINE_FACTOR[load.pipeline],
-                                 seed=repeat + 1)
-        return load._replace(seconds=self.options.seconds, seed=repeat + 1)
+            return load._replace(requests=math.ceil(self.options.requests * length), seed=seed)
+        return load._replace(seconds=self.options.seconds * length, seed=seed)
+
+    def without(self, names: Sequence[str]) -> "Bench":
+        return self._replace(contenders=[one for one in self.contenders if one.name not in names])
+
+
+class Spent(NamedTuple):
+    """What a team's processes have used, as the kernel counts it."""
+    primary_cpu_s: float = 0
+    cpu_s: float = 0  # of all nodes
+    primary_written_bytes: float = 0
+
+    @classmethod
+    def by(cls, team: Team) -> "Spent":
+        each = [node.spent() for node in team.nodes]
+        return cls(each[0][0], sum(cpu_s for cpu_s, _ in each), each[0][1])
+
+    def since(self, before: "Spent") -> "Spent":
+        return Spent(*(now - then for now, then in zip(self, before)))
 
 
 @dataclasses.dataclass
 class Measurement:
-    """One server under one workload."""
+    """One team under one workload."""
     samples: list[Sample] = dataclasses.field(default_factory=list)  # one for each turn
-    cpu_s: float = 0  # of all turns, with the background work and the last write-back
-    written_bytes: int = 0  # in the same time
+    spent: Spent = Spent()  # in all turns, and while it settled after them
 
     def each(self, figure: str) -> list[float]:
         return [sample[figure] for sample in self.samples]
@@ -58,73 +74,66 @@ class Measurement:
     def per_request(self, total: float) -> float:
         return total / sum(self.each("requests"))
 
-    @contextlib.contextmanager
-    def counting(self, servers: Sequence[Server]) -> Iterator[None]:
-        """Adds what the servers spend until the context ends."""
-        before = [server.spent() for server in servers]
-        yield
-        for server, (cpu_s, written_bytes) in zip(servers, before):
-            cpu_s_now, written_bytes_now = server.spent()
-            self.cpu_s += cpu_s_now - cpu_s
-            self.written_bytes += written_bytes_now - written_bytes
+    def as_json(self) -> dict[str, object]:
+        return {"samples": self.samples, **self.spent._asdict()}
 
 
-Measurements = dict[str, Measurement]  # by the server's name
-Turn = Callable[[Server, int], Sample]  # takes the number of the round
+Measurements = dict[str, Measurement]  # by the team's name
+Turn = Callable[[Team, int], Sample]  # takes the number of the round; the sample has "requests"
 
 
-def on_all(servers: Iterable[Server], work: Callable[[Server], object]) -> None:
-    """Does work that is not measured on all servers at once."""
+def on_all(teams: Iterable[Team], work: Callable[[Team], object]) -> None:
+    """Does work that is not timed on all teams at once."""
     pool = ThreadPoolExecutor()
     try:
-        list(pool.map(work, servers))
+        list(pool.map(work, teams))
     finally:
         pool.shutdown(wait=False)  # after an error, the other threads end with their servers
 
 
-def take_turn(server: Server, turn: Turn, repeat: int, replicas: Sequence[Server] = ()) -> Sample:
-    """Adds "cpu" to the turn's sample: microseconds a request until the server is idle, by the
-    name of the thread."""
-    before = server.thread_cpu_seconds()
-    sample = turn(server, repeat)
-    for node in (server, *replicas):
-        node.rest()
-        node.sync_files()
-    sample["cpu"] = {name: (seconds - before.get(name, 0.0)) * 1e6 / sample["requests"]
-                     for name, seconds in server.thread_cpu_seconds().items()}
-    return sample
+def take_turn(team: Team, turn: Turn, repeat: int) -> Sample:
+    """Lets a paused team run for one turn. Adds to the sample: "resident_bytes" of the primary, and
+    microseconds a request, as "cpu_us" of all nodes and as "threads_us" of the primary by name."""
+    def cpu_seconds() -> list[dict[str, float]]:
+        return [node.thread_cpu_seconds() for node in team.nodes]
+
+    before = cpu_seconds()
+    team.resume()
+    try:
+        sample = turn(team, repeat)
+    finally:
+        team.pause()
+    spent_us = [{name: (seconds - then.get(name, 0.0)) * 1e6 / sample["requests"]
+                 for name, seconds in now.items()} for now, then in zip(cpu_seconds(), before)]
+    return {**sample, "cpu_us": sum(sum(node.values()) for node in spent_us),
+            "threads_us": spent_us[0], "resident_bytes": team.primary.resident_bytes()}
 
 
-def take_turns(title: str, teams: Sequence[Sequence[Server]], repeats: int, turn: Turn,
+def take_turns(title: str, teams: Sequence[Team], repeats: int, turn: Turn,
                writes: bool = True) -> Measurements:
-    """Measures as this file's head says. A team is a server, followed by its replicas. Teams with
-    replicas are not paused, since their nodes would take each other for dead. A peer that refuses
-    the workload is left out."""
-    measured = {team[0].name: Measurement() for team in teams}
-    lone = [team[0] for team in teams if len(team) == 1]
-    with contextlib.ExitStack() as stack:
-        for team in teams:
-            stack.enter_context(measured[team[0].name].counting(team))
-        for server in lone:
-            server.pause()
-            stack.callback(server.resume)
-        for repeat in range(repeats):
-            report.progress(f"{title}: round {repeat + 1} of {repeats}")
-            for server, *replicas in in_turn(teams, repeat):
-                if server.name not in measured:
-                    continue
-                server.resume()
-                server.rest()  # a timer may have run out during the pause
-                try:
-                    measured[server.name].samples.append(take_turn(server, turn, repeat, replicas))
-                except Refused as refusal:
-                    if server.name in BUILDS:
-                        raise
-                    report.progress(str(refusal))
-                    del measured[server.name]
-                if writes and repeat == repeats - 1:
-                    for node in (server, *replicas):
-                        write_back(node)
-                if not replicas:
-                    server.pause()
+    """Measures settled teams, as this file's head says. A peer that refuses is left out."""
+    measured = {team.name: Measurement() for team in teams}
+    for team in teams:
+        team.pause()
+    before = {team.name: Spent.by(team) for team in teams}
+    for repeat in range(repeats):
+        report.progress(f"{title}: round {repeat + 1} of {repeats}")
+        for team in in_turn(teams, repeat):
+            try:
+                if team.name in measured:
+                    measured[team.name].samples.append(take_turn(team, turn, repeat))
+            except Refused as refusal:
+                if team.name in BUILDS:
+                    raise
+                report.progress(str(refusal))
+                del measured[team.name]
+
+    def finish(team: Team) -> None:
+        team.resume()
+        if writes:
+            team.settle()
+        if team.name in measured:
+            measured[team.name].spent = Spent.by(team).since(before[team.name])
+
+    on_all(teams, finish)
     return measured

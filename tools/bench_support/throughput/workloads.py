@@ -1,168 +1,124 @@
-"""What tools/bench measures with data in memory. A new workload is one entry of WORKLOADS.
+"""The rows of tools/bench that have a rate. A new one is an entry of WORKLOADS or of SWEEPS.
 
-The workloads are fixed: none is changed to meet a goal. Commands are templates for the generator.
+The workloads are fixed: none is changed to meet an aim. Commands are templates for the generator.
 """
 
 import hashlib
 from typing import NamedTuple
 
-from bench_support.throughput.tables import COLLECTION_GOALS, NO_GOALS, STRING_GOALS, Goals
+from bench_support.shared.load import CLIENTS
 
-POLICIES = ("everysec", "always", "no")
-MAX_BYTES = 2 << 30  # of all strings, which the servers keep in memory
+SIZES = (10, 100, 1000, 10_000, 1_000_000)  # elements of a value
+# A sweep's values have so many elements together, unless one has more or there are too many keys.
+SWEEP_ELEMENTS, MAX_SWEEP_KEYS = 200_000, 5000
 SCRIPT = "redis.call('GET', KEYS[1]); return redis.call('SET', KEYS[1], ARGV[1])"
 SCRIPT_SHA = hashlib.sha1(SCRIPT.encode()).hexdigest()
 GROUP = "workers"
-BULLMQ = "bullmq"  # the workload that bullmq.js drives, and not the generator
 
 
 class DataSet(NamedTuple):
     """What a server holds before it is measured. --keys scales the keys, or, if there is only one
     key, its elements."""
+    kind: str  # a word for --filter
     fill: str  # is sent until it has named each element of each key; empty: nothing
-    warm: str  # reads all of a key; empty: nothing
-    keys: int
+    keys: int = 1
     elements: int = 1
-    value_bytes: int = 0  # of {v}
+    value_bytes: int = 100  # of {v}
     finish: str = ""  # is sent once for each key, after `fill`
 
 
 class Workload(NamedTuple):
     data: DataSet
-    commands: tuple[str, ...]  # each has the same chance
-    goals: Goals
+    commands: tuple[str, ...]  # each has the same chance; {size} is the data set's elements
     writes: bool = True
-    choices: int = 0  # the range of {f} and {i}; 0: the elements of the data set
+    choices: int = 1  # the range of {f} and {i}, as a multiple of the data set's elements
     batch: int = 1
-    reset: str = ""  # is sent once for each key before each turn
-
-
-def strings(value_bytes: int) -> DataSet:
-    keys = 500_000 if value_bytes == 1024 else min(1_000_000, MAX_BYTES // value_bytes)
-    return DataSet("MSET [ k:{k} {v}", "MGET [ k:{k}", keys, value_bytes=value_bytes)
-
-
-def hashes(keys: int, fields: int, value_bytes: int) -> DataSet:
-    return DataSet("HSET h:{k} [ f:{f} {v}", "HGETALL h:{k}", keys, fields, value_bytes)
+    order: str = "uniform"
+    clients: int = CLIENTS
+    pipeline: int = 0  # 0: as --pipeline says
+    length: float = 1  # of a turn, as a multiple of the usual
+    sizes: tuple[int, ...] = SIZES  # of an entry of SWEEPS
 
 
 def read(data: DataSet, command: str) -> Workload:
-    return Workload(data, (command,), STRING_GOALS, writes=False)
-
-
-def string_write(data: DataSet, command: str) -> Workload:
-    return Workload(data, (command,), STRING_GOALS)
+    """Reads put off no work, so shorter turns show their rate."""
+    return Workload(data, (command,), writes=False, length=0.5)
 
 
 def write(data: DataSet, *commands: str) -> Workload:
-    return Workload(data, commands, COLLECTION_GOALS)
+    return Workload(data, commands)
 
 
-STRINGS = strings(100)
-COUNTERS = DataSet("INCR c:{k}", "MGET [ c:{k}", 1_000_000)
-LONG_STRINGS = DataSet("SET k:{k} {v}", "GET k:{k}", 1000, value_bytes=100 << 10)
-BITMAPS = DataSet("SETBIT b:{k} 999999 1", "BITCOUNT b:{k}", 1000)
-SMALL_HASHES, HASHES = hashes(100_000, 10, 20), hashes(10_000, 100, 100)
-COUNTER_HASHES = DataSet("HSET h:{k} [ f:{f} 0", "HGETALL h:{k}", 10_000, 100)
-SETS = DataSet("SADD s:{k} [ m:{f}", "SMEMBERS s:{k}", 10_000, 100)
-SORTED_SETS = DataSet("ZADD z:{k} [ {n} m:{f}", "ZRANGE z:{k} 0 -1", 10_000, 100)
-RANKING = DataSet("ZADD z [ {n} m:{f}", "ZRANGE z 0 -1", 1, 1_000_000)
-PLACES = DataSet("GEOADD g:{k} [ 13.{n} 52.{n} m:{f}", "ZRANGE g:{k} 0 -1", 10_000, 100)
-LISTS = DataSet("RPUSH l:{k} [ {v}", "LRANGE l:{k} 0 -1", 1000, 200, 100)
-STREAMS = DataSet("XADD x:{k} * f {v}", "XRANGE x:{k} - +", 1000, 200, 100)
+GET, SET = "GET k:{k}", "SET k:{k} {v}"
+STRINGS = DataSet("strings", "MSET [ k:{k} {v}", 1_000_000)
+SESSIONS = DataSet("strings", SET + " EX 3600", 200_000, value_bytes=500)
+COUNTERS = DataSet("strings", "INCR c:{k}", 200_000)
+LONG_STRINGS = DataSet("strings", SET, 1000, value_bytes=100 << 10)
+BITMAPS = DataSet("strings", "SETBIT b:{k} 999999 1", 1000)
+SKETCHES = DataSet("strings", "PFADD p:{k} [ {n}", 1000, 1000)
+ON_DISK = DataSet("disk", "MSET [ k:{k} {v}", 4_000_000, value_bytes=1024)
+JOBS = DataSet("applications", "")  # bullmq.js drives the workload, and not the generator
+HASHES = DataSet("hashes", "HSET h:{k} [ f:{f} {v}")
+SETS = DataSet("sets", "SADD s:{k} [ m:{f}")
+SORTED_SETS = DataSet("zsets", "ZADD z:{k} [ {n} m:{f}")
+LISTS = DataSet("lists", "RPUSH l:{k} [ {v}")
+STREAMS = DataSet("streams", "XADD x:{k} * f {v}")
 GROUPS = STREAMS._replace(finish=f"XGROUP CREATE x:{{k}} {GROUP} 0")
-SKETCHES = DataSet("PFADD p:{k} [ {n}", "PFCOUNT p:{k}", 1000, 5000)
 
-# Workloads of one data set share their servers. Reads come first, and so meet it as it was filled.
+# Rows with one data set share their servers, and run in this order.
 WORKLOADS = {
-    "get": read(STRINGS, "GET k:{k}"),
-    "set": string_write(STRINGS, "SET k:{k} {v}"),
-    "mset": string_write(STRINGS, "MSET [ k:{k} {v}")._replace(batch=10),
-    "evalsha": string_write(STRINGS, f"EVALSHA {SCRIPT_SHA} 1 k:{{k}} {{v}}"),
-    "incr": string_write(COUNTERS, "INCR c:{k}"),
-    "expire": string_write(LONG_STRINGS, "EXPIRE k:{k} {n}"),
-    "setbit": string_write(BITMAPS, "SETBIT b:{k} {i} 1")._replace(choices=1_000_000),
-    "hgetall-10": read(SMALL_HASHES, "HGETALL h:{k}"),
-    "hset-10": write(SMALL_HASHES, "HSET h:{k} f:{f} {v}"),
+    "get": read(STRINGS, GET),
+    "set": write(STRINGS, SET),
+    "set-unpipelined": write(STRINGS, SET)._replace(pipeline=1),
+    "set-one-client": write(STRINGS, SET)._replace(pipeline=1, clients=1),
+    "mset": write(STRINGS, STRINGS.fill)._replace(batch=10),
+    "evalsha": write(STRINGS, f"EVALSHA {SCRIPT_SHA} 1 k:{{k}} {{v}}"),
+    "set-ex": write(SESSIONS, SESSIONS.fill),
+    "incr-expire": write(COUNTERS, COUNTERS.fill, "EXPIRE c:{k} 3600"),
+    "expire-long": write(LONG_STRINGS, "EXPIRE k:{k} {n}"),
+    "setbit": write(BITMAPS, "SETBIT b:{k} {i} 1")._replace(choices=1_000_000),
+    "pfadd": write(SKETCHES, "PFADD p:{k} {n}"),
+    "bullmq": write(JOBS)._replace(length=3),
+    # The overwrites last long enough to cause compactions. Reads come last, and meet those files.
+    "disk-overwrite": write(ON_DISK, SET)._replace(length=6),
+    "disk-insert": write(ON_DISK, "SET k:{k}:{n} {v}")._replace(length=2),
+    "disk-get": read(ON_DISK, GET)._replace(length=2),
+    "disk-get-skewed": read(ON_DISK, GET)._replace(length=2, order="skewed"),
+}
+# Each has a row for each of its sizes, such as "hset-100".
+SWEEPS = {
     "hget": read(HASHES, "HGET h:{k} f:{f}"),
-    "hset-100": write(HASHES, "HSET h:{k} f:{f} {v}"),
-    "hgetall-500": read(hashes(1000, 500, 20), "HGETALL h:{k}"),
-    "hincrby": write(COUNTER_HASHES, "HINCRBY h:{k} f:{f} 1"),
-    "sismember": read(SETS, "SISMEMBER s:{k} m:{f}")._replace(choices=200),
-    # Half of the 200 members are present, so a set stays at about 100.
-    "sadd-srem": write(SETS, "SADD s:{k} m:{f}", "SREM s:{k} m:{f}")._replace(choices=200),
-    "zrange-100": read(SORTED_SETS, "ZRANGE z:{k} 0 9 WITHSCORES"),
-    "zrank-100": read(SORTED_SETS, "ZRANK z:{k} m:{f}"),
-    "zscore": read(SORTED_SETS, "ZSCORE z:{k} m:{f}"),
-    "zadd-100": write(SORTED_SETS, "ZADD z:{k} {n} m:{f}"),
-    "zrange-million": read(RANKING, "ZRANGE z {n} +inf BYSCORE LIMIT 0 10"),
-    "zrank-million": read(RANKING, "ZRANK z m:{f}"),
-    "zadd-million": write(RANKING, "ZADD z {n} m:{f}"),
-    "geoadd": write(PLACES, "GEOADD g:{k} 13.{n} 52.{n} m:{f}"),
+    "hgetall": read(HASHES, "HGETALL h:{k}")._replace(sizes=(10, 100, 1000)),
+    "hset": write(HASHES, "HSET h:{k} f:{f} {v}"),
+    "sismember": read(SETS, "SISMEMBER s:{k} m:{f}")._replace(choices=2),
+    # Half of the possible members are present, so a set keeps its size.
+    "sadd-srem": write(SETS, "SADD s:{k} m:{f}", "SREM s:{k} m:{f}")._replace(choices=2),
+    "zrange": read(SORTED_SETS, "ZRANGE z:{k} {n} +inf BYSCORE LIMIT 0 10"),
+    "zadd": write(SORTED_SETS, "ZADD z:{k} {n} m:{f}"),
     "lrange": read(LISTS, "LRANGE l:{k} 0 99"),
-    "rpush-lpop": write(LISTS, "RPUSH l:{k} {v}", "LPOP l:{k}"),
+    "queue": write(LISTS, "RPUSH l:{k} {v}", "LPOP l:{k}"),
     "xrange": read(STREAMS, "XRANGE x:{k} - + COUNT 10"),
-    "xadd": write(STREAMS, "XADD x:{k} MAXLEN ~ 200 * f {v}"),
+    "xadd": write(STREAMS, "XADD x:{k} MAXLEN ~ {size} * f {v}"),
     # The generator acknowledges each entry that is delivered. Kvrocks knows no "~".
-    "xreadgroup-xack": write(GROUPS, "XADD x:{k} MAXLEN 200 * f {v}",
-                             f"XREADGROUP GROUP {GROUP} reader COUNT 1 STREAMS x:{{k}} >"),
-    "pfcount": read(SKETCHES, "PFCOUNT p:{k}"),
-    # A full sketch hardly ever changes, so each turn begins with empty ones.
-    "pfadd": write(DataSet("", "", 100), "PFADD p:{k} {n}")._replace(reset="DEL p:{k}"),
-    BULLMQ: Workload(DataSet("", "", 1), (), NO_GOALS),
+    "xreadgroup": write(GROUPS, "XADD x:{k} MAXLEN {size} * f {v}",
+                        f"XREADGROUP GROUP {GROUP} reader COUNT 1 STREAMS x:{{k}} >"
+                        )._replace(sizes=(100,)),
 }
 
 
-class Case(NamedTuple):
-    """A workload under one setting: a row of the tables."""
-    policy: str
-    test: str  # names the workload
-    value_bytes: int
-    pipeline: int
-
-    @property
-    def workload(self) -> Workload:
-        return WORKLOADS[self.test]
-
-    @property
-    def data(self) -> DataSet:
-        return strings(self.value_bytes) if self.workload.data is STRINGS else self.workload.data
-
-    @property
-    def label(self) -> str:
-        """Words for --filter that choose this case."""
-        size = f" {self.value_bytes}B" if self.workload.data is STRINGS else ""
-        policy = "" if self.policy == "everysec" else f" {self.policy}"
-        return self.test if self.test == BULLMQ else f"{self.test}{size} p{self.pipeline}{policy}"
-
-    def words(self) -> set[str]:
-        """All words of --filter that it matches. "hset-10" also matches "hset"."""
-        return {self.policy, self.test, *self.test.split("-"), f"{self.value_bytes}b",
-                f"p{self.pipeline}", "writes" if self.workload.writes else "reads"}
-
-    def rare_words(self) -> set[str]:
-        """Its settings that are measured only if --filter names them, or with --all."""
-        usual_sizes = (self.workload.data.value_bytes, 1024 if self.test == "set" else None)
-        size = set() if self.value_bytes in usual_sizes else {f"{self.value_bytes}b"}
-        return size | {self.policy, f"p{self.pipeline}"} - {"everysec", "p1", "p16"}
+def sweep_and_size(name: str) -> tuple[str, int]:
+    """Of a name like "hset-100". ("", 0) for any other word."""
+    sweep, _, size = name.rpartition("-")
+    return (sweep, int(size)) if sweep in SWEEPS and size.isdecimal() and int(size) else ("", 0)
 
 
-def cases_of(test: str) -> list[Case]:
-    workload = WORKLOADS[test]
-    is_plain = test in ("get", "set", "mset", "incr")  # these have every setting
-    sizes = [workload.data.value_bytes]
-    if is_plain and workload.data is STRINGS:
-        sizes = [16, 100, 1024, 10240]
-    return [Case(policy, test, size, pipeline)
-            for policy in (POLICIES if is_plain and workload.writes else POLICIES[:1])
-            for size in sizes
-            for pipeline in ((1, 16, 64) if is_plain else (1,) if test == BULLMQ else (1, 16))]
-
-
-ALL_CASES = [case for test in WORKLOADS for case in cases_of(test)]
-QUICK_CASES = [Case(policy, test, 100, pipeline)
-               for policy, test in (("everysec", "get"), ("everysec", "set"), ("always", "set"))
-               for pipeline in (1, 16, 64)]
+def workload_named(name: str) -> Workload:
+    """A sweep may be named with any size."""
+    sweep, size = sweep_and_size(name)
+    if not sweep:
+        return WORKLOADS[name]
+    keys = max(1, min(MAX_SWEEP_KEYS, SWEEP_ELEMENTS // size))
+    return SWEEPS[sweep]._replace(data=SWEEPS[sweep].data._replace(keys=keys, elements=size))
 
 
 def matches(words: set[str], wanted: str) -> bool:
@@ -170,8 +126,17 @@ def matches(words: set[str], wanted: str) -> bool:
     return all(words.intersection(word.split(",")) for word in wanted.lower().split())
 
 
-def matching(cases: list[Case], wanted: str, with_rare: bool = False) -> list[Case]:
-    """The cases that --filter chooses."""
-    named = set(wanted.lower().replace(",", " ").split())
-    return [case for case in cases if matches(case.words(), wanted)
-            and (with_rare or case.rare_words() <= named)]
+def matching(wanted: str) -> dict[str, Workload]:
+    """The rows that --filter chooses, by name. A sweep also gets the sizes that --filter names."""
+    named = [sweep_and_size(word) for word in wanted.lower().replace(",", " ").split()]
+    names = list(WORKLOADS)
+    for sweep, workload in SWEEPS.items():
+        sizes = {*workload.sizes, *(size for name, size in named if name == sweep)}
+        names += [f"{sweep}-{size}" for size in sorted(sizes)]
+    rows = {}
+    for name in names:
+        workload, (sweep, size) = workload_named(name), sweep_and_size(name)
+        words = {name, workload.data.kind, "writes" if workload.writes else "reads"}
+        if matches(words | {"sweep", sweep, str(size)} if sweep else words, wanted):
+            rows[name] = workload
+    return rows
