@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <map>
 #include <vector>
 
 #include "server/commands/common/values.h"
@@ -29,18 +28,14 @@ std::optional<RowView> row_above(std::string_view encoded, Version floor = {}) {
 
 std::string_view bytes_of(const RowRef& row) { return row ? row->value() : ""; }
 
-// What a commit writes of one key.
-struct WrittenKey {
-  const Overlay::Entry* first_row = nullptr;
-  std::vector<const Overlay::Entry*> parts;
-  bool has_expired = false;  // or is back, because the clock was wrong
-};
+using OldValue = ChangeRecord::OldValue;
 
 // The commands for a key that exists after the commit.
 class KeyCommands {
  public:
-  KeyCommands(Tick& tick, const StoredValue& value, const WrittenKey& written, CommandWriter& out)
-      : tick_(tick), value_(value), written_(written), out_(out) {}
+  KeyCommands(Tick& tick, const StoredValue& value, ChangeRecord& record, const WrittenKey& written,
+              CommandWriter& out)
+      : tick_(tick), value_(value), record_(record), written_(written), out_(out) {}
 
   /// `before` is the first row of what the replica has. False: nothing was written; use write_whole().
   bool write_changes(const RowView& before) {
@@ -65,68 +60,49 @@ class KeyCommands {
   }
 
  private:
-  static ChangedElements without_unchanged(ChangedElements changes) {
-    std::erase_if(changes, [](const auto& element) {
-      const auto& [before, after] = element.second;
-      if (!before || !after) return !before && !after;
-      return before->kind == after->kind && before->payload == after->payload &&
-             before->expires_at_ms == after->expires_at_ms;
-    });
+  static bool is_unchanged(const ChangedElement& element) {
+    const auto& [before, after] = element;
+    if (!before || !after) return !before && !after;
+    return before->kind == after->kind && before->payload == after->payload &&
+           before->expires_at_ms == after->expires_at_ms;
+  }
+
+  ChangedElements changed_elements(OldValue old_value) const {
+    ChangedElements changes;
+    const Version floor = has_parts(row_) ? part_floor(row_, row_.kind) : Version{};
+    for (const WrittenElement& written : record_.elements_of(written_, old_value)) {
+      // Parts of an earlier value may be swept in this commit.
+      if (written.owner != row_.kind || (written.is_part && !has_parts(row_))) continue;
+      const ChangedElement element{row_above(written.before, floor),
+                                   row_above(written.after, floor)};
+      if (!is_unchanged(element)) changes[written.name] = element;
+    }
     return changes;
   }
 
-  // nullopt: the commit doesn't show them.
+  // nullopt: the record doesn't show them.
   std::optional<ChangedElements> changes_since(const RowView& before) const {
-    if (before.kind != row_.kind) return std::nullopt;
-    if (has_parts(before)) {
-      if (!has_parts(row_) || part_floor(before, row_.kind) != part_floor(row_, row_.kind))
-        return std::nullopt;
-      return changed_parts();
-    }
-    if (!is_collection(row_.kind)) return std::nullopt;
-    const std::string_view old_elements = parse_collection(before)->elements;
-    if (shape_ == ValueShape::kStream) {
-      // Commands can't turn a stream into one that was made anew.
-      if (cleared_of(before) != cleared_of(row_)) return std::nullopt;
-      return changed_stream_elements(old_elements);
-    }
-    if (has_parts(row_)) return std::nullopt;
-    return changed_elements(old_elements);
+    if (before.kind != row_.kind || !continues(before)) return std::nullopt;
+    return changed_elements(OldValue::kContinues);
   }
 
-  ChangedElements changed_parts() const {
-    ChangedElements changes;
-    const Version floor = part_floor(row_, row_.kind);
-    for (const Overlay::Entry* const part : written_.parts) {
-      const RowKeyView at = *decode_row_key(part->current->key());
-      if (owner_of(at).kind != row_.kind) continue;
-      changes[name_of(at)] = {row_above(bytes_of(part->base), floor),
-                              row_above(part->current->value(), floor)};
-    }
-    return without_unchanged(std::move(changes));
+  // Whether the changed elements are all that differs from `before`, which is of the same kind.
+  bool continues(const RowView& before) const {
+    if (has_parts(before))
+      return has_parts(row_) && part_floor(before, row_.kind) == part_floor(row_, row_.kind);
+    if (shape_ != ValueShape::kStream) return is_collection(row_.kind) && !has_parts(row_);
+    // Commands can't turn a stream into one that was made anew.
+    return cleared_of(before) == cleared_of(row_) && (!has_parts(row_) || all_stream_elements());
   }
 
-  // Of a collection in one row.
-  ChangedElements changed_elements(std::string_view old_elements) const {
-    ChangedElements changes;
-    for (const auto& [name, before, after] :
-         differing_elements(old_elements, parse_collection(row_)->elements))
-      changes[name] = {row_above(before), row_above(after)};
-    return without_unchanged(std::move(changes));
-  }
-
-  // Of a stream that had no parts. nullopt: it has some that other commits have written.
-  std::optional<ChangedElements> changed_stream_elements(std::string_view old_elements) const {
-    if (!has_parts(row_)) return changed_elements(old_elements);
-    ChangedElements changes = changed_parts();
+  // As new ones. nullopt: the stream has parts that other commits have written.
+  std::optional<ChangedElements> all_stream_elements() const {
+    ChangedElements all = changed_elements(OldValue::kGone);
     const auto is_new = [](const auto& element) { return !element.second.before; };
-    if (changes.size() != OrderedReader(tick_, value_).size() ||
-        !std::ranges::all_of(changes, is_new))
+    if (has_parts(row_) &&
+        (all.size() != OrderedReader(tick_, value_).size() || !std::ranges::all_of(all, is_new)))
       return std::nullopt;
-    ElementView old;
-    for (ElementReader reader(old_elements); reader.next(&old);)
-      changes[old.name].before = row_above(old.value);
-    return without_unchanged(std::move(changes));
+    return all;
   }
 
   void write_expiry() {
@@ -207,7 +183,7 @@ class KeyCommands {
 
   // Tools that listen would rather see XADD than a dump.
   void write_stream() {
-    const std::optional<ChangedElements> all = changed_stream_elements({});
+    const std::optional<ChangedElements> all = all_stream_elements();
     if (!all || !all->contains(kStreamMetaName) || !write_stream_changes(tick_, value_, *all, out_))
       out_.add({"RESTORE", key_, "0", dump_payload(tick_, value_)});
   }
@@ -217,6 +193,7 @@ class KeyCommands {
   const RowView& row_ = value_.row;
   const std::string_view key_ = value_.key;
   const ValueShape shape_ = type_of(row_.kind).shape;
+  ChangeRecord& record_;
   const WrittenKey& written_;
   CommandWriter& out_;
 };
@@ -228,32 +205,12 @@ class CommitCommands {
   /// False: commands can't do it, or reading failed.
   bool write() {
     if (databases_.rearranged() && !write_databases()) return false;
-    commit_.for_each_written([&](const Overlay::Entry& entry) {
-      if (is_library_row(entry.current->key())) {
-        if (holds_code(entry.current->key())) libraries_.push_back(&entry);
-        return;
-      }
-      WrittenKey& key = written(entry.current->key());
-      if (has_subkey(entry.current->key())) return key.parts.push_back(&entry);
-      key.first_row = &entry;
-    });
-    commit_.for_each_expired(
-        [&](std::string_view row_key) { written(row_key).has_expired = true; });
     write_libraries();
-    for (const auto at : order_) write_key(at->first.first, at->first.second, at->second);
+    for (const WrittenKey& key : record_.keys()) write_key(key);
     return tick_.error().ok();
   }
 
  private:
-  using Keys = std::map<std::pair<uint16_t, std::string_view>, WrittenKey>;  // by physical database
-
-  WrittenKey& written(std::string_view row_key) {
-    const RowKeyView key = *decode_row_key(row_key);
-    const auto [at, is_new] = keys_.try_emplace({key.db, key.key});
-    if (is_new) order_.push_back(at);
-    return at->second;
-  }
-
   // Swaps come first, so that all else can go by the new numbers.
   bool write_databases() {
     std::vector<uint16_t> physical = commit_.mapping_before();
@@ -280,13 +237,17 @@ class CommitCommands {
 
   // All old ones go first, because a function may have moved to another library.
   void write_libraries() {
-    for (const Overlay::Entry* const entry : libraries_) {
-      const std::string_view name =
-          decode_row_key(entry->current->key())->key.substr(kLibraryPrefix.size());
-      if (row_above(bytes_of(entry->base))) out_.add({"FUNCTION", "DELETE", name});
+    const auto has_code = [](const WrittenKey& key) {
+      return key.db == kLibraryDb && key.first_row != nullptr &&
+             holds_code(key.first_row->current->key());
+    };
+    for (const WrittenKey& key : record_.keys()) {
+      if (has_code(key) && row_above(bytes_of(key.first_row->base)))
+        out_.add({"FUNCTION", "DELETE", key.key.substr(kLibraryPrefix.size())});
     }
-    for (const Overlay::Entry* const entry : libraries_) {
-      if (const auto code = row_above(entry->current->value()))
+    for (const WrittenKey& key : record_.keys()) {
+      if (!has_code(key)) continue;
+      if (const auto code = row_above(key.first_row->current->value()))
         out_.add({"FUNCTION", "LOAD", "REPLACE", code->payload});
     }
   }
@@ -296,7 +257,9 @@ class CommitCommands {
     return row && check_payload(*block.get(), *row).ok() ? row : std::nullopt;
   }
 
-  void write_key(uint16_t physical_db, std::string_view key, const WrittenKey& written) {
+  void write_key(const WrittenKey& written) {
+    const uint16_t physical_db = written.db;
+    const std::string_view key = written.key;
     const std::optional<uint16_t> db = databases_.logical(physical_db);
     if (!db) return;
     out_.use(*db);
@@ -313,7 +276,7 @@ class CommitCommands {
     if (first == nullptr && !written.has_expired && !has_parts(*after))
       return;  // dead parts are swept
     const std::optional<RowView> before = first == nullptr ? after : checked(first->base);
-    KeyCommands commands(tick_, {physical_db, key, *after}, written, out_);
+    KeyCommands commands(tick_, {physical_db, key, *after}, record_, written, out_);
     if (existed && before && !written.has_expired && commands.write_changes(*before)) return;
     commands.write_whole(existed || written.has_expired);
   }
@@ -322,9 +285,7 @@ class CommitCommands {
   Tick& tick_ = commit_.begin_reading();
   const TickDatabases& databases_ = commit_.databases();
   CommandWriter& out_;
-  Keys keys_;
-  std::vector<Keys::const_iterator> order_;  // in which they were first written
-  std::vector<const Overlay::Entry*> libraries_;
+  ChangeRecord record_ = commit_.record();
 };
 
 }  // namespace

@@ -78,7 +78,7 @@ Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes, const Kno
     LogItem item;
     Result<bool> more = reader.next(&item);
     for (; more.ok() && *more; more = reader.next(&item)) {
-      if (item.kind == LogItem::Kind::kPatch)
+      if (item.is_patch())
         return Status::unavailable("the log has a patch from before this site was linked");
       if (item.kind != LogItem::Kind::kRow || !terms_.outgoing.admits(item.row_key)) continue;
       if (echo && echo->has(hash_of_row(item.row_key, item.row_value))) continue;

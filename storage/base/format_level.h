@@ -20,9 +20,12 @@ enum class FormatLevel : uint32_t {
   kSites = 5,  // the rows of a linked site, counters whose entries have `since`, counted scores
   /// Patches in the replication log, replies of a comparison in LZ4, and streams in one row.
   kPatches = 6,
+  kElementPatches = 7,  // in the replication log; no row needs this level
 };
 
 /// What this version reads.
-inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kPatches;
+inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kElementPatches;
+/// No row needs more. The levels above it add only to the log and to messages.
+inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kPatches;
 
 }  // namespace syntropy

@@ -8,11 +8,29 @@
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/parts.h"
-#include "storage/keyspace/large/spreading_rule.h"
 #include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/memo/score_ranks.h"
 
 namespace syntropy {
+
+ElementIndex index_of_collection(const RowBlock& block, const RowView& row) {
+  if (!is_collection(row.kind) || row.payload.size() < ElementIndex::kMinBytes) return {};
+  return kept_index(&block, encoded_elements(row), element_count(row));
+}
+
+void splice_collection(TickStore& store, RowPlace& at, Splices splices,
+                       const CollectionShape& after, const ElementIndex& index) {
+  const auto count = static_cast<uint32_t>(after.elements);
+  const size_t room = memo_room_after(*at.row.get(), after.kind, after.bytes, count);
+  ElementIndex::Buffer buffer;
+  std::string_view memo = index ? index.after(splices, count, &buffer) : std::string_view();
+  ScoreRanks::MemoBuffer with_ranks;
+  if (has_scores(after.kind) && count > ScoreRanks::kMaxScannedElements && !memo.empty()) {
+    if (const std::optional<ScoreRanks> ranks = ScoreRanks::in_memo(*at.row.get(), index))
+      memo = ranks->memo_after(splices, memo, &with_ranks);
+  }
+  store.splice_row(at, splices, {memo, room});
+}
 
 CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_view key,
                                    RowKind kind)
@@ -49,8 +67,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
       return 0;
     }
     if (is_spread(*present)) return change_parts(*present, changes);
-    if (present->payload.size() >= ElementIndex::kMinBytes)
-      index = kept_index(at_.row.get(), encoded_elements(*present), element_count(*present));
+    index = index_of_collection(*at_.row.get(), *present);
     const HlcStamp flushed = store_.databases().flush_stamp(at_.db);
     if (flushed != 0) terms_.cleared = all_up_to(flushed);
   } else {
@@ -66,7 +83,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
     } else if (!is_one_row(store_.shared(), at_, {owner_.kind, edited.count, bytes}, present)) {
       return false;
     } else if (present) {
-      splice(splices, bytes, edited.count, index);
+      splice_collection(store_, at_, splices, {owner_.kind, edited.count, bytes}, index);
     } else {
       RowRef block = RowBlock::make_draft(
           at_.hash, at_.row_key, bytes, memo_room_of_collection(owner_.kind, bytes, edited.count));
@@ -79,20 +96,6 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
       edit_collection(owner_.kind, present, changes, terms_, std::cref(take), index);
   if (!edited.row.empty()) spread(*decode_row(edited.row));
   return edited.changed;
-}
-
-// The new row has `bytes` and `count` elements. `index` is of the old row, or none.
-void CollectionWriter::splice(Splices splices, size_t bytes, uint32_t count,
-                              const ElementIndex& index) {
-  const size_t room = memo_room_after(*at_.row.get(), owner_.kind, bytes, count);
-  ElementIndex::Buffer buffer;
-  std::string_view memo = index ? index.after(splices, count, &buffer) : std::string_view();
-  ScoreRanks::MemoBuffer with_ranks;
-  if (has_scores(owner_.kind) && count > ScoreRanks::kMaxScannedElements && !memo.empty()) {
-    if (const std::optional<ScoreRanks> ranks = ScoreRanks::in_memo(*at_.row.get(), index))
-      memo = ranks->memo_after(splices, memo, &with_ranks);
-  }
-  store_.splice_row(at_, splices, {memo, room});
 }
 
 size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementChange> changes) {

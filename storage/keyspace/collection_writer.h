@@ -8,11 +8,20 @@
 #include <span>
 #include <string_view>
 
+#include "storage/keyspace/large/spreading_rule.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/row/collection_edit.h"
 #include "storage/row/part.h"
 
 namespace syntropy {
+
+/// The index of the checked row in `block`. None unless it is a collection that has room for one.
+ElementIndex index_of_collection(const RowBlock& block, const RowView& row);
+
+/// Changes the collection in the place's row, by the splices of a RowTaker (collection_edit.h). `after` is
+/// the shape of the new row. `index` is of the old row, or none.
+void splice_collection(TickStore& store, RowPlace& at, Splices splices,
+                       const CollectionShape& after, const ElementIndex& index);
 
 class CollectionWriter {
  public:
@@ -37,7 +46,6 @@ class CollectionWriter {
  private:
   std::optional<RowView> continued_row();
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
-  void splice(Splices splices, size_t bytes, uint32_t count, const ElementIndex& index);
   void spread(RowView row, Version min_version = {});
 
   TickStore& store_;

@@ -21,7 +21,7 @@ namespace {
 // that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
-  if (formats.held() == kNewestFormatLevel) return;
+  if (formats.held() >= kNewestRowLevel) return;
   if (!is_stream_in_row(row)) {
     // Only a linked store writes other rows of a later level, and it has the list of sites before.
     if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;

@@ -12,7 +12,8 @@ constexpr uint8_t kPurgeWatermarkItem = 3;
 constexpr uint8_t kPurgeItem = 4;
 constexpr uint8_t kSpoolRecordItem = 5;
 constexpr uint8_t kUnitRecordItem = 6;
-constexpr uint8_t kPatchItem = 7;
+constexpr uint8_t kRangePatchItem = 7;
+constexpr uint8_t kElementPatchItem = 8;
 
 uint8_t format_of(std::string_view record) {
   return static_cast<uint8_t>(record[kLogRecordHeaderBytes]);
@@ -54,10 +55,21 @@ void LogRecordBuilder::add_spliced_row(std::string_view row_key, std::string_vie
   for_each_stretch(before, splices, [this](std::string_view bytes) { record_.append(bytes); });
 }
 
-void LogRecordBuilder::add_patch(std::string_view row_key, std::string_view patch, uint64_t base) {
-  add_key_and_value(kPatchItem, row_key, patch);
+void LogRecordBuilder::add_patch(uint8_t item, std::string_view row_key, std::string_view patch,
+                                 uint64_t base) {
+  add_key_and_value(item, row_key, patch);
   put_fixed64_le(&record_, base);
   record_[kLogRecordHeaderBytes] = static_cast<char>(kLogRecordFormatWithPatch);
+}
+
+void LogRecordBuilder::add_range_patch(std::string_view row_key, std::string_view patch,
+                                       uint64_t base) {
+  add_patch(kRangePatchItem, row_key, patch, base);
+}
+
+void LogRecordBuilder::add_element_patch(std::string_view row_key, std::string_view patch,
+                                         uint64_t base) {
+  add_patch(kElementPatchItem, row_key, patch, base);
 }
 
 void LogRecordBuilder::add_spool_record(std::string_view key, std::string_view value) {
@@ -155,16 +167,18 @@ Result<bool> LogRecordReader::next(LogItem* item) {
     case kRowItem:
     case kSpoolRecordItem:
     case kUnitRecordItem:
-    case kPatchItem:
+    case kRangePatchItem:
+    case kElementPatchItem:
+      if (kind == kRangePatchItem) item->kind = LogItem::Kind::kRangePatch;
+      if (kind == kElementPatchItem) item->kind = LogItem::Kind::kElementPatch;
       if (kind == kSpoolRecordItem) item->kind = LogItem::Kind::kSpoolRecord;
       if (kind == kUnitRecordItem) item->kind = LogItem::Kind::kUnitRecord;
       body_.read_varint32(&bytes);
       body_.read_bytes(bytes, &item->row_key);
       body_.read_varint32(&bytes);
       body_.read_bytes(bytes, &item->row_value);
-      if (kind != kPatchItem) break;
+      if (!item->is_patch()) break;
       has_patch_ = true;
-      item->kind = LogItem::Kind::kPatch;
       body_.read_fixed64_le(&item->base);
       break;
     case kFlushItem:

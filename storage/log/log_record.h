@@ -8,11 +8,14 @@
 //           | 04 stamp:u64 key_bytes:varint32 row_key                        a purge
 //           | 05 key_bytes:varint32 key value_bytes:varint32 value           a spool record
 //           | 06 key_bytes:varint32 key value_bytes:varint32 value           a unit record
-//           | 07 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64
+//           | 07 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64    ranges of bytes
+//           | 08 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64    elements
 //
-// A patch (storage/engine/logged/value_patch.h) stands for the row that it makes of its *base*: of the
-// row that the writer had before. `base` names that row (patch_base.h). Only a node that has the base can
-// read a patch. It needs format level 6.
+// A patch stands for the row that it makes of its *base*: of the row that the writer had before. `base`
+// names that row (patch_base.h). Only a node that has the base can read a patch. Item 07 has ranges of a
+// string, a piece or a HyperLogLog (storage/engine/logged/value_patch.h). Item 08 has elements of a
+// collection (storage/row/changes/element_patch.h). Both are written from format level 7 on. A primary of level 6
+// writes item 07 for rows of all kinds.
 //
 // A spool record (storage/row/spool_records.h) is stored as it is, or erased if its value is empty. Only
 // a node that follows the log takes it. It needs format level 3. So it is with a unit record
@@ -61,7 +64,8 @@ class LogRecordBuilder {
   void add_row(std::string_view row_key, std::string_view row_value);
   /// add_row() of the value `before` after the splices.
   void add_spliced_row(std::string_view row_key, std::string_view before, Splices splices);
-  void add_patch(std::string_view row_key, std::string_view patch, uint64_t base);
+  void add_range_patch(std::string_view row_key, std::string_view patch, uint64_t base);
+  void add_element_patch(std::string_view row_key, std::string_view patch, uint64_t base);
   void add_flush(uint16_t physical_db, HlcStamp stamp);
   void add_purge_watermark(HlcStamp stamp);
   void add_purge(HlcStamp stamp, std::string_view row_key);
@@ -78,18 +82,21 @@ class LogRecordBuilder {
   void begin();
   void begin_item(uint8_t item, std::string_view key, size_t value_bytes);
   void add_key_and_value(uint8_t item, std::string_view key, std::string_view value);
+  void add_patch(uint8_t item, std::string_view row_key, std::string_view patch, uint64_t base);
 
   std::string record_;
 };
 
 struct LogItem {
-  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord, kUnitRecord, kPatch };
+  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord, kUnitRecord, kRangePatch, kElementPatch, };
   Kind kind = Kind::kRow;
   std::string_view row_key;    // unless it is a flush or a watermark; points into the record
   std::string_view row_value;  // a row, a patch, a spool or a unit record; points into the record
   uint16_t db = 0;             // of a flush; physical
   HlcStamp stamp = 0;          // of a flush, a purge watermark or a purge
   uint64_t base = 0;           // of a patch
+
+  bool is_patch() const { return kind == Kind::kRangePatch || kind == Kind::kElementPatch; }
 };
 
 /// Where the first record of `bytes` ends. 0: more bytes are needed to tell, or for it to be whole.

@@ -11,13 +11,19 @@
 
 namespace syntropy {
 
-/// RowDigest::low of the row, which is neither partial nor a ghost. A string's version stands for its
-/// bytes, so of a string only the first 64 bytes are hashed, and the size is added.
-inline uint64_t patch_base_of(const RowBlock& row) {
-  constexpr size_t kHashedStringBytes = 64;
+/// The base of an element patch. The row's first 64 bytes hold its version, which stands for all the rest.
+/// So only they are hashed, and the size is added. The row is neither partial nor a ghost.
+inline uint64_t element_patch_base_of(const RowBlock& row) {
+  constexpr size_t kHashedBytes = 64;
+  return digest_row(row.hash(), row.value().substr(0, kHashedBytes)).low + row.value_bytes();
+}
+
+/// The base of a range patch. A string is named as by element_patch_base_of(), and any other row by its
+/// RowDigest::low.
+inline uint64_t range_patch_base_of(const RowBlock& row) {
   const Result<RowView> decoded = decode_row(row.value());
-  if (!decoded.ok() || decoded->kind != RowKind::kString) return row.digest().low;
-  return digest_row(row.hash(), row.value().substr(0, kHashedStringBytes)).low + row.value_bytes();
+  const bool is_string = decoded.ok() && decoded->kind == RowKind::kString;
+  return is_string ? element_patch_base_of(row) : row.digest().low;
 }
 
 }  // namespace syntropy

@@ -7,7 +7,6 @@ syntropy_library(
           row_merger_parts.cc
           row_purger.cc
           stream_merge.cc
-          successor.cc
           copy_version.cc
           element_merger.cc
           value_image.cc

@@ -122,8 +122,10 @@ Status apply_item(Tick& tick, const LogItem& item) {
   switch (item.kind) {
     case LogItem::Kind::kRow:
       return RowMerger(tick).merge_row(item.row_key, item.row_value).status();
-    case LogItem::Kind::kPatch:
-      return RowMerger(tick).merge_patch(item.row_key, item.row_value, item.base).status();
+    case LogItem::Kind::kRangePatch:
+      return RowMerger(tick).apply_range_patch(item.row_key, item.row_value, item.base);
+    case LogItem::Kind::kElementPatch:
+      return RowMerger(tick).apply_element_patch(item.row_key, item.row_value, item.base);
     case LogItem::Kind::kFlush:
       return RowMerger(tick).merge_flush(item.db, item.stamp).status();
     case LogItem::Kind::kPurgeWatermark:
@@ -202,8 +204,7 @@ Status merge_purged_deletions(std::string_view records, LateWrites& late) {
 }
 
 Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, LateWrites& late) {
-  if (item.kind == LogItem::Kind::kPatch)
-    return Status::corruption("log record: a patch can't be handed over");
+  if (item.is_patch()) return Status::corruption("log record: a patch can't be handed over");
   const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
   if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
     return RowPurger(tick)

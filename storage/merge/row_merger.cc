@@ -8,14 +8,14 @@
 #include "storage/base/last_stamp.h"
 #include "storage/engine/logged/value_patch.h"
 #include "storage/keyspace/checked_row.h"
-#include "storage/keyspace/memo/row_memo.h"
+#include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/log/patch_base.h"
 #include "storage/merge/row_purger.h"
 #include "storage/merge/stream_merge.h"
-#include "storage/merge/successor.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/changes/element_patch.h"
 #include "storage/row/library_row.h"
 #include "storage/row/merge.h"
 #include "storage/row/part.h"
@@ -54,16 +54,46 @@ Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row
   return merge_news(row_key, row_value, deletions, 0);
 }
 
-Result<bool> RowMerger::merge_patch(std::string_view row_key, std::string_view patch,
+Status RowMerger::fail_without_base(std::string_view row_key) {
+  rows_.fail_at(decode_row_key(row_key)->key,
+                Status::not_found("the log changes a row that differs here, or can't be read"));
+  return rows_.outcome();
+}
+
+Status RowMerger::apply_element_patch(std::string_view row_key, std::string_view patch,
+                                      uint64_t base) {
+  const Result<RowPlace*> place = store_.locate_given(row_key);
+  if (!place.ok()) return place.status();
+  RowPlace& at = **place;
+  if (!at.row || element_patch_base_of(*at.row.get()) != base) return fail_without_base(row_key);
+  const Result<RowView> present = decode_row(at.row->value());
+  if (!present.ok() || !check_payload(*at.row.get(), *present).ok())
+    return fail_without_base(row_key);
+  const ElementIndex index = index_of_collection(*at.row.get(), *present);
+  const auto take = [&](size_t bytes, const EditedCollection& patched, Splices splices) {
+    const RowView head = *decode_row(splices.front().added);
+    const HlcStamp flushed = databases_.flush_stamp(at.db);
+    // The merge refuses such a row, or drops what this node knows to be flushed.
+    if (!check_stamp(head.version.stamp, "row").ok() || head.version.stamp <= flushed ||
+        has_older_elements(head, flushed)) {
+      return false;
+    }
+    shared_.versions.follow(head.version.stamp);
+    splice_collection(store_, at, splices, {head.kind, patched.count, bytes}, index);
+    return true;
+  };
+  const Result<EditedCollection> patched = patch_collection(*present, patch, std::cref(take), index);
+  if (patched.status().is(StatusCode::kNotFound)) return fail_without_base(row_key);
+  if (!patched.ok()) return patched.status();
+  return patched->row.empty() ? rows_.outcome() : merge_row(row_key, patched->row).status();
+}
+
+Status RowMerger::apply_range_patch(std::string_view row_key, std::string_view patch,
                                     uint64_t base) {
   const Result<RowPlace*> place = store_.locate_given(row_key);
   if (!place.ok()) return place.status();
   RowPlace& at = **place;
-  if (!at.row || patch_base_of(*at.row.get()) != base) {
-    rows_.fail_at(decode_row_key(row_key)->key,
-                  Status::not_found("the log changes a row that differs here, or can't be read"));
-    return rows_.outcome();
-  }
+  if (!at.row || range_patch_base_of(*at.row.get()) != base) return fail_without_base(row_key);
   std::vector<Splice> splices;
   ByteReader reader(patch);
   if (!read_patch(&reader, &splices) || !reader.at_end() ||
@@ -83,9 +113,7 @@ Result<bool> RowMerger::merge_patch(std::string_view row_key, std::string_view p
     for_each_stretch(stored, splices, [&](std::string_view stretch) { row.append(stretch); });
     is_spliced = take_splices(at, splices, row);
   }
-  if (!is_spliced) return merge_row(row_key, row);
-  if (!rows_.ok()) return rows_.outcome();
-  return true;
+  return is_spliced ? rows_.outcome() : merge_row(row_key, row).status();
 }
 
 // The writer has made `row_value` of the stored row, so a merge would add nothing to it.
@@ -154,10 +182,6 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   if (!key.ok()) return key.status();
   Result<RowView> row = decode_row(row_value);
   if (!row.ok()) return row.status();
-  if (take_successor(row_key, row_value, *row)) {
-    if (!rows_.ok()) return rows_.outcome();
-    return true;
-  }
   Status checked = check_row(*key, *row);
   if (checked.ok()) checked = check_stamp(*newest_stamp_of(*row), "row");
   if (checked.ok() && is_library_row(row_key)) checked = check_library_row(row_key, *row);
@@ -219,29 +243,6 @@ Result<bool> RowMerger::join_stored(const RowKeyView& key, std::string_view row_
   if (!key.subkey.empty() && owner_of(key).kind == RowKind::kStream && decides())
     changed |= finish_stream_merge(store_, key, present.value_or(RowView{}), row);
   return changed;
-}
-
-// `row` is `row_value` decoded. False: nothing is written, and the full merge has to decide.
-bool RowMerger::take_successor(std::string_view row_key, std::string_view row_value,
-                               const RowView& row) {
-  if (!is_collection(row.kind) || is_spread(row) || has_subkey(row_key)) return false;
-  const Result<RowPlace*> place = store_.locate_given(row_key);
-  if (!place.ok() || !(*place)->row || !check_stamp(row.version.stamp, "row").ok()) return false;
-  RowPlace& at = **place;
-  const RowBlock& stored = *at.row.get();
-  const HlcStamp flushed = databases_.flush_stamp(at.db);
-  if (row.version.stamp <= flushed || has_older_elements(row, flushed)) return false;
-  const Result<RowView> present = decode_row(stored.value());
-  if (!present.ok() || present->kind != row.kind || !check_payload(stored, *present).ok())
-    return false;
-  if (stored.value() == row_value) return false;
-
-  const std::optional<Succession> found = find_succession(stored.value(), row_value);
-  if (!found) return false;
-  follow_clocks_of(row);
-  store_.splice_row(at, {found->splices.data(), found->splices.size()},
-                    {{}, memo_room_after(stored, row.kind, row_value.size(), found->count)});
-  return true;
 }
 
 // Elements of a collection that a flush has killed go as well. The result may point into `buffer`.

@@ -31,9 +31,10 @@ class RowMerger {
   /// reading it met. A stamp too far ahead of our clock is counted for an alarm, and stored.
   Result<bool> merge_row(std::string_view row_key, std::string_view row_value,
                          Deletions deletions = Deletions::kCount);
-  /// merge_row() of the row that a patch of the log makes of the stored one (storage/log/log_record.h).
-  /// Errors as there, or kNotFound: the stored row is not the patch's base.
-  Result<bool> merge_patch(std::string_view row_key, std::string_view patch, uint64_t base);
+  /// These two have the effect of merge_row() with the row that a patch of the log makes of the stored one
+  /// (storage/log/log_record.h). Errors as there, or kNotFound: the stored row is not the patch's base.
+  Status apply_range_patch(std::string_view row_key, std::string_view patch, uint64_t base);
+  Status apply_element_patch(std::string_view row_key, std::string_view patch, uint64_t base);
   /// This node becomes the writer: from here on its versions are above all that the last writer can
   /// have given until now, what never came here included. That one's clock may be ahead of ours,
   /// and what it still hands over is older than what is written here from now on. Until it has, there
@@ -65,7 +66,7 @@ class RowMerger {
                            std::string_view row_value, Deletions deletions, HlcStamp purged);
   /// Whether this node adds what a merge of a stream adds (stream_merge.h).
   bool decides() const { return shared_.has_log() && !rows_.follows_log() && !is_copied_; }
-  bool take_successor(std::string_view row_key, std::string_view row_value, const RowView& row);
+  Status fail_without_base(std::string_view row_key);
   bool take_splices(RowPlace& at, Splices splices, std::string_view row_value);
   std::string_view without_flushed(std::string_view row, uint16_t physical_db,
                                    std::string* buffer) const;

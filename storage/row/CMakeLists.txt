@@ -2,6 +2,7 @@ syntropy_library(
   syntropy_row
   SOURCES collection.cc
           collection_edit.cc
+          changes/element_patch.cc
           hyperloglog.cc
           list_place.cc
           local_records.cc

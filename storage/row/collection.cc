@@ -1,7 +1,9 @@
 #include "storage/row/collection.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <cassert>
+#include <utility>
 
 #include "storage/base/compare_short.h"
 #include "storage/base/equal_bytes.h"
@@ -50,6 +52,19 @@ std::string without_dead_parts(const RowView& element, Counter counter, const Co
   std::string row;
   encode_row({element.kind, element.version, expires_at_ms, payload}, &row);
   return row;
+}
+
+// Without `spread`.
+CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b) {
+  CollectionHead joined = a;
+  joined.cleared = std::max(a.cleared, b.cleared);
+  if (std::pair(b.expiry_version, b.expires_at_ms) > std::pair(a.expiry_version, a.expires_at_ms)) {
+    joined.expiry_version = b.expiry_version;
+    joined.expires_at_ms = b.expires_at_ms;
+  }
+  joined.purged = std::max(a.purged, b.purged);
+  for (const Version& version : b.seen) joined.see(version);
+  return joined;
 }
 
 void join(const RowView& a, const CollectionView& left, const RowView& b,
@@ -123,18 +138,16 @@ std::optional<std::string_view> ElementReader::find(std::string_view name) {
   return std::nullopt;
 }
 
-std::optional<std::string_view> ElementReader::skip_equal(ElementReader* other) {
+void ElementReader::skip_equal(ElementReader* other) {
   ElementReader equal(rest_.substr(0, equal_prefix(rest_, other->rest_)));
   const size_t equal_bytes = equal.rest_.size();
-  std::optional<std::string_view> last_name;
-  for (ElementView element; equal.next(&element);) last_name = element.name;
+  for (ElementView element; equal.next(&element);) continue;
   rest_.remove_prefix(equal_bytes - equal.rest_.size());
   other->rest_.remove_prefix(equal_bytes - equal.rest_.size());
-  return last_name;
 }
 
-std::vector<ElementPair> differing_elements(std::string_view before, std::string_view after) {
-  std::vector<ElementPair> differences;
+void append_differing_elements(std::string_view before, std::string_view after,
+                               std::vector<ElementPair>* out) {
   ElementReader olds(before);
   ElementReader news(after);
   while (true) {
@@ -144,9 +157,9 @@ std::vector<ElementPair> differing_elements(std::string_view before, std::string
     ElementReader behind_new = news;
     const bool has_old = behind_old.next(&old_element);
     const bool has_new = behind_new.next(&new_element);
-    if (!has_old && !has_new) return differences;
+    if (!has_old && !has_new) return;
     const int order = !has_new ? -1 : !has_old ? 1 : old_element.name.compare(new_element.name);
-    ElementPair& difference = differences.emplace_back();
+    ElementPair& difference = out->emplace_back();
     difference.name = order < 0 ? old_element.name : new_element.name;
     if (order <= 0) {
       difference.before = old_element.value;
@@ -251,10 +264,10 @@ Result<RowView> check_element(const RowView& row, const CollectionHead& head,
 }
 
 Status check_collection(const RowView& row) {
-  const Result<CollectionView> view = parse_collection(row);
+  Result<CollectionView> view = parse_collection(row);
   if (!view.ok()) return view.status();
   ElementReader reader(view->elements);
-  CollectionBuilder again(view->elements.size());
+  ElementTally tally;
   ElementView element;
   std::optional<std::string_view> last;
   while (!reader.rest().empty()) {
@@ -263,16 +276,22 @@ Status check_collection(const RowView& row) {
     last = element.name;
     const Result<RowView> value = check_element(row, view->head, element);
     if (!value.ok()) return value.status();
-    again.add(element.name, element.value, *value);
+    tally.add(*value);
   }
-  // One form only per meaning, so that rows that say the same are equal byte for byte.
-  std::string encoded;
-  again.finish(row.kind, row.version, view->head, &encoded);
-  const RowView rebuilt = *decode_row(encoded);
-  if (rebuilt.payload != row.payload || rebuilt.expires_at_ms != row.expires_at_ms) {
+  if (!head_agrees(row, std::move(*view), tally))
     return ill_formed("its head and its elements contradict each other");
-  }
   return {};
+}
+
+// One form only per meaning, so that rows that say the same are equal byte for byte.
+bool head_agrees(const RowView& row, CollectionView view, const ElementTally& tally) {
+  boost::container::small_vector<char, 160> room(max_head_bytes(view.head),
+                                                 boost::container::default_init);
+  ByteWriter writer(room.data());
+  write_collection_head(&writer, row.kind, row.version, std::move(view.head), tally);
+  const RowView expected = *decode_row({room.data(), writer.end()});
+  return expected.expires_at_ms == row.expires_at_ms &&
+         expected.payload == row.payload.substr(0, row.payload.size() - view.elements.size());
 }
 
 bool collection_detail::outlives_flush(const RowView& row, HlcStamp flushed) {
@@ -455,18 +474,6 @@ void join_elements(const RowView& a, const CollectionHead& left, const RowView& 
   const std::string l = without_dead_parts(a, *ours, right, *theirs);
   const std::string r = without_dead_parts(b, *theirs, left, *ours);
   merge(*decode_row(l), *decode_row(r), out);
-}
-
-CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b) {
-  CollectionHead joined = a;
-  joined.cleared = std::max(a.cleared, b.cleared);
-  if (std::pair(b.expiry_version, b.expires_at_ms) > std::pair(a.expiry_version, a.expires_at_ms)) {
-    joined.expiry_version = b.expiry_version;
-    joined.expires_at_ms = b.expires_at_ms;
-  }
-  joined.purged = std::max(a.purged, b.purged);
-  for (const Version& version : b.seen) joined.see(version);
-  return joined;
 }
 
 void merge_collections(const RowView& a, const RowView& b, std::string* out) {

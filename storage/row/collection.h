@@ -159,9 +159,8 @@ class ElementReader {
   /// Passes over the elements up to `name`, and returns the encoded row of that one. nullopt: there
   /// is none, and next() gives the first element above it.
   std::optional<std::string_view> find(std::string_view name);
-  /// Passes over the next elements here and in `other`, as long as they are the same bytes. Returns the
-  /// name of the last one; nullopt: there is none. Only this reader's collection must be checked.
-  std::optional<std::string_view> skip_equal(ElementReader* other);
+  /// Passes over the next elements here and in `other`, as long as they are the same bytes.
+  void skip_equal(ElementReader* other);
   /// Asks the processor for the elements ahead, all at once: for who will pass over most of them.
   void prefetch() const {
     constexpr size_t kMaxBytes = size_t{16} << 10;  // more would push each other out
@@ -207,8 +206,10 @@ struct ElementPair {
   std::string_view after;
 };
 
-/// The elements in which two checked collections differ, in the order of their names. It points into them.
-std::vector<ElementPair> differing_elements(std::string_view before, std::string_view after);
+/// Appends the elements in which two runs of checked elements differ, in the order of their names. The
+/// pairs point into the runs.
+void append_differing_elements(std::string_view before, std::string_view after,
+                               std::vector<ElementPair>* out);
 
 /// A decoded payload; `elements` points into the row.
 struct CollectionView {
@@ -256,6 +257,10 @@ struct ElementTally {
   void add(const RowView& element);
 };
 
+/// Whether the row has the head that its elements call for. `view` is the parsed row, and `tally` is of
+/// all its elements.
+bool head_agrees(const RowView& row, CollectionView view, const ElementTally& tally);
+
 /// How long an encoded element is. `value` is an encoded row.
 inline size_t element_bytes(std::string_view name, std::string_view value) {
   return varint_size(name.size()) + varint_size(value.size()) + name.size() + value.size();
@@ -294,9 +299,8 @@ std::optional<std::string> outlast_clearing(const RowView& element, Version clea
 
 /// merge() where one of the rows, or both, is_collection().
 void merge_collections(const RowView& a, const RowView& b, std::string* out);
-/// Its steps for two rows of one kind: their heads, without `spread`...
-CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b);
-/// ...and an element that both have. Appends it to `out`. `left` is the head of the row that has `a`.
+/// Its step for an element that two rows of one kind both have. Appends the element to `out`. `left` is
+/// the head of the row that has `a`.
 void join_elements(const RowView& a, const CollectionHead& left, const RowView& b,
                    const CollectionHead& right, std::string* out);
 

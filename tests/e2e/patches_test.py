@@ -7,8 +7,10 @@ import unittest
 from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, node as address
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.replica_set import ReplicaSet
 from harness.sites import Site, await_links, await_writes
 from harness.table_files import await_compactions, damage_largest_table
+from harness.waiting import WaitingCase
 
 FIELDS = [word for number in range(50) for word in (f"f{number}", os.urandom(50).hex())]
 
@@ -81,6 +83,22 @@ class Shard(E2ETest):
         self.assertEqual(self.replica.keys(), len(keys))
         code, report, error = cli("verify", address(self.replica.server))
         self.assertEqual(code, 0, report + error)
+
+
+class StrictShard(WaitingCase):
+    def test_a_replica_publishes_the_elements_that_its_primary_changes(self):
+        members = ReplicaSet(self.new_server, "--cluster-consistency", "strict", shards=1)
+        self.addCleanup(members.disconnect)
+        primary = members.start().primary()
+        primary.text("HSET", "hash", *FIELDS)
+        primary.text("RPUSH", "list", *range(5000))
+        primary.text("WAIT", 2, 0)
+        listener = self.listener(members.replicas()[0].server, "KA")
+        for command, event in ((("HSET", "hash", "f25", "new"), "hset"),
+                               (("HDEL", "hash", "f3"), "hdel"), (("LPOP", "list"), "lrem"),
+                               (("LTRIM", "list", 2100, -1), "lrem")):
+            primary.text(*command)
+            self.assert_events(listener, event)
 
 
 class LinkedSites(E2ETest):

@@ -20,8 +20,10 @@ void add(LogRecordBuilder& builder, const LogItem& item) {
   switch (item.kind) {
     case LogItem::Kind::kRow:
       return builder.add_row(item.row_key, item.row_value);
-    case LogItem::Kind::kPatch:
-      return builder.add_patch(item.row_key, item.row_value, item.base);
+    case LogItem::Kind::kElementPatch:
+      return builder.add_element_patch(item.row_key, item.row_value, item.base);
+    case LogItem::Kind::kRangePatch:
+      return builder.add_range_patch(item.row_key, item.row_value, item.base);
     case LogItem::Kind::kFlush:
       return builder.add_flush(item.db, item.stamp);
     case LogItem::Kind::kPurgeWatermark:

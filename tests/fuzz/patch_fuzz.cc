@@ -1,5 +1,5 @@
 // A patch of the replication log, applied to a row that is its base. Input: one byte that chooses the
-// row; then the patch.
+// row and the kind of patch; then the patch.
 //
 // Properties: a refused patch leaves the cached row as it was. After an accepted one all rows are
 // well-formed, at most one key is counted, and the value can be read and written.
@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "storage/base/random.h"
 #include "storage/keyspace/tick.h"
@@ -95,9 +96,12 @@ void check_rows(Store& store) {
   SYNTROPY_CHECK(store.keyspace().key_count(0) <= 1);
 }
 
-void check_patch(RowKind kind, std::string_view patch) {
+// `is_long`: a collection gets an index, and changes in place.
+void check_patch(RowKind kind, bool is_long, bool has_elements, std::string_view patch) {
   Store store;
-  for (const std::string_view name : {"a", "bb", "ccc", "dddd"}) {
+  std::vector<std::string> names = {"a", "bb", "ccc", "dddd"};
+  for (char i = 0; is_long && i < 20; ++i) names.push_back(std::string(100, 'n') += i);
+  for (const std::string& name : names) {
     const Status added = store.run([&](Tick& tick) {
       add_element(tick, kind, name);
       return Status();
@@ -106,13 +110,15 @@ void check_patch(RowKind kind, std::string_view patch) {
   }
   std::string row_key;
   encode_row_key(0, kKey, {}, &row_key);
-  const uint64_t base = patch_base_of(*store.keyspace().committed_row(row_key)->get());
+  const auto base_of = has_elements ? element_patch_base_of : range_patch_base_of;
+  const uint64_t base = base_of(*store.keyspace().committed_row(row_key)->get());
   const auto before = store.rows();
   const Status patched = store.run([&](Tick& tick) {
     tick.store_to_write().take_foreign_rows();
-    return RowMerger(tick).merge_patch(row_key, patch, base).status();
+    return has_elements ? RowMerger(tick).apply_element_patch(row_key, patch, base)
+                        : RowMerger(tick).apply_range_patch(row_key, patch, base);
   });
-  SYNTROPY_CHECK(!patched.is(StatusCode::kNotFound));
+  SYNTROPY_CHECK(has_elements || !patched.is(StatusCode::kNotFound));
   if (!patched.ok()) {
     SYNTROPY_CHECK(store.rows() == before);
     SYNTROPY_CHECK((*store.keyspace().committed_row(row_key))->value() == before.at(row_key));
@@ -136,7 +142,7 @@ void check_patch(RowKind kind, std::string_view patch) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using syntropy::kKinds;
   if (size == 0) return 0;
-  syntropy::check_patch(kKinds[data[0] % std::size(kKinds)],
-                        {reinterpret_cast<const char*>(data) + 1, size - 1});
+  syntropy::check_patch(kKinds[(data[0] & 0x3F) % std::size(kKinds)], (data[0] & 0x40) != 0,
+                        (data[0] & 0x80) != 0, {reinterpret_cast<const char*>(data) + 1, size - 1});
   return 0;
 }

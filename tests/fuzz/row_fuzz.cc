@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <string>
 
-#include "storage/merge/successor.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/long_string.h"
@@ -84,14 +83,6 @@ std::string merged(std::string_view a, std::string_view b) {
   return out;
 }
 
-void check_successor(std::string_view present, std::string_view next) {
-  const Result<RowView> row = decode_row(present);
-  if (!row.ok() || !is_collection(row->kind) || !check_collection(*row).ok()) return;
-  if (!find_succession(present, next)) return;
-  SYNTROPY_CHECK(check_collection(*decode_row(next)).ok());
-  SYNTROPY_CHECK(merged(present, next) == next);
-}
-
 void check_merge(std::string_view a, std::string_view b, std::string_view c) {
   for (const std::string_view bytes : {a, b, c}) {
     const Result<RowView> row = decode_row(bytes);
@@ -106,7 +97,6 @@ void check_merge(std::string_view a, std::string_view b, std::string_view c) {
   SYNTROPY_CHECK(merged(ab, a) == ab && merged(ab, b) == ab);
   SYNTROPY_CHECK(merged(ab, c) == merged(a, merged(b, c)));
   check_value(ab);
-  check_successor(a, ab);
 }
 
 // Takes a row with its length in front; all that is left when the length says more.
@@ -140,7 +130,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   syntropy::check_made_row_key(data[0], input);
   const std::string_view a = syntropy::take_row(&input);
   const std::string_view b = syntropy::take_row(&input);
-  syntropy::check_successor(a, b);
   syntropy::check_merge(a, b, input);
   syntropy::check_merge(a, syntropy::at_version_of(b, a), syntropy::at_version_of(input, a));
   return 0;

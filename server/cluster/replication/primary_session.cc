@@ -134,7 +134,7 @@ void PrimarySession::begin() {
 // What the replica owes or has handed over is in the log by now, so later patches find their bases.
 bool PrimarySession::can_read_backlog() const {
   const bool reads_patches = !owes_rows_ && !lacks_base_ && plan_.hand_over == FollowPlan::HandOver::kNothing &&
-                             rows_.allows(FormatLevel::kPatches);
+                             rows_.allows(FormatLevel::kElementPatches);
   return log_.covers(*plan_.common) && (reads_patches || !log_.has_patch_from(*plan_.common));
 }
 

@@ -24,7 +24,7 @@ constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what
 constexpr uint64_t kMostClockStepBackMs = 1000;
 
 static_assert(
-    kNewestFormatLevel == FormatLevel::kPatches,
+    kNewestRowLevel == FormatLevel::kPatches,
     "A tool that names kPatchingBackupFormat reads rows up to this level. If the new level "
     "adds rows, add a format of backups, and keep them from older tools");
 

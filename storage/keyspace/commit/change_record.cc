@@ -9,12 +9,6 @@
 namespace syntropy {
 namespace {
 
-// Both are encoded elements of checked collections.
-void append_differences(std::string_view before, std::string_view after,
-                        std::vector<ElementPair>* out) {
-  for (const ElementPair& one : differing_elements(before, after)) out->push_back(one);
-}
-
 // `beginning` holds the head of a checked collection.
 std::string_view behind_head(std::string_view beginning) {
   return encoded_elements(*decode_row(beginning));
@@ -40,13 +34,13 @@ void list_changed_elements(const RowBlock& base, const RowBlock& row,
                            std::vector<ElementPair>* out) {
   const std::string_view before = base.value();
   if (!row.is_partial())
-    return append_differences(behind_head(before), behind_head(row.value()), out);
+    return append_differing_elements(behind_head(before), behind_head(row.value()), out);
   assert(row.spliced_block() == &base);
   const Splices splices = row.splices();
-  append_differences(behind_head(before.substr(0, splices.front().dropped)),
-                     behind_head(beginning_of(row)), out);
+  append_differing_elements(behind_head(before.substr(0, splices.front().dropped)),
+                            behind_head(beginning_of(row)), out);
   for (const Splice& splice : splices.subspan(1))
-    append_differences(before.substr(splice.offset, splice.dropped), splice.added, out);
+    append_differing_elements(before.substr(splice.offset, splice.dropped), splice.added, out);
 }
 
 ChangeRecord::ChangeRecord(TickStore& store) {
@@ -80,7 +74,7 @@ std::vector<ElementPair> ChangeRecord::elements_in_row(const WrittenKey& key, Ol
   }
   const RowBlock* whole = key.block;
   if (whole->is_partial()) whole = held_.emplace_back(whole->make_whole()).get();
-  append_differences({}, behind_head(whole->value()), &elements);
+  append_differing_elements({}, behind_head(whole->value()), &elements);
   return elements;
 }
 

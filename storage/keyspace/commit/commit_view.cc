@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "storage/keyspace/checked_row.h"
-#include "storage/keyspace/commit/derived_events.h"
 
 namespace syntropy {
 
@@ -28,10 +27,15 @@ RowRef CommitView::counted_row(uint16_t physical_db, std::string_view key) const
   return is_sound && store_.counts(*row, physical_db, at.row_key) ? at.row : RowRef();
 }
 
-const KeyChanges& CommitView::key_changes() const {
+void CommitView::complete_key_changes(OldRows old_rows) const {
   const bool derives =
       has_writes() && store_.shared().interest.in_events != 0 && !store_.changes().were_announced;
-  if (derives && !std::exchange(has_derived_keys_, true)) derive_key_changes(store_);
+  if (derives && !std::exchange(has_derived_keys_, true)) derive_key_changes(store_, old_rows);
+}
+
+// A client may have begun to track keys during the commit, and may have read an old value since.
+const KeyChanges& CommitView::key_changes() const {
+  complete_key_changes(OldRows::kOverwritten);
   return store_.changes();
 }
 

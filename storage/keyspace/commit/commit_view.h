@@ -8,7 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/keyspace/commit/change_record.h"
 #include "storage/keyspace/commit/change_report.h"
+#include "storage/keyspace/commit/derived_events.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/row/spool_records.h"
 
@@ -37,12 +39,10 @@ class CommitView {
   const TickDatabases& databases() const { return store_.databases(); }
   /// The physical number of each database of clients, before the commit.
   std::vector<uint16_t> mapping_before() const { return store_.shared().databases.mapping(); }
-  /// Shows each written row as an Overlay::Entry, in the order in which they were first written.
-  template <class Visit>
-  void for_each_written(const Visit& visit) const {
-    store_.rows().overlay().for_each([&](const Overlay::Entry& entry) { visit(entry); });
-  }
-  /// for_each_written() that copies no row. A row may be a partial block over its entry's base.
+  /// What the commit does to each key. The result must be gone when the listener's call ends.
+  ChangeRecord record() const { return ChangeRecord(store_); }
+  /// Shows each written row as an Overlay::Entry, in the order in which they were first written. A row
+  /// may be a partial block over its entry's base.
   template <class Visit>
   void for_each_as_written(const Visit& visit) const {
     store_.rows().overlay().for_each_as_written([&](const Overlay::Entry& entry) { visit(entry); });
@@ -57,12 +57,6 @@ class CommitView {
   }
   /// No row of the store or of the commit has a greater stamp.
   HlcStamp latest_stamp() const { return store_.shared().versions.highest(); }
-  /// Shows the row key of each key that expires, or is back because the clock was wrong.
-  template <class Visit>
-  void for_each_expired(const Visit& visit) const {
-    for (const DueKey& due : store_.expiry().drained()) visit(std::string_view(due.row_key));
-    for (const DueKey& due : store_.expiry().recounted()) visit(std::string_view(due.row_key));
-  }
   /// Ends the tick's last command, and returns the tick for reading values as they are after the
   /// commit. Reads may use the disk; Tick::error() reports those that fail. The caller must not write.
   Tick& begin_reading() const;
@@ -75,6 +69,11 @@ class CommitView {
 
   /// Has only what KeyInterest asks for.
   const KeyChanges& key_changes() const;
+
+  // --- for the commit itself -----------------------------------------------------------------------
+
+  /// Derives key_changes(), if somebody wants events and no earlier call has done that.
+  void complete_key_changes(OldRows old_rows) const;
 
  private:
   Tick* const tick_;

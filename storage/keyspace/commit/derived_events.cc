@@ -1,14 +1,15 @@
 #include "storage/keyspace/commit/derived_events.h"
 
 #include <algorithm>
-#include <map>
 #include <optional>
 #include <set>
 #include <tuple>
 #include <vector>
 
+#include "storage/keyspace/commit/change_record.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/counter.h"
 #include "storage/row/joinable.h"
 
@@ -53,26 +54,11 @@ bool was_written(const RowView& before, const RowView& after) {
   return false;
 }
 
-// Encoded. A damaged collection has none.
-std::string_view elements_in(const RowView& row) {
-  const Result<CollectionView> view = parse_collection(row);
-  return view.ok() ? view->elements : std::string_view();
-}
-
-using Elements = std::map<std::string_view, RowView>;  // by name
-
-Elements elements_by_name(const RowView& row) {
-  Elements elements;
-  ElementReader reader(elements_in(row));
-  for (ElementView element; reader.next(&element);) elements[element.name] = element.row();
-  return elements;
-}
-
 class Deriver {
  public:
-  explicit Deriver(TickStore& store)
+  Deriver(TickStore& store, OldRows old_rows)
       : store_(store),
-        are_named_(has_named_events(changes_)),
+        names_writes_(old_rows == OldRows::kIntact && !has_named_events(changes_)),
         named_(std::exchange(changes_.events, {})) {}
 
   void run() {
@@ -84,12 +70,14 @@ class Deriver {
       changed_.push_back(key_.key);
       add_expiry(row_of(drained_row(due)));
     }
-    // A key is new before its elements come, and deleted after they have gone.
-    look_at_rows(&Deriver::look_at_birth,
-                 [&](const Overlay::Entry& entry) { return !are_named_ || has_expired(entry); });
-    look_at_rows(&Deriver::look_at_part,
-                 [](const Overlay::Entry& entry) { return has_subkey(entry.current->key()); });
-    look_at_rows(&Deriver::look_at_key, [](const Overlay::Entry&) { return true; });
+    store_.rows().overlay().for_each_as_written([&](const Overlay::Entry& entry) {
+      if (!turn_to(entry.current->key())) return;
+      key_.subkey.empty() ? look_at_first_row(entry) : look_at_part(entry);
+    });
+    if (names_writes_) {
+      ChangeRecord record(store_);
+      for (const WrittenKey& key : record.keys()) name_writes(record, key);
+    }
     named_.insert(named_.begin(), std::make_move_iterator(changes_.events.begin()),
                   std::make_move_iterator(changes_.events.end()));
     changes_.events = std::move(named_);
@@ -98,21 +86,13 @@ class Deriver {
   }
 
  private:
-  template <class Filter>
-  void look_at_rows(void (Deriver::*look)(const Overlay::Entry&), const Filter& matters) {
-    store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
-      if (!matters(entry) || !turn_to(entry.current->key())) return;
-      if (!entry.base || !entry.base->is_partial()) return (this->*look)(entry);
-      // The row was changed in place, so the row before is gone.
-      changed_.push_back(key_.key);
-    });
-  }
-
   // False: clients don't see the row's database.
   bool turn_to(std::string_view row_key) {
     const Result<RowKeyView> key = decode_row_key(row_key);
-    if (!key.ok()) return false;
-    key_ = *key;
+    return key.ok() && turn_to(*key);
+  }
+  bool turn_to(const RowKeyView& key) {
+    key_ = key;
     const std::optional<uint16_t> db = store_.databases().logical(key_.db);
     db_ = db.value_or(0);
     return db.has_value();
@@ -166,26 +146,9 @@ class Deriver {
     return !entry.removed() && store_.counts(row_of(entry.current), entry.db, entry.current->key());
   }
 
-  void look_at_birth(const Overlay::Entry& entry) {
+  void look_at_first_row(const Overlay::Entry& entry) {
     if (has_expired(entry)) add_expiry(row_of(entry.base));
-    if (are_named_) return;
-    if (!existed(entry) && exists(entry)) add(kNewKeyEvent, "new");
-    if (existed(entry) && !entry.removed())
-      note_spreading(row_of(entry.base), row_of(entry.current));
-  }
-
-  // The elements of a row that is spread get new parts, but they are no news.
-  void note_spreading(const RowView& before, const RowView& after) {
-    if (before.kind == after.kind && is_spread(after) && !is_spread(before))
-      spread_[{key_.db, key_.key, after.kind}] = elements_by_name(before);
-  }
-
-  // Takes the element of the part at hand out of `spread_`. nullopt: it isn't there.
-  std::optional<RowView> take_spread_element() {
-    const auto row = spread_.find({key_.db, key_.key, owner_of(key_).kind});
-    if (row == spread_.end()) return std::nullopt;
-    const Elements::node_type element = row->second.extract(name_of(key_));
-    return element ? std::optional(element.mapped()) : std::nullopt;
+    if (entry.base_counted || exists(entry)) changed_.push_back(key_.key);
   }
 
   void look_at_part(const Overlay::Entry& entry) {
@@ -193,47 +156,52 @@ class Deriver {
     if (entry.removed() && before.expires_at_ms == 0) return;  // its head tells, unless it was dead
     changed_.push_back(key_.key);
     if (replaces_due_field(before, entry.current->key())) add(kHashEvent, "hexpired");
-    if (are_named_ || entry.removed()) return;
-    compare_elements(owner_of(key_).kind, name_of(key_), take_spread_element().value_or(before),
-                     row_of(entry.current));
   }
 
-  void look_at_key(const Overlay::Entry& entry) {
-    const bool is_there = exists(entry);
-    if (!entry.base_counted && !is_there) return;
-    changed_.push_back(key_.key);
-    // A live row is removed only when its slot has moved away.
-    if (are_named_ || entry.removed()) return;
-    const RowView before = existed(entry) ? row_of(entry.base) : RowView{};
-    const RowView after = row_of(entry.current);
-    const bool same_expiry = key_expiry(before) == key_expiry(after);
-    if (is_collection(after.kind)) {
-      compare_collections(before, after);
-    } else if (is_there) {
-      compare_rows(before, after);
-    }
-    if (!is_there && existed(entry)) add(kGenericEvent, "del");
-    if (is_there && !same_expiry) add(kGenericEvent, key_expiry(after) == 0 ? "persist" : "expire");
+  // A key is new before its elements come, and deleted after they have gone.
+  void name_writes(ChangeRecord& record, const WrittenKey& key) {
+    if (!turn_to(RowKeyView{.db = key.db, .key = key.key, .subkey = {}})) return;
+    // A live first row is removed only when its slot has moved away.
+    const bool was_there = key.block != nullptr && existed(*key.first_row);
+    const bool is_there = key.block != nullptr && exists(*key.first_row);
+    const RowView before = was_there ? row_of(key.first_row->base) : RowView{};
+    const RowView after = was_there || is_there ? row_of(beginning_of(*key.block)) : RowView{};
+    if (is_there && !was_there) add(kNewKeyEvent, "new");
+    using enum ChangeRecord::OldValue;
+    name_elements(record.elements_of(key, was_there ? kContinues : kGone), after);
+    if (is_there && !is_collection(after.kind)) compare_rows(before, *key.block);
+    if (was_there && !is_there) add(kGenericEvent, "del");
+    if (is_there && key_expiry(before) != key_expiry(after))
+      add(kGenericEvent, key_expiry(after) == 0 ? "persist" : "expire");
   }
 
-  void compare_rows(const RowView& before, const RowView& after) {
+  void compare_rows(const RowView& before, const RowBlock& block) {
+    const RowRef copy = block.is_partial() ? block.make_whole() : RowRef();
+    const RowView after = row_of(copy ? copy->value() : block.value());
     const ChangeEvents& events = kind_entry(after.kind).events;
     if (was_written(before, after)) add(events.type, events.written);
   }
 
-  void compare_collections(const RowView& before, const RowView& after) {
-    if (is_spread(after)) {
-      // What is left has got no part.
-      for (const auto& [name, row] : spread_[{key_.db, key_.key, after.kind}])
-        compare_elements(after.kind, name, row, {});
-      return;
+  // `first` is the key's new first row. It is a tombstone unless clients see that row change.
+  void name_elements(std::vector<WrittenElement> elements, const RowView& first) {
+    const auto stays = [](const WrittenElement& element) { return !element.after.empty(); };
+    std::stable_partition(elements.begin(), elements.end(), stays);  // removals come last
+    for (const WrittenElement& element : elements) {
+      const RowView before = row_of(element.before);
+      const bool is_seen = !element.is_part ? element.owner == first.kind
+                                            : stays(element) || was_alive(element, before, first);
+      if (is_seen) compare_elements(element.owner, element.name, before, row_of(element.after));
     }
-    std::vector<ElementPair> differences = differing_elements(
-        before.kind == after.kind ? elements_in(before) : std::string_view(), elements_in(after));
-    const auto stays = [](const ElementPair& one) { return !one.after.empty(); };
-    std::stable_partition(differences.begin(), differences.end(), stays);  // removals come last
-    for (const ElementPair& one : differences)
-      compare_elements(after.kind, one.name, row_of(one.before), row_of(one.after));
+  }
+
+  // Whether the removal of a part takes an element from clients. Most parts that are removed have been
+  // dead, or go with their head.
+  bool was_alive(const WrittenElement& part, const RowView& before, const RowView& head) const {
+    if (before.expired(store_.expiry().now_ms())) return false;
+    if (is_spread(head)) return part.owner == head.kind && before.version > cleared_of(head);
+    // A long write has written its head in an earlier commit.
+    const SharedState& shared = store_.shared();
+    return shared.parts.has_locks && shared.spools->is_locked(key_.key, /*for_writing=*/false);
   }
 
   void compare_elements(RowKind kind, std::string_view name, const RowView& before,
@@ -250,28 +218,17 @@ class Deriver {
 
   TickStore& store_;
   KeyChanges& changes_ = store_.changes();
-  const bool are_named_;
+  const bool names_writes_;  // false: only the keys that have changed or expired are found
   std::vector<KeyEvent> named_;
   std::vector<KeyEvent> of_fields_;  // the members below point into its keys
   std::vector<std::string_view> changed_;
   std::set<std::tuple<uint16_t, std::string_view, std::string_view>> told_;
-  // Of the rows that the commit spreads, by physical database, key and kind: what they had before.
-  std::map<std::tuple<uint16_t, std::string_view, RowKind>, Elements> spread_;
   RowKeyView key_;  // of the row at hand
   uint16_t db_ = 0;
 };
 
 }  // namespace
 
-void keep_rows_for_events(TickStore& store) {
-  Overlay& overlay = store.rows().overlay();
-  if (!has_named_events(store.changes())) return overlay.make_whole();
-  overlay.join_splices();
-  overlay.for_each_as_written([now_ms = store.expiry().now_ms()](Overlay::Entry& entry) {
-    if (entry.current->is_partial() && row_of(entry.base).expired(now_ms)) entry.make_whole();
-  });
-}
-
-void derive_key_changes(TickStore& store) { Deriver(store).run(); }
+void derive_key_changes(TickStore& store, OldRows old_rows) { Deriver(store, old_rows).run(); }
 
 }  // namespace syntropy

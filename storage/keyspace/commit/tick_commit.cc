@@ -11,7 +11,6 @@
 #include "storage/base/prefetch.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/commit/database_order.h"
-#include "storage/keyspace/commit/derived_events.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/large/field_counts.h"
@@ -78,11 +77,7 @@ void TickCommit::drop_transient_writes() {
 Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
   rows_.release_rows();
-  if (shared_.interest.in_events != 0) {
-    keep_rows_for_events(store_);
-  } else {
-    rows_.overlay().join_splices();
-  }
+  rows_.overlay().join_splices();
   rows_.records().join_splices();
   std::vector<std::string> hashes = index_field_expiry(store_);
   counts_.measure();
@@ -128,6 +123,7 @@ Status TickCommit::write_and_notify() {
   const uint64_t number = changes_covered_rows() ? shared_.commits + 1 : 0;
   if (number != 0 && shared_.stores_commits) batch_->put(commits_record_key(), encode_u64(number));
   const CommitView view(tick_, store_, &report_, number);
+  view.complete_key_changes(OldRows::kIntact);
   shared_.listeners.for_each([&](CommitListener& listener) { listener.committing(view); });
   const Status written = write_batch();
   if (written.ok() && number != 0) shared_.commits = number;

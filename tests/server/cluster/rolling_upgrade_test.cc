@@ -113,6 +113,39 @@ TEST_F(RollingUpgradeTest, LongStringsStayInOneRowUntilTheLastNodeIsUpgraded) {
   EXPECT_EQ(level_in(0), FormatLevel::kAllTypes);
 }
 
+TEST_F(RollingUpgradeTest, LogHasWholeCollectionsUntilTheLastNodeReadsElementPatches) {
+  const std::string row_key = [&] {
+    std::string encoded;
+    encode_row_key(0, keys_[0], {}, &encoded);
+    return encoded;
+  }();
+  // Returns whether the replica has got the field by a patch.
+  const auto put_field = [&](std::string_view name) {
+    const uint64_t before = node(0).keyspace().replication_log()->offset();
+    const std::string value(1000, 'v');
+    const Status written = write(0, [&](Tick& tick) {
+      ElementChange field{.name = name, .value = value};
+      tick.change_elements(0, keys_[0], RowKind::kHash, {&field, 1});
+    });
+    EXPECT_TRUE(written.ok());
+    const auto are_equal = [&] {
+      const RowRef copy = *node(3).keyspace().committed_row(row_key);
+      return copy && copy->value() == (*node(0).keyspace().committed_row(row_key))->value();
+    };
+    EXPECT_TRUE(run_until(are_equal, kSettleMs));
+    return node(3).keyspace().replication_log()->has_patch_from(before);
+  };
+  restart_as(3, FormatLevel::kPatches);
+  put_field("a");
+  EXPECT_FALSE(put_field("b"));
+  restart_as(3, FormatLevel::kElementPatches);
+  put_field("c");
+  EXPECT_TRUE(put_field("d"));
+  restart_as(3, FormatLevel::kPatches);
+  put_field("e");
+  EXPECT_FALSE(put_field("f")) << "no store holds the level, so a node may go back";
+}
+
 TEST_F(RollingUpgradeTest, WriteWithoutAnOldFormIsRefusedAndNamesTheNode) {
   restart_as(3, FormatLevel::kStrings);
   const Status refused = put_hash(0, keys_[0]);

@@ -80,6 +80,21 @@ TEST(SpreadingEvents, OfAHash) {
                 {"hdel"});
 }
 
+TEST(PartEvents, PartThatLeavesNoTombstoneIsRemovedToo) {
+  MergingNode node(100, {.elements = 4, .wide_elements = 0}, /*replicated=*/false);
+  const auto change = [&](const std::string& name, ElementChange::What what) {
+    node.run([&](Tick& tick) {
+      ElementChange element{.name = name, .what = what, .value = "value"};
+      tick.change_elements(0, "k", RowKind::kHash, {&element, 1});
+    });
+  };
+  for (int i = 0; i < 10; ++i) change(std::to_string(i), ElementChange::What::kPut);
+  EventListener listener(node.keyspace());
+  change("7", ElementChange::What::kRemove);
+  EXPECT_EQ(node.rows().size(), 10U);
+  EXPECT_EQ(listener.names, EventNames{"hdel"});
+}
+
 TEST(SpreadingEvents, OfAStream) {
   const auto make = [](Tick& tick) {
     Stream stream(tick, 0, "k");

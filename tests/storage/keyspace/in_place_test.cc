@@ -257,6 +257,21 @@ TEST_F(WatchedInPlaceTest, SmallChangeOfACommandCopiesNoRow) {
   EXPECT_EQ(followed, std::pair(ledger_.bytes(), ledger_.keys(true)));
 }
 
+TEST_F(WatchedInPlaceTest, EventsOfARowThatChangesInPlaceAreDerived) {
+  const void* const address = address_of("hash");
+  write([](Tick& tick) {
+    ElementChange removal{.name = "3", .what = ElementChange::What::kRemove, .value = {}};
+    tick.change_elements(0, "hash", RowKind::kHash, {&removal, 1});
+    put_field(tick, "hash", "4x", std::string(99, 'b'));
+  });
+  EXPECT_EQ(events_, (std::vector<std::string_view>{"hset", "hdel"}));
+  EXPECT_EQ(address_of("hash"), address);
+  write([](Tick& tick) { tick.set_expiry(0, "hash", tick.now_ms() + 60'000); });
+  EXPECT_EQ(events_, std::vector<std::string_view>{"expire"});
+  write([](Tick& tick) { tick.set_expiry(0, "string", tick.now_ms() + 60'000); });
+  EXPECT_EQ(events_, std::vector<std::string_view>{"expire"});
+}
+
 TEST_F(WatchedInPlaceTest, NextCommitOfTheTickDerivesItsEventsAgain) {
   write([&](Tick& tick) {
     tick.key_changes().are_named = true;

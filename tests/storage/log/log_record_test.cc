@@ -98,21 +98,34 @@ TEST(LogRecord, RefusesItemsThatAreCutShort) {
 
 TEST(LogRecord, RefusesAnItemThatItDoesNotKnow) {
   std::string record = two_items();
-  record[kLogRecordHeaderBytes + 1] = 8;
+  record[kLogRecordHeaderBytes + 1] = 9;
   LogItem item;
   EXPECT_TRUE(LogRecordReader(record).next(&item).status().is(StatusCode::kCorruption));
 }
 
+TEST(LogRecord, ElementPatchIsAPatch) {
+  LogRecordBuilder builder;
+  builder.add_element_patch("\xff", "abc", 9);
+  const std::string record = *builder.take();
+  EXPECT_EQ(record, std::string("\x10\0\0\0\x02\x08\x01\xff\x03" "abc\x09\0\0\0\0\0\0\0", 20));
+  EXPECT_TRUE(has_patch(record));
+  LogItem item;
+  ASSERT_TRUE(*LogRecordReader(record).next(&item));
+  EXPECT_EQ(item.kind, LogItem::Kind::kElementPatch);
+  EXPECT_EQ(item.row_value, "abc");
+  EXPECT_EQ(item.base, 9U);
+}
+
 TEST(LogRecord, SaysInItsFormatWhetherItHasAPatch) {
   LogRecordBuilder builder;
-  builder.add_patch("\xff", "\x02\x05X", 9);
+  builder.add_range_patch("\xff", "\x02\x05X", 9);
   std::string record = *builder.take();
   EXPECT_EQ(record, std::string("\x10\0\0\0\x02\x07\x01\xff\x03\x02\x05X\x09\0\0\0\0\0\0\0", 20));
   EXPECT_FALSE(has_patch(two_items() + two_items()));
   EXPECT_TRUE(has_patch(two_items() + record + two_items()));
   LogItem item;
   ASSERT_TRUE(*LogRecordReader(record).next(&item));
-  EXPECT_EQ(item.kind, LogItem::Kind::kPatch);
+  EXPECT_EQ(item.kind, LogItem::Kind::kRangePatch);
   EXPECT_EQ(item.row_value, "\x02\x05X");
   EXPECT_EQ(item.base, 9U);
 

@@ -1,4 +1,6 @@
-// find_succession() against check_collection() and merge(), and what it spares a replica.
+// Element patches against the rows that they stand for, and what they spare a replica.
+#include "storage/row/changes/element_patch.h"
+
 #include <gtest/gtest.h>
 
 #include <array>
@@ -7,7 +9,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
-#include "storage/merge/successor.h"
+#include "storage/keyspace/commit/change_record.h"
 #include "storage/row/collection_edit.h"
 #include "storage/row/merge.h"
 #include "storage/types/hash.h"
@@ -79,21 +81,39 @@ std::vector<std::string> states_of_a_hash(Random& random) {
   return states;
 }
 
-bool is_successor(std::string_view present, std::string_view next) {
-  const Result<RowView> row = decode_row(next);
-  return row.ok() && row->kind == RowKind::kHash && check_collection(*row).ok() &&
-         merged_rows(present, next) == next;
+std::string patch_between(std::string_view base, std::string_view row) {
+  const RowRef before = RowBlock::make(1, "key", base);
+  const RowRef after = RowBlock::make(1, "key", row);
+  std::vector<ElementPair> elements;
+  list_changed_elements(*before.get(), *after.get(), &elements);
+  const ElementPatch patch{row.substr(0, row.size() - encoded_elements(*decode_row(row)).size()),
+                           elements};
+  std::string bytes(patch.bytes(), '\0');
+  patch.write(bytes.data());
+  return bytes;
 }
 
-// Returns whether it was found.
-bool check_if_found(std::string_view present, std::string_view next) {
-  const std::optional<Succession> found = find_succession(present, next);
-  if (!found) return false;
-  EXPECT_TRUE(is_successor(present, next));
-  const Splices splices(found->splices.data(), found->splices.size());
-  EXPECT_EQ(RowBlock::make(1, "key", present)->make_spliced(splices)->value(), next);
-  EXPECT_EQ(found->count, parse_collection(*decode_row(next))->count);
-  return true;
+struct Patched {
+  Status status;
+  std::string row;
+  bool is_spliced = false;
+};
+
+// A row that is handed over as splices must be well-formed, whatever the patch is.
+Patched apply_to(std::string_view base, std::string_view patch) {
+  Patched patched;
+  const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
+    patched.row = RowBlock::make(1, "key", base)->make_spliced(splices)->value();
+    patched.is_spliced = true;
+    EXPECT_EQ(patched.row.size(), bytes);
+    EXPECT_TRUE(check_collection(*decode_row(patched.row)).ok());
+    EXPECT_EQ(edited.count, element_count(*decode_row(patched.row)));
+    return true;
+  };
+  const Result<EditedCollection> edited = patch_collection(*decode_row(base), patch, take);
+  patched.status = edited.status();
+  if (edited.ok() && !patched.is_spliced) patched.row = edited->row;
+  return patched;
 }
 
 template <class Check>
@@ -106,40 +126,59 @@ void for_each_history(uint64_t rounds, const Check& check) {
   }
 }
 
-TEST(Successor, IsFoundExactlyIfTheMergeGivesIt) {
-  int found = 0;
-  for_each_history(100, [&](const std::vector<std::string>& states, Random&) {
-    for (const std::string& present : states) {
-      for (const std::string& next : states) {
-        const RowView before = *decode_row(present);
-        const RowView after = *decode_row(next);
-        const bool can_tell = !has_expiring_elements(before) && !has_expiring_elements(after) &&
-                              cleared_of(before) == cleared_of(after);
-        const bool is_found = check_if_found(present, next);
-        ASSERT_EQ(is_found, can_tell && is_successor(present, next));
-        found += is_found && present != next;
-      }
-    }
-  });
-  EXPECT_GT(found, 10'000);
+TEST(ElementPatch, CheckVector) {
+  EditTerms terms{.version = {3, 2}, .cleared = {}};
+  std::array changes = {ElementChange{.name = "f", .value = "v"}, ElementChange{}};
+  const std::string base =
+      edit_collection(RowKind::kHash, std::nullopt, std::span(changes).first(1), terms).row;
+  terms.version.stamp = 4;
+  changes = {ElementChange{.name = "f", .what = ElementChange::What::kRemove, .value = {}},
+             ElementChange{.name = "g", .value = "w"}};
+  const std::string row = edit_collection(RowKind::kHash, *decode_row(base), changes, terms).row;
+  using namespace std::string_literals;
+  const std::string version = "\4\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0"s;
+  const std::string patch =
+      "\1\3" + version + "\1\0\0\0\1\0\0\0\0"s + "\1\0f"s + "\1\x13g\1\1" + version + "w";
+  EXPECT_EQ(patch_between(base, row), patch);
+  EXPECT_EQ(apply_to(base, patch).row, row);
 }
 
-TEST(Successor, DamagedRowIsNone) {
-  for_each_history(20, [](const std::vector<std::string>& states, Random& random) {
-    for (size_t i = 1; i < states.size(); ++i) {
-      for (size_t at = 0; at < states[i].size(); ++at) {
-        std::string next = states[i];
-        next[at] = static_cast<char>(next[at] ^ 1 << random.below(8));
-        check_if_found(states[i - 1], next);
-        check_if_found(states[i - 1], std::string_view(states[i]).substr(0, at));
+TEST(ElementPatch, LeadsFromAnyRowToAnyOther) {
+  int spliced = 0;
+  for_each_history(100, [&](const std::vector<std::string>& states, Random&) {
+    for (const std::string& base : states) {
+      for (const std::string& row : states) {
+        const Patched patched = apply_to(base, patch_between(base, row));
+        ASSERT_TRUE(patched.status.ok()) << patched.status.message();
+        ASSERT_EQ(patched.row, row);
+        spliced += patched.is_spliced && base != row;
       }
-      check_if_found(states[i - 1], states[i] + '\0');
     }
   });
+  EXPECT_GT(spliced, 10'000);
+}
+
+TEST(ElementPatch, DamagedOneOrOneOfAnotherBaseSplicesNoIllFormedRow) {
+  int refused = 0;
+  for_each_history(20, [&](const std::vector<std::string>& states, Random& random) {
+    for (size_t i = 1; i < states.size(); ++i) {
+      const std::string patch = patch_between(states[i - 1], states[i]);
+      for (size_t at = 0; at < patch.size(); ++at) {
+        std::string damaged = patch;
+        damaged[at] = static_cast<char>(damaged[at] ^ 1 << random.below(8));
+        apply_to(states[i - 1], damaged);
+        apply_to(states[i - 1], std::string_view(patch).substr(0, at));
+      }
+      EXPECT_TRUE(apply_to(states[i - 1], patch + '\0').status.is(StatusCode::kCorruption));
+      for (const std::string& other : states)
+        refused += apply_to(other, patch).status.is(StatusCode::kNotFound);
+    }
+  });
+  EXPECT_GT(refused, 1000);
 }
 
 // The merge of two rows leaves an element alone that is equal in both. Older versions join it.
-TEST(Successor, JoinOfEqualElementsChangesNothing) {
+TEST(MergeOfElements, JoinOfEqualElementsChangesNothing) {
   for_each_history(20, [](const std::vector<std::string>& states, Random& random) {
     for (const std::string& state : states) {
       const CollectionView view = *parse_collection(*decode_row(state));
@@ -174,17 +213,30 @@ class ReplicatedHash : public ::testing::Test {
 
 TEST_F(ReplicatedHash, ReplicaSplicesItsRow) {
   replica_.merge(write(25));
-  const testing::Change change = write(1);
-  ASSERT_EQ(change.rows.size(), 1U);
-  const WholeRows whole(*replica_.keyspace().replication_log());
+  ReplicationLog& log = *primary_.keyspace().replication_log();
+  const uint64_t before = log.offset();
+  write(1);
+  const std::string record = *log.read(before, SIZE_MAX);
+  EXPECT_LT(record.size(), 200U);
+  LogItem item;
+  ASSERT_TRUE(*LogRecordReader(record).next(&item));
+  ASSERT_EQ(item.kind, LogItem::Kind::kElementPatch);
   replica_.run([&](Tick& tick) {
-    const auto& [key, row] = *change.rows.begin();
-    EXPECT_TRUE(*RowMerger(tick).merge_row(key, row));
+    EXPECT_TRUE(RowMerger(tick).apply_element_patch(item.row_key, item.row_value, item.base).ok());
     EXPECT_LT(tick.store().rows().overlay().bytes(), 500U) << "the tick has a copy of the row";
-    EXPECT_GT(tick.pending_bytes(), row.size()) << "the log will have the row";
-    EXPECT_FALSE(*RowMerger(tick).merge_row(key, row));
   });
   EXPECT_EQ(replica_.rows(), primary_.rows());
+}
+
+TEST_F(ReplicatedHash, WholeRowThatTheLogWillHaveCountsAsPending) {
+  const size_t row_bytes = write(25).rows.begin()->second.size();
+  const WholeRows whole(*primary_.keyspace().replication_log());
+  primary_.run([&](Tick& tick) {
+    const std::string value(100, 'z');
+    const std::string_view pair[] = {"0", value};
+    set_fields(tick, 0, "hash", pair);
+    EXPECT_GT(tick.pending_bytes(), row_bytes);
+  });
 }
 
 TEST_F(ReplicatedHash, ChangeThatIsRolledBackLeavesNoPendingBytes) {
@@ -201,7 +253,7 @@ TEST_F(ReplicatedHash, ChangeThatIsRolledBackLeavesNoPendingBytes) {
 TEST_F(ReplicatedHash, IsSpreadSoonerWhileTheLogHasWholeRows) {
   const int fields = static_cast<int>(PartLimits().replicated_elements) + 1;
   EXPECT_EQ(write(fields, 1).rows.size(), 1U);
-  primary_.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
+  primary_.keyspace().formats().set_limit(FormatLevel::kPatches, "an older node");
   EXPECT_GT(write(1).rows.size(), 1U);
 }
 

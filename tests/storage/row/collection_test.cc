@@ -345,8 +345,9 @@ TEST(Collection, DifferingElementsAreThoseThatAComparisonOfAllFinds) {
     for (const auto& [name, rows] : all) {
       if (rows[0] != rows[1]) expected.push_back({name, rows[0], rows[1]});
     }
-    for (const ElementPair& one : differing_elements(olds, news))
-      found.push_back({one.name, one.before, one.after});
+    std::vector<ElementPair> pairs;
+    append_differing_elements(olds, news, &pairs);
+    for (const ElementPair& one : pairs) found.push_back({one.name, one.before, one.after});
     ASSERT_EQ(found, expected) << stamp;
     before = after;
   }

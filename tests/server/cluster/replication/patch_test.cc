@@ -2,6 +2,7 @@
 #include <string>
 
 #include "storage/log/patch_base.h"
+#include "storage/log/row_patch.h"
 #include "storage/types/hash.h"
 #include "tests/server/cluster/replication/session_pair.h"
 
@@ -63,7 +64,7 @@ class Patches : public testing::SessionTest {
     const auto [key, row] = replica_.rows().front();
     LogRecordBuilder builder;
     const RowRef base = *replica_.keyspace->committed_row(key);
-    builder.add_patch(key, patch, patch_base_of(*base.get()) + base_error);
+    builder.add_range_patch(key, patch, range_patch_base_of(*base.get()) + base_error);
     return replica_.applier->append(replica_.log().offset(), *builder.take());
   }
 
@@ -156,7 +157,7 @@ TEST_F(Patches, AReplicaKnowsOfThoseInItsBacklog) {
 TEST_F(Patches, AnOlderVersionIsSentNone) {
   disconnect();
   change(primary_);
-  primary_.keyspace->formats().set_limit(FormatLevel::kSites, "an older node");
+  primary_.keyspace->formats().set_limit(FormatLevel::kPatches, "an older node");
   expect_equal_without_a_miss();
   EXPECT_GT(copied_, 0) << "the backlog has a patch";
   EXPECT_GT(change(primary_), kValueBytes);
@@ -254,11 +255,47 @@ TEST_F(Patches, IllFormedOnesAreRefused) {
   }
 }
 
+// A primary of level 6 sends ranges of a collection's bytes.
+TEST_F(Patches, RangesOfACollectionFromAnOlderPrimaryAreApplied) {
+  put_field(primary_, "long", value_);
+  settle();
+  std::string key;
+  encode_row_key(0, "hash", {}, &key);
+  const RowRef base = *replica_.keyspace->committed_row(key);
+  put_field(primary_, "short", "v");
+  const RowRef row = *primary_.keyspace->committed_row(key);
+  std::string patch(max_row_patch_bytes(*row.get()), '\0');
+  patch.resize(*write_row_patch(*base.get(), *row.get(), patch.data()));
+  LogRecordBuilder builder;
+  builder.add_range_patch(key, patch, base->digest().low);
+  ASSERT_TRUE(replica_.applier->append(replica_.log().offset(), *builder.take()).ok());
+  EXPECT_EQ(replica_.rows(), primary_.rows());
+}
+
+TEST_F(Patches, ElementsOfAnotherVersionOfTheRowChangeNothing) {
+  put_field(primary_, "long", value_);
+  put_field(primary_, "short", "1");
+  settle();
+  const auto rows = replica_.rows();
+  put_field(primary_, "short", "2");
+  const uint64_t behind_missed = primary_.log().offset();
+  put_field(primary_, "other", "3");
+  const std::string record = *primary_.log().read(behind_missed, SIZE_MAX);
+  EXPECT_TRUE(replica_.applier->append(replica_.log().offset(), record).is(StatusCode::kNotFound));
+  EXPECT_EQ(replica_.rows(), rows);
+}
+
 TEST_F(Patches, APrimaryTakesNoneOver) {
   const uint64_t before = primary_.log().offset();
   change(primary_);
   const std::string record = *primary_.log().read(before, SIZE_MAX);
   EXPECT_TRUE(primary_.applier->take_over(record).status().is(StatusCode::kCorruption));
+
+  put_field(primary_, "long", value_);
+  const uint64_t before_field = primary_.log().offset();
+  put_field(primary_, "short", "v");
+  const std::string of_field = *primary_.log().read(before_field, SIZE_MAX);
+  EXPECT_TRUE(primary_.applier->take_over(of_field).status().is(StatusCode::kCorruption));
 }
 
 }  // namespace
