@@ -138,7 +138,7 @@ def bench(*arguments):
 class Rows(unittest.TestCase):
     """The runs mostly wait for servers to be idle, so several of them run at once."""
     NAMES = [*(name for name in workloads.WORKLOADS if name != "bullmq"),  # it needs npm
-             *(f"{sweep}-100" for sweep in workloads.SWEEPS), *large_values.COMMANDS]
+             *(f"{sweep}-100" for sweep in workloads.SWEEPS)]
 
     @classmethod
     def setUpClass(cls):
@@ -147,6 +147,7 @@ class Rows(unittest.TestCase):
         cls.all = [pool.submit(bench, "--memory-limit", "0", "--filter",
                                ",".join(cls.NAMES[at:at + 8]))
                    for at in range(0, len(cls.NAMES), 8)]
+        cls.large = pool.submit(bench, "--filter", "large", "--repeats", "6")
         cls.builds = pool.submit(bench, "--previous", BINARIES, "--filter", "set-ex", "--form",
                                  "merge", "--requests", "0", "--seconds", "0.1")
         cls.peers = pool.submit(bench, "--peers", "redis,kvrocks", "--filter", "get", "--form",
@@ -159,9 +160,15 @@ class Rows(unittest.TestCase):
         for name, row in rows.items():
             self.assertEqual(len(row["samples"]), 2, name)
             for sample in row["samples"]:
-                self.assertGreaterEqual(sample["requests"],
-                                        1 if name in large_values.COMMANDS else 40, name)
+                self.assertGreaterEqual(sample["requests"], 40, name)
                 self.assertGreater(sample["cpu_us"], 0, name)
+
+    def test_each_command_on_a_large_value_is_timed_in_each_round(self):
+        rows = self.large.result()["rows"]
+        self.assertEqual(list(rows), list(large_values.COMMANDS))
+        for name, row in rows.items():
+            self.assertEqual([0 < sample["reply_ms"] < sample["writable_ms"]
+                              for sample in row["syntropy"]["samples"]], [True, True], name)
 
     def test_two_builds_take_turns_of_the_given_length(self):
         for build in BUILDS:

@@ -5,6 +5,7 @@ of its own, up to a thousand times a second.
 """
 
 import functools
+import math
 import time
 
 from bench_support.shared import report
@@ -18,7 +19,7 @@ from bench_support.throughput.turns import Bench, Measurements, take_turns
 from bench_support.throughput.workloads import DataSet, matches
 from harness.server import wait_until
 
-MAX_REPEATS = 3  # a turn may take many seconds
+REPEATS_PER_ROUND = 5  # of --repeats; a turn here may take half a minute
 OTHER_CLIENT = Load(("SET other {n}", "GET other"), clients=1, pipeline=1, pause_ms=1)
 MEMBER = f"m:{0:012}"
 # Each makes the key TO of the key FROM. RENAME is the last, because it may leave no key "a".
@@ -69,6 +70,7 @@ def time_command(bench: Bench, name: str, team: Team, repeat: int) -> Sample:
 def measure(bench: Bench, names: list[str]) -> dict[str, Measurements]:
     """Prints each row as soon as it is measured."""
     measured = {}
+    rounds = math.ceil(bench.options.repeats / REPEATS_PER_ROUND)
     report.progress(f"{names[0]}: filling")
     data = DataSet("", "ZADD a [ {n} m:{f}", elements=bench.options.elements)
     with rates.teams_with(bench, data) as teams:
@@ -76,7 +78,7 @@ def measure(bench: Bench, names: list[str]) -> dict[str, Measurements]:
         print(f"\nA sorted set of {data.elements:,}. Figures are of {' / '.join(servers)}.\n")
         report.print_table(["row", *FIGURES])
         for name in names:
-            measured[name] = take_turns(name, teams, min(bench.options.repeats, MAX_REPEATS),
+            measured[name] = take_turns(name, teams, rounds,
                                         functools.partial(time_command, bench, name), writes=False)
             report.print_row([name, *tables.figure_cells(servers, measured[name], FIGURES)])
     return measured

@@ -89,7 +89,7 @@ def main() -> None:
                        help=f"to compare with: some of {','.join(PEERS)}, or none")
     flags.add_argument("--previous", metavar="DIR",
                        help="folder of an earlier build's syntropyd, to measure in the same run")
-    flags.add("--repeats", 5, "rounds, in which each server has one turn")
+    flags.add("--repeats", 5, "rounds, in which each server has one turn; a fifth in large rows")
     flags.add("--seconds", 1.0, "of a turn; some rows take a multiple")
     flags.add("--requests", 0, "of a turn, instead of --seconds")
     flags.add("--pipeline", 16, "requests that a client sends at once")
