@@ -75,6 +75,10 @@ EXAMPLE = re.compile(r"```cpp\n(.*?)```", re.S)
 CODE_NAME = re.compile(r"`(?:\w+::)?(\w+(?=\(\)`)|k[A-Z]\w*(?=`))")
 # The definition of a member function begins at the left margin, with at most its type before it.
 MEMBER = re.compile(r"^(?:\w[^(){};=]*?[\s*&])??(\w+)::(?:~?\w+|operator[^(\s]+)\(", re.M)
+NAMESPACE = re.compile(r"namespace(?: ([\w:]+))? \{$")
+# The definition of a type begins at the left margin. A specialization has angle brackets.
+TYPE = re.compile(r"(?:class|struct|union|enum(?: class)?) (?:\[\[.*?\]\] |alignas\(.*?\) )?"
+                  r"(\w+)(?: final)?(?: :[^;]*$| (?::.* )?\{)")
 STORAGE_INSIDES = re.compile(r"\b(?:tick|keyspace)\w*(?:\(\))?(?:\.|->)"
                              r"(?:store|store_to_write|shared)\(\)"
                              r"|\b(?:TickStore|TickRows|SharedState)\b")
@@ -206,6 +210,29 @@ def scattered_classes(files: dict[str, str]) -> Iterator[tuple[str, str]]:
         if len(paths) > MAX_FILES_OF_A_CLASS:
             yield min(paths), (f"{name} has functions in {', '.join(sorted(paths))}: "
                                "split the class, not its file")
+
+
+def namespace_types(text: str) -> Iterator[str]:
+    """The qualified names of the types that the text defines outside of unnamed namespaces."""
+    spaces: list[str] = []
+    for line in text.splitlines():
+        if opened := NAMESPACE.match(line):
+            spaces.append(opened[1] or "")
+        elif line.startswith("}  // namespace") and spaces:
+            spaces.pop()
+        elif (defined := TYPE.match(line)) and "" not in spaces:
+            yield "::".join([*spaces, defined[1]])
+
+
+def twin_types(files: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """The linker takes two types of one name for the same, and keeps the members of either."""
+    homes: dict[str, str] = {}
+    for path, text in sorted(files.items()):
+        if not is_cpp(path) or path.startswith(("docs/", "tests/")):  # these are many programs
+            continue
+        for name in namespace_types(text):
+            if "::" in name and homes.setdefault(name, path) != path:
+                yield path, f"{name} is also defined in {homes[name]}: give each its own name"
 
 
 def crowded_folders(files: dict[str, str]) -> Iterator[tuple[str, str]]:

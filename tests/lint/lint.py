@@ -46,7 +46,7 @@ def add(files, top, path):
 def complaints(files):
     found = [f"{path}: {what}" for path, what in checks.readmes(files, TOP_FOLDERS)]
     for check in (checks.links, checks.names_in_guides, checks.scattered_classes,
-                  checks.crowded_folders):
+                  checks.twin_types, checks.crowded_folders):
         found += [f"{path}: {what}" for path, what in check(files)]
     for path, text in sorted(files.items()):
         if path.endswith(ANY_LENGTH):

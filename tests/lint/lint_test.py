@@ -121,6 +121,19 @@ class Rules(unittest.TestCase):
         self.assertEqual(path, "server/node/a.cc")
         self.assertIn("Big has functions in", complaint)
 
+    def test_a_type_is_defined_once_in_its_namespace(self):
+        def source(space, code):
+            return f"namespace {space}{{\n{code}\n}}  // namespace\n"
+        files = {"server/node/a.h": source("syntropy ", "class Heir final : public Base {\n};"),
+                 "server/node/b.h": source("syntropy ", "class Heir;\nenum class Heir : uint8_t;"),
+                 "server/node/c.cc": source("syntropy ", source("", "struct Heir {\n};")),
+                 "tools/cli/d.h": source("syntropy::cli ", "struct Heir {\n};")}
+        self.assertEqual(list(checks.twin_types(files)), [])
+        files["storage/row/e.h"] = source("syntropy ", "enum class Heir : uint8_t { kNone };")
+        (path, complaint), = checks.twin_types(files)
+        self.assertEqual(path, "storage/row/e.h")
+        self.assertIn("syntropy::Heir is also defined in server/node/a.h", complaint)
+
     def test_a_folder_has_forty_source_files_at_most(self):
         files = {f"server/node/{number}.cc": "" for number in range(40)}
         self.assertEqual(list(checks.crowded_folders({**files, "server/node/README.md": ""})), [])
