@@ -63,36 +63,48 @@ enum class Verdict : uint8_t { kStays, kHeld, kWanted };
 template <class Wanted>
 Result<PurgeScan> scan(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
                        std::string_view from, uint64_t max_rows, const FrozenRows& frozen,
-                       const Wanted& wanted) {
+                       const SkippedRows& skipped, const Wanted& wanted) {
   assert(max_rows > 0);
   const std::string begin = from.empty() ? position_of_slot(first_slot) : std::string(from);
   const std::unique_ptr<EngineIterator> at = keyspace.engine().iterate(
       begin, position_of_slot(uint32_t{last_slot} + 1), frozen.snapshot.get());
   PurgeScan scan;
   uint64_t looked_at = 0;
-  for (at->seek(begin); at->valid(); at->next()) {
-    if (looked_at++ == max_rows) {
-      scan.next = at->key();
-      break;
+  const SlotRanges slots = SlotRanges{{first_slot, last_slot}}.difference(skipped.slots);
+  for (const SlotRange& range : slots.ranges()) {
+    const std::string end = position_of_slot(uint32_t{range.last} + 1);
+    if (end <= begin) continue;
+    at->seek_before(std::max(begin, position_of_slot(range.first)), end);
+    while (at->valid() && at->key() < end) {
+      if (looked_at++ == max_rows) {
+        scan.next = at->key();
+        return scan;
+      }
+      const Result<RowKeyView> key = decode_row_key(at->key());
+      if (!key.ok()) return key.status();
+      if (!key->subkey.empty() && skipped.parts.contains(key->slot)) {
+        at->seek_before(position_of_slot(uint32_t{key->slot} + 1), end);
+        continue;
+      }
+      const Result<RowView> row = decode_row(at->value());
+      if (!row.ok()) return row.status();
+      const Result<HlcStamp> newest = newest_stamp_of(*row);
+      if (!newest.ok()) return newest.status();
+      const Verdict verdict = wanted(*key, at->key(), *row, *newest);
+      if (verdict == Verdict::kWanted) scan.rows.push_back({std::string(at->key()), *newest});
+      if (verdict == Verdict::kHeld) scan.held_bytes += at->key().size() + at->value().size();
+      at->next();
     }
-    const Result<RowKeyView> key = decode_row_key(at->key());
-    if (!key.ok()) return key.status();
-    const Result<RowView> row = decode_row(at->value());
-    if (!row.ok()) return row.status();
-    const Result<HlcStamp> newest = newest_stamp_of(*row);
-    if (!newest.ok()) return newest.status();
-    const Verdict verdict = wanted(*key, at->key(), *row, *newest);
-    if (verdict == Verdict::kWanted) scan.rows.push_back({std::string(at->key()), *newest});
-    if (verdict == Verdict::kHeld) scan.held_bytes += at->key().size() + at->value().size();
+    if (!at->status().ok()) return at->status();
   }
-  if (!at->status().ok()) return at->status();
   return scan;
 }
 
 }  // namespace
 
 Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
-                                 HlcStamp watermark, std::string_view from, uint64_t max_rows) {
+                                 HlcStamp watermark, std::string_view from, uint64_t max_rows,
+                                 const SkippedRows& skipped) {
   const FrozenRows frozen = keyspace.freeze({});
   TickStore store(keyspace.shared());
   store.rows().begin_command(ReadTier::kDisk);
@@ -108,7 +120,7 @@ Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16
     if (goes_by(limit)) return Verdict::kWanted;
     return limit < watermark && goes_by(watermark) ? Verdict::kHeld : Verdict::kStays;
   };
-  return scan(keyspace, first_slot, last_slot, from, max_rows, frozen, purgeable);
+  return scan(keyspace, first_slot, last_slot, from, max_rows, frozen, skipped, purgeable);
 }
 
 Result<PurgeScan> scan_rows(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
@@ -120,7 +132,7 @@ Result<PurgeScan> scan_rows(Keyspace& keyspace, uint16_t first_slot, uint16_t la
                         (is_collection(row.kind) && has_older_elements(row, newest_version));
     return is_old ? Verdict::kWanted : Verdict::kStays;
   };
-  return scan(keyspace, first_slot, last_slot, from, max_rows, keyspace.freeze({}), wanted);
+  return scan(keyspace, first_slot, last_slot, from, max_rows, keyspace.freeze({}), {}, wanted);
 }
 
 }  // namespace syntropy

@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "storage/row/version.h"
 
@@ -41,11 +42,18 @@ struct PurgeScan {
   uint64_t held_bytes = 0;  // of the dead rows that stay only because another site may lack them
 };
 
+/// Where a scan need not look, because no row there is dead.
+struct SkippedRows {
+  SlotRanges slots;
+  SlotRanges parts;  // of these slots, only the parts
+};
+
 /// Looks at no more than `max_rows` (at least 1) rows, dead or alive, of the slots from
 /// `first_slot` to `last_slot`. `from` is empty to begin with, then PurgeScan::next. kCorruption
 /// when a row can't be read for what it is, or what the engine met.
 Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
-                                 HlcStamp watermark, std::string_view from, uint64_t max_rows);
+                                 HlcStamp watermark, std::string_view from, uint64_t max_rows,
+                                 const SkippedRows& skipped = {});
 
 /// As scan_purgeable(), of all rows with a version up to `newest_version`, dead or alive. `stamp` is
 /// the newest in the row.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -132,13 +133,13 @@ void remove_those_dead(TickStore& store, std::span<const std::string> row_keys) 
   }
 }
 
-// Parts that a merge brings ahead of their key's first row stay listed if that is of another kind.
-bool has_head(Keyspace& keyspace, std::string_view summary_record) {
-  const Result<PartOwner> owner = owner_of_record(summary_record);
-  if (!owner.ok()) return false;
-  const Result<std::optional<std::string>> first =
-      read_record(keyspace.engine(), owner->head_key());
-  return first.ok() && kind_of_parts(first->value_or("")) == owner->kind;
+// When the head of the parts expires; 0: never. Nullopt: there is no such head. Parts that a merge brings
+// ahead of their key's first row stay listed if that is of another kind.
+std::optional<uint64_t> expiry_of_head(Keyspace& keyspace, const PartOwner& owner) {
+  const Result<std::optional<std::string>> first = read_record(keyspace.engine(), owner.head_key());
+  const std::string head = first.ok() ? first->value_or("") : "";
+  if (kind_of_parts(head) != owner.kind) return std::nullopt;
+  return decode_row(head)->expires_at_ms;
 }
 
 }  // namespace
@@ -265,16 +266,26 @@ void PartSweeper::end_pass() {
   }
 }
 
-Result<uint64_t> count_listed_parts(Keyspace& keyspace) {
+Result<uint64_t> count_listed_parts(Keyspace& keyspace, std::map<uint16_t, PartsInSlot>* by_slot) {
   TickStore store(keyspace.shared());
+  const uint64_t drained_ms = keyspace.shared().expiry.watermark_ms.load();
   uint64_t listed = 0;
   const auto count = [&](std::string_view key, std::string_view value) {
     const Result<PartSummary> summary = decode_part_summary(value);
-    const uint16_t db = decode_part_record(value).value_or(PartRecord{}).db;
-    if (summary.ok() && summary->listed != 0 && db < keyspace.databases() &&
-        summary->newest.stamp > store.databases().flush_stamp(db) && has_head(keyspace, key)) {
-      listed += summary->listed;
-    }
+    const Result<PartOwner> owner = owner_of_record(key);
+    if (!summary.ok() || !owner.ok() || owner->db >= keyspace.databases()) return true;
+    const HlcStamp flushed = store.databases().flush_stamp(owner->db);
+    if (decode_part_record(value).value_or(PartRecord{}).stamp <= flushed) return true;
+    const bool has_listed = summary->listed != 0 && summary->newest.stamp > flushed;
+    const std::optional<uint64_t> expiry_ms =
+        has_listed ? expiry_of_head(keyspace, *owner) : std::nullopt;
+    const uint64_t alive = expiry_ms ? summary->listed : 0;
+    listed += alive;
+    if (by_slot == nullptr) return true;
+    PartsInSlot& slot = (*by_slot)[slot_of(owner->key)];
+    slot.listed += alive;
+    const bool has_expired = expiry_ms.value_or(0) != 0 && *expiry_ms <= drained_ms;
+    slot.may_have_dead = slot.may_have_dead || alive != summary->rows || has_expired;
     return true;
   };
   store.rows().walk(std::string(1, kPartSummaryPrefix), std::string(1, kPartPagePrefix), count);

@@ -18,6 +18,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -71,7 +72,14 @@ class PartSweeper {
   bool is_bulk_ = false;     // the slot has so many dead parts that its sweep is bulk work
 };
 
+struct PartsInSlot {
+  uint64_t listed = 0;
+  bool may_have_dead = false;  // some parts are not listed, or their value has expired
+};
+
 /// How many parts belong to values, and so are not dead. Reads two records for each value that has parts.
-Result<uint64_t> count_listed_parts(Keyspace& keyspace);
+/// `by_slot`, unless it is null, gets an entry for each slot that has parts which are not flushed.
+Result<uint64_t> count_listed_parts(Keyspace& keyspace,
+                                    std::map<uint16_t, PartsInSlot>* by_slot = nullptr);
 
 }  // namespace syntropy

@@ -2,7 +2,9 @@
 
 #include <spdlog/spdlog.h>
 
+#include <map>
 #include <utility>
+#include <vector>
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/libraries.h"
@@ -14,6 +16,33 @@
 #include "storage/upkeep/part_sweeper.h"
 
 namespace syntropy {
+namespace {
+
+// Skips nothing while the trees are being built. The numbers are not of one moment. But they differ
+// only in a slot that is being written to, and so will have another pass.
+SkippedRows rows_to_skip(RowTrees& trees, const std::map<uint16_t, PartsInSlot>& parts) {
+  const Result<SlotRanges> occupied = trees.occupied_slots();
+  if (!occupied.ok()) return {};
+  const Result<std::vector<uint64_t>> keys = trees.key_counts(*occupied);
+  const Result<RowTrees::Access> access = trees.access(*occupied);
+  if (!keys.ok() || !access.ok()) return {};
+  SlotRanges wanted;
+  SlotRanges live_parts;
+  auto next_keys = keys->begin();
+  for (const SlotRange& range : occupied->ranges()) {
+    for (uint16_t slot = range.first; slot <= range.last; ++slot) {
+      const auto found = parts.find(slot);
+      const PartsInSlot in_slot = found != parts.end() ? found->second : PartsInSlot{};
+      const uint64_t alive = *next_keys++ + in_slot.listed;
+      if (access->tree().slot(slot).rows <= alive && !in_slot.may_have_dead) continue;
+      wanted.add({slot, slot});
+      if (in_slot.listed != 0 && !in_slot.may_have_dead) live_parts.add({slot, slot});
+    }
+  }
+  return {SlotRanges::all().difference(wanted), live_parts};
+}
+
+}  // namespace
 
 Purger::Purger(Keyspace& keyspace, RowTrees& trees, LogApplier& applier, StoreWork& work,
                Events events)
@@ -27,6 +56,7 @@ void Purger::stop(TimeMs now) {
   now_ = now;
   ++serial_;
   passing_ = false;
+  last_step_end_ = earlier_step_end_ = 0;
   pass_at_ = now_ + options_.interval_ms;
 }
 
@@ -51,52 +81,70 @@ void Purger::put_off(TimeMs now) {
 
 void Purger::tick(TimeMs now) {
   now_ = now;
-  if (passing_ && now >= step_at_) begin_step();
+  if (!wants_step(now)) return;
+  if (!is_ahead_of_replicas()) return begin_step();
+  step_at_ = now + options_.pause_ms;
+}
+
+// A purge takes few bytes of the log, but a replica reads each of its rows. A client's write would wait
+// behind all steps that are on their way.
+bool Purger::is_ahead_of_replicas() const {
+  return keyspace_.replication_log()->least_applied().value_or(UINT64_MAX) < earlier_step_end_;
 }
 
 void Purger::begin_step() {
   step_at_ = UINT64_MAX;
-  work_.read([this, serial = serial_, watermark = watermark_, from = from_,
+  work_.read([this, serial = serial_, watermark = watermark_, from = from_, skipped = skipped_,
               rows = options_.rows_per_step] {
-    Step step = look(watermark, from, rows);
+    Step step = look(watermark, from, skipped, rows);
     events_.post([this, serial, step = std::move(step)] { looked(serial, step); });
   });
 }
 
-// A row that is covered and is not a key, a library or a listed part is a dead one.
-bool Purger::has_dead_rows() const {
+// A row that is covered and is not a key, a library or a listed part is a dead one. Null: there is none.
+std::shared_ptr<const SkippedRows> Purger::locate_dead_rows() const {
   uint64_t keys = 0;
   for (uint32_t db = 0; db < keyspace_.databases(); ++db) {
     keys += keyspace_.key_count(static_cast<uint16_t>(db));
   }
   Tick tick(keyspace_);
   keys += count_live_library_rows(tick);
-  const Result<uint64_t> parts = count_listed_parts(keyspace_);
-  return !parts.ok() || trees_.stats().rows > keys + *parts;
+  std::map<uint16_t, PartsInSlot> by_slot;
+  const Result<uint64_t> parts = count_listed_parts(keyspace_, &by_slot);
+  if (!parts.ok()) return std::make_shared<SkippedRows>();
+  if (trees_.stats().rows <= keys + *parts) return nullptr;
+  return std::make_shared<SkippedRows>(rows_to_skip(trees_, by_slot));
 }
 
 Purger::Step Purger::look(std::optional<HlcStamp> watermark, const std::string& from,
-                          uint64_t rows) {
+                          std::shared_ptr<const SkippedRows> skipped, uint64_t rows) {
   Step step;
   step.watermark =
       keyspace_.spools().limit_proof(watermark ? *watermark : keyspace_.freeze({}).clock);
   if (from.empty()) {
-    const bool dead_rows = has_dead_rows();
+    skipped = locate_dead_rows();
+    const bool dead_rows = skipped != nullptr;
     if (!dead_rows && keyspace_.unheard_up_to() == 0) return step;
     // What is purged elsewhere because of this node must not come back here with a loss of power.
     step.status = keyspace_.engine().sync();
     if (!step.status.ok() || !dead_rows) return step;
   }
-  Result<PurgeScan> scan = scan_purgeable(keyspace_, 0, kSlotCount - 1, step.watermark, from, rows);
+  Result<PurgeScan> scan =
+      scan_purgeable(keyspace_, 0, kSlotCount - 1, step.watermark, from, rows, *skipped);
+  step.skipped = std::move(skipped);
   step.status = scan.status();
   if (!scan.ok()) return step;
   SlotRanges spared = events_.leaving();
   spared.add(events_.foreign());
+  std::vector<std::string> row_keys;
   for (PurgedRow& row : scan->rows) {
     const Result<RowKeyView> key = decode_row_key(row.row_key);
     if (!key.ok() || (spared.contains(key->slot) && !is_library_row(row.row_key))) continue;
+    row_keys.push_back(row.row_key);
     step.rows.push_back(std::move(row));
   }
+  // So the commit need not read them while writers wait. It meets an error again by itself.
+  (void)keyspace_.fetch(row_keys);
   step.next = std::move(scan->next);
   step.held_bytes = scan->held_bytes;
   return step;
@@ -117,12 +165,14 @@ void Purger::looked(uint64_t serial, Step step) {
 void Purger::purged(uint64_t serial, const Step& step, const Status& status) {
   if (serial != serial_) return;
   if (status.ok()) purged_rows_ += step.rows.size();
+  earlier_step_end_ = std::exchange(last_step_end_, keyspace_.replication_log()->offset());
   go_on(step, status);
 }
 
 void Purger::go_on(const Step& step, const Status& status) {
   if (!status.ok()) spdlog::warn("dead rows can't be removed: {}", status.message());
   from_ = step.next;
+  skipped_ = step.skipped;
   held_in_pass_ += step.held_bytes;
   watermark_ = step.watermark;
   step_at_ = now_ + options_.pause_ms;

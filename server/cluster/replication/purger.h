@@ -1,11 +1,12 @@
 // Purger: has a primary remove dead rows for good, on all replicas of its shard, once all of them
 // are proved to hold them (storage/merge/row_purger.h has the rules).
 //
-//   proofs of the replicas ──> a watermark ──> a pass over all rows, some at a time
+//   proofs of the replicas ──> a watermark ──> a pass over rows, some at a time
 //                                              └─> what is dead goes, through the log
 //
 // A pass begins when a watermark is proved that is above the last one's, not sooner than
-// Options::interval_ms after it, and only if the trees count rows that aren't keys.
+// Options::interval_ms after it, and only if the trees count rows that aren't keys. It reads only the
+// slots that have such rows.
 //
 // The first watermark of a reign also says that no other node has rows that aren't here
 // (Keyspace::all_heard()): from then on the deletion of a key that isn't there leaves no tombstone.
@@ -17,6 +18,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -33,8 +35,8 @@ class Purger {
  public:
   struct Options {
     TimeMs interval_ms = 60'000;
-    uint64_t rows_per_step = 10'000;  // looked at
-    TimeMs pause_ms = 100;            // between two steps
+    uint64_t rows_per_step = 1000;  // looked at. Writers wait while the dead ones are removed
+    TimeMs pause_ms = 10;           // from the beginning of one step to that of the next
   };
   struct Events {
     /// Runs it on the loop, whatever thread asks.
@@ -82,11 +84,14 @@ class Purger {
     std::vector<PurgedRow> rows;
     std::string next;  // empty: the pass is over
     uint64_t held_bytes = 0;
+    std::shared_ptr<const SkippedRows> skipped;  // by the whole pass
   };
 
-  Step look(std::optional<HlcStamp> watermark, const std::string& from, uint64_t rows);
-  bool has_dead_rows() const;
+  Step look(std::optional<HlcStamp> watermark, const std::string& from,
+            std::shared_ptr<const SkippedRows> skipped, uint64_t rows);
+  std::shared_ptr<const SkippedRows> locate_dead_rows() const;
   void begin_step();
+  bool is_ahead_of_replicas() const;
   void looked(uint64_t serial, Step step);
   void purged(uint64_t serial, const Step& step, const Status& status);
   void go_on(const Step& step, const Status& status);
@@ -105,7 +110,10 @@ class Purger {
   std::optional<HlcStamp> watermark_;
   HlcStamp last_ = 0;  // of the last pass
   std::string from_;
+  std::shared_ptr<const SkippedRows> skipped_;  // counts only with `from_`
   uint64_t purged_rows_ = 0;
+  uint64_t last_step_end_ = 0;     // the log's offset after the last step that removed rows
+  uint64_t earlier_step_end_ = 0;  // and after the one before it
   uint64_t held_bytes_ = 0;
   uint64_t held_in_pass_ = 0;
 };
