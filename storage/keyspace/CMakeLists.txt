@@ -51,8 +51,10 @@ syntropy_library(
           shared_state.cc
           sites/site_state.cc
           size_ledger.cc
+          space/database_slots.cc
           space/dead_space.cc
           space/flushed_space.cc
+          space/key_sampler.cc
           space/unsettled_purge.cc
           spool/element_sorter.cc
           spool/spool_applier.cc

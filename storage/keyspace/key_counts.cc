@@ -5,9 +5,43 @@
 #include <algorithm>
 #include <cassert>
 
+#include "storage/base/coding.h"
+#include "storage/keyspace/space/database_slots.h"
 #include "storage/row/life.h"
+#include "storage/row/part_records.h"
 
 namespace syntropy {
+namespace {
+
+std::vector<DatabaseSlots::Write> written_slots(TickStore& store) {
+  using Content = DatabaseSlots::Content;
+  std::vector<DatabaseSlots::Write> writes;
+  const auto add = [&](uint16_t db, std::string_view row_key, Content content) {
+    const DatabaseSlots::Write write{db, load_be<uint16_t>(row_key.data()), content};
+    if (writes.empty() || writes.back() != write) writes.push_back(write);
+  };
+  store.rows().overlay().for_each_as_written([&](const Overlay::Entry& entry) {
+    if (entry.removed() || entry.db >= store.shared().databases.count) return;
+    const std::string_view row_key = entry.current->key();
+    const bool is_no_key =
+        has_subkey(row_key) || peek_kind(entry.current->leading_bytes()) == RowKind::kTombstone;
+    add(entry.db, row_key, is_no_key ? Content::kRows : Content::kKeys);
+  });
+  for (const DueKey& due : store.expiry().recounted()) add(due.db, due.row_key, Content::kKeys);
+  return writes;
+}
+
+// A field from another node, or of a clock that was set back, may be due before the last drain.
+void lower_fields_due_from(TickStore& store) {
+  uint64_t& due_from_ms = store.shared().expiry.fields_due_from_ms;
+  store.rows().records().for_each_as_written([&](const Overlay::Entry& entry) {
+    const std::string_view key = entry.current->key();
+    if (key.front() == kPartExpiryPrefix && !entry.removed())
+      due_from_ms = std::min(due_from_ms, load_be<uint64_t>(key.data() + 1));
+  });
+}
+
+}  // namespace
 
 bool KeyCounts::base_survives(const Overlay::Entry& entry) const {
   if (!databases_.flushed_here(entry.db)) return true;
@@ -29,7 +63,12 @@ void KeyCounts::add(Overlay::Entry& entry) {
     assert(row.ok());
     if (store_.counts(*row, entry.db, entry.current->key())) {
       ++entry.keys_delta;
-      if (row->expires_at_ms != 0) ++entry.expiring_delta;
+      if (row->expires_at_ms != 0) {
+        ++entry.expiring_delta;
+        // A row from another node, or of a clock that was set back, may be due before the last drain.
+        uint64_t& due_from_ms = shared_.expiry.keys_due_from_ms;
+        due_from_ms = std::min(due_from_ms, row->expires_at_ms);
+      }
     }
   }
   CountDelta& delta = delta_of(entry.db);
@@ -119,6 +158,8 @@ DatabaseCounts KeyCounts::of(uint16_t physical_db) {
 }
 
 void KeyCounts::save(EngineBatch& batch) {
+  if (shared_.slots) shared_.slots->begin_commit(written_slots(store_));
+  lower_fields_due_from(store_);
   for (const uint16_t db : counted_) {
     const CountDelta& delta = count_delta_[db];
     const bool flushed = databases_.flushed_here(db);
@@ -136,11 +177,13 @@ void KeyCounts::publish() {
                               databases_.survivors(db).keys);
       database.keys.store(static_cast<int64_t>(databases_.survivors(db).keys));
       database.expiring.store(static_cast<int64_t>(databases_.survivors(db).expiring));
+      if (shared_.slots) shared_.slots->note_flush(db, !databases_.changes().survivors.empty());
     }
     const CountDelta& delta = count_delta_[db];
     if (delta.keys != 0) database.keys.fetch_add(delta.keys);
     if (delta.expiring != 0) database.expiring.fetch_add(delta.expiring);
   }
+  if (shared_.slots) shared_.slots->end_commit();
 }
 
 }  // namespace syntropy

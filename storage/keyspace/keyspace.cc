@@ -12,6 +12,7 @@
 #include "storage/keyspace/cache/row_fetch.h"
 #include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/keyspace/space/database_slots.h"
 #include "storage/keyspace/space/flushed_space.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
@@ -105,6 +106,7 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   rows->seek({});
   const bool is_empty = !rows->valid() && rows->status().ok() && !keyspace->shared_.parts.any;
   if (is_empty) keyspace->shared_.cache.begin_empty();
+  keyspace->shared_.slots = std::make_shared<DatabaseSlots>(options.databases, is_empty);
   keyspace->fields().count_some(keyspace->shared_);
   return keyspace;
 }
@@ -188,14 +190,14 @@ Result<bool> Keyspace::settle_purge() {
   const Result<Settled> settled = shared_.unsettled.settle(shared_.engine);
   if (!settled.ok()) return settled.status();
   if (*settled == Settled::kNotYet) return false;  // a compaction would free little
-  DeadSpace::Moment moment{.now_ms = shared_.clock.monotonic_us() / 1000,
-                           .expired_keys = shared_.expiry.expired_keys.load()};
-  for (uint32_t db = 0; db < databases(); ++db) moment.keys += key_count(static_cast<uint16_t>(db));
-  const bool deleted =
-      shared_.dead_space.take_if_due(moment, [this] { return stored_row_bytes(shared_.engine); });
+  const bool deleted = shared_.dead_space.take_if_due(
+      shared_.clock.monotonic_us() / 1000, [this] { return stored_row_bytes(shared_.engine); });
   const bool flushed = *settled == Settled::kFlush &&
                        flushes_pay_for_compaction(shared_, shared_.unsettled.flushed_keys());
-  if (flushed) shared_.unsettled.forget_flushed_keys();
+  if (flushed) {
+    shared_.unsettled.forget_flushed_keys();
+    shared_.slots->forget_flushed();
+  }
   return flushed || deleted;
 }
 

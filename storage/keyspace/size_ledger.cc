@@ -35,7 +35,8 @@ void SizeLedger::reset(State state) {
   state_ = state;
   databases_.clear();
   bytes_ = 0;
-  counts_ = {};
+  keys_ = {};
+  expiring_ = {};
   values_ = 0;
   step_ = {.id = step_.id + 1};
   waiting_ = {};
@@ -44,8 +45,8 @@ void SizeLedger::reset(State state) {
 
 void SizeLedger::publish() {
   total_bytes_ = not_negative(bytes_);
-  total_keys_ = not_negative(counts_.keys);
-  total_expiring_ = not_negative(counts_.expiring);
+  total_keys_ = not_negative(keys_.keys());
+  total_expiring_ = not_negative(expiring_.keys());
 }
 
 void SizeLedger::apply(const SizeChanges& changes) {
@@ -75,10 +76,8 @@ void SizeLedger::flush(uint16_t db) {
   if (gone.empty()) return;
   bytes_ -= gone.mapped().bytes;
   values_ -= gone.mapped().values.size();
-  for (const auto& [slot, counts] : gone.mapped().slots) {
-    counts_.keys -= counts.keys;
-    counts_.expiring -= counts.expiring;
-  }
+  keys_.remove_database(db);
+  expiring_.remove_database(db);
 }
 
 void SizeLedger::add_bytes(Database& database, int64_t bytes) {
@@ -87,15 +86,9 @@ void SizeLedger::add_bytes(Database& database, int64_t bytes) {
 }
 
 void SizeLedger::book(const SizeChanges::Key& change) {
-  Database& database = databases_[change.place.db];
-  add_bytes(database, change.bytes);
-  if (change.keys == 0 && change.expiring == 0) return;
-  SlotKeyCounts& slot = database.slots[change.place.slot];
-  for (SlotKeyCounts* counts : {&slot, &counts_}) {
-    counts->keys += change.keys;
-    counts->expiring += change.expiring;
-  }
-  if (slot.keys == 0 && slot.expiring == 0) database.slots.erase(change.place.slot);
+  add_bytes(databases_[change.place.db], change.bytes);
+  keys_.add(change.place, change.keys);
+  expiring_.add(change.place, change.expiring);
 }
 
 void SizeLedger::book(const SizeChanges::Value& change) {
@@ -146,30 +139,10 @@ uint64_t SizeLedger::bytes_of_value(uint16_t db, uint64_t id, int64_t parts) con
   return not_negative(share_of(has_own ? own->second.sizes : database->second.others, parts));
 }
 
-// Takes every n-th key, from a random one on.
-std::vector<SizeLedger::Draw> SizeLedger::draw(size_t count, bool expiring, const Slots& slots,
+std::vector<KeySampler::Draw> SizeLedger::draw(size_t count, bool expiring, const Slots& slots,
                                                Random& random) const {
-  assert(count != 0);
-  std::vector<Draw> all;
-  uint64_t total = 0;
-  std::unique_lock lock(mutex_);
-  for (const auto& [db, database] : databases_) {
-    for (const auto& [slot, counts] : database.slots) {
-      const uint64_t keys = not_negative(expiring ? counts.expiring : counts.keys);
-      if (keys == 0 || !slots[slot]) continue;
-      all.push_back({{db, slot}, keys});
-      total += keys;
-    }
-  }
-  lock.unlock();
-  const uint64_t stride = std::max<uint64_t>(total / count, 1);
-  uint64_t next = random.below(stride);
-  std::vector<Draw> drawn;
-  for (const Draw& one : all) {
-    for (; next < one.keys; next += stride) drawn.push_back(one);
-    next -= one.keys;
-  }
-  return drawn;
+  const std::lock_guard lock(mutex_);
+  return (expiring ? expiring_ : keys_).draw(count, slots, random);
 }
 
 std::optional<SizeLedger::Step> SizeLedger::begin_step() {

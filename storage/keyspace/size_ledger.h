@@ -1,4 +1,4 @@
-// SizeLedger: how many bytes the keys of a store take, and in which slots the keys are. A key takes the
+// SizeLedger: how many bytes the keys of a store take, and where the keys are. A key takes the
 // key and the value of its first row and of each listed part, before compression. Dead rows take none.
 //
 // The ledger is in memory, and is kept only while somebody wants it. A census (size_census.h) fills it,
@@ -16,7 +16,6 @@
 #pragma once
 
 #include <atomic>
-#include <bitset>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -27,13 +26,9 @@
 
 #include "storage/base/random.h"
 #include "storage/base/slot.h"
+#include "storage/keyspace/space/key_sampler.h"
 
 namespace syntropy {
-
-struct KeyPlace {
-  uint16_t db = 0;  // physical
-  uint16_t slot = 0;
-};
 
 struct PartSizes {
   int64_t parts = 0;
@@ -69,7 +64,7 @@ struct SizeChanges {
 class SizeLedger {
  public:
   enum class State : uint8_t { kOff, kCounting, kComplete };
-  using Slots = std::bitset<kSlotCount>;
+  using Slots = KeySampler::Slots;
 
   /// A value takes about 60 bytes of memory.
   explicit SizeLedger(size_t most_values = 1'000'000) : most_values_(most_values) {}
@@ -87,12 +82,9 @@ class SizeLedger {
   /// Of the parts of a value that has `parts` of them.
   uint64_t bytes_of_value(uint16_t db, uint64_t id, int64_t parts) const;
 
-  struct Draw {
-    KeyPlace place;
-    uint64_t keys = 0;  // that are there
-  };
-  /// The places of about `count` keys of these slots, each key as likely as any other. Empty: there is none.
-  std::vector<Draw> draw(size_t count, bool expiring, const Slots& slots, Random& random) const;
+  /// KeySampler::draw(), of all keys or of those that have an expiry.
+  std::vector<KeySampler::Draw> draw(size_t count, bool expiring, const Slots& slots,
+                                     Random& random) const;
 
   // --- for the census --------------------------------------------------------------------------------
 
@@ -107,17 +99,12 @@ class SizeLedger {
   bool add_found(const Step& step, const SizeChanges& found, bool ends_step);
 
  private:
-  struct SlotKeyCounts {
-    int64_t keys = 0;
-    int64_t expiring = 0;
-  };
   struct ValueSize {
     PartSizes sizes;
     bool counted = false;
   };
   struct Database {
     int64_t bytes = 0;
-    std::unordered_map<uint16_t, SlotKeyCounts> slots;
     std::unordered_map<uint64_t, ValueSize> values;
     PartSizes others;  // of the counted values that had no room in `values`
   };
@@ -140,7 +127,8 @@ class SizeLedger {
   mutable std::mutex mutex_;  // guards what follows
   std::map<uint16_t, Database> databases_;
   int64_t bytes_ = 0;
-  SlotKeyCounts counts_;
+  KeySampler keys_;
+  KeySampler expiring_;
   size_t values_ = 0;
   Step step_;  // open unless it has no slots; those before it were counted
   SizeChanges waiting_;

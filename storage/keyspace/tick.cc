@@ -342,7 +342,7 @@ Result<std::optional<ScanPosition>> Tick::scan_on(uint16_t physical_db, ScanPosi
                                                   uint16_t end_slot) {
   std::string lower;
   encode_row_position(from.slot, physical_db, from.hash, &lower);
-  TickScan walk(shared_.engine, rows_.overlay(), physical_db, lower, end_slot);
+  TickScan walk(shared_, rows_.overlay(), physical_db, lower, TickScan::Content::kKeys, end_slot);
   std::optional<ScanPosition> group;
   bool stop = false;
   uint64_t visited = 0;

@@ -7,6 +7,21 @@
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
+namespace {
+
+// The bytes of the rows that leave the counts. A row that can't be read counts as empty.
+uint64_t bytes_of_drained(const std::vector<DueKey>& drained, TickRows& rows) {
+  uint64_t bytes = 0;
+  for (const DueKey& due : drained) {
+    bool is_known = false;
+    const RowRef row =
+        due.leaves_count ? rows.load(due.hash, due.row_key, ReadTier::kDisk, &is_known) : RowRef();
+    if (row) bytes += due.row_key.size() + row->value_bytes();
+  }
+  return bytes;
+}
+
+}  // namespace
 
 void TickExpiry::begin_command(uint64_t now_ms) {
   asked_ms_ = now_ms;
@@ -58,8 +73,11 @@ bool TickExpiry::stays_dead(const RowView& row, std::string_view row_key) {
 
 Status TickExpiry::drain_due(uint64_t limit) {
   const ExpiryWatermark from = watermark();
-  const std::string begin = expiry_key(from.expires_at_ms, from.row_key);
-  auto index = shared_.engine.iterate(begin, expiry_position(now_ms_ + 1), nullptr);
+  uint64_t& due_from_ms = shared_.expiry.keys_due_from_ms;
+  const std::string begin =
+      std::max(expiry_key(from.expires_at_ms, from.row_key), expiry_position(due_from_ms));
+  auto index =
+      shared_.engine.iterate(begin, std::max(begin, expiry_position(now_ms_ + 1)), nullptr);
   index->seek(begin);
   for (; index->valid() && limit > 0; index->next()) {
     const std::optional<ExpiryKeyView> record = decode_expiry_key(index->key());
@@ -77,6 +95,8 @@ Status TickExpiry::drain_due(uint64_t limit) {
     --limit;
   }
   const bool all = index->status().ok() && limit > 0;
+  // If the tick has drained something, its commit may fail and leave those records.
+  if (all && !has_watermark_) due_from_ms = std::max(due_from_ms, now_ms_ + 1);
   if (all && overrun().until_ms != 0 && now_ms_ > watermark().expires_at_ms) {
     // What was drained before its time has no record that would move the watermark over it.
     move_watermark({now_ms_, {}});
@@ -103,10 +123,14 @@ void TickExpiry::settle_up_to(std::string row_key, const Overrun& overrun) {
 }
 
 void TickExpiry::save(EngineBatch& batch) const {
+  // In a replicated store an expired row stays until it is purged, which counts as its deletion.
+  if (!drained_.empty() && !shared_.has_log())
+    shared_.dead_space.note_deleted(bytes_of_drained(drained_, rows_));
   for (const DueKey& due : drained_) {
     batch.erase(expiry_key(due.expires_at_ms, due.row_key));
   }
   for (const DueKey& due : recounted_) {
+    shared_.expiry.keys_due_from_ms = std::min(shared_.expiry.keys_due_from_ms, due.expires_at_ms);
     batch.put(expiry_key(due.expires_at_ms, due.row_key), encode_u64(due.stamp));
   }
   if (has_watermark_) {

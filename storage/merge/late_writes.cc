@@ -503,7 +503,7 @@ Status LateWrites::before_flush(uint16_t physical_db, HlcStamp stamp) {
   std::vector<std::pair<std::string, RowKind>> keys;
   std::string lower;
   encode_row_position(0, physical_db, 0, &lower);
-  TickScan rows(shared.engine, store_.rows().overlay(), physical_db, lower);
+  TickScan rows(shared, store_.rows().overlay(), physical_db, lower, TickScan::Content::kRows);
   for (; rows.valid(); rows.next()) {
     const Result<RowView> row = decode_row(rows.value());
     const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();

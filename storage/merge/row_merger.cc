@@ -277,7 +277,6 @@ Result<bool> RowMerger::merge_flush(uint16_t physical_db, HlcStamp stamp) {
   if (stamp <= databases_.flush_stamp(physical_db)) return false;
   TickDatabases::Changes before = databases_.changes();
   databases_.flush(physical_db, stamp);
-  databases_.set_survivors(physical_db, {});
   rows_.forget_located();
   rows_.note_uncommitted();
   // No row is stamped above the clock or above what it didn't follow.
@@ -301,7 +300,7 @@ Status RowMerger::clear_survivors(uint16_t physical_db) {
   std::vector<std::string> row_keys;
   std::string lower;
   encode_row_position(0, physical_db, 0, &lower);
-  TickScan rows(shared_.engine, rows_.overlay(), physical_db, lower);
+  TickScan rows(shared_, rows_.overlay(), physical_db, lower, TickScan::Content::kRows);
   const HlcStamp flushed = databases_.flush_stamp(physical_db);
   for (; rows.valid(); rows.next()) {
     const Result<RowView> row = decode_row(rows.value());
@@ -330,7 +329,7 @@ Result<DatabaseCounts> RowMerger::count_survivors(uint16_t physical_db) {
   Overlay none;
   std::string lower;
   encode_row_position(0, physical_db, 0, &lower);
-  TickScan rows(shared_.engine, none, physical_db, lower);
+  TickScan rows(shared_, none, physical_db, lower, TickScan::Content::kRows);
   std::string row_key;
   for (; rows.valid(); rows.next()) {
     if (!rows.key().subkey.empty()) continue;

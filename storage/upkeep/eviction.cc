@@ -18,8 +18,11 @@ namespace {
 
 constexpr uint64_t kMostVictims = 512;  // the writers' lock is held that long
 constexpr uint64_t kMostSamples = 64;
-constexpr uint64_t kKeysPerRun = 16;    // a seek costs about as much as reading these
-constexpr uint64_t kRowsPerRun = 1024;  // dead ones too
+constexpr uint64_t kKeysPerRun = 16;  // a seek costs about as much as reading these
+// A run ends after so many rows in sequence that are no new candidates...
+constexpr uint64_t kMaxMisses = 4;
+// ...or after so many in its own slot, if the place of the drawn key is not known.
+constexpr uint64_t kMaxMissesInSearch = 1024;
 constexpr uint64_t kFewestRuns = 4;
 
 class VictimSearch {
@@ -33,20 +36,14 @@ class VictimSearch {
   Result<std::vector<std::string>> find(uint64_t wanted) {
     const bool is_random = terms_.order == EvictionOrder::kRandom;
     const uint64_t samples = is_random ? 1 : std::min<uint64_t>(terms_.samples, kMostSamples);
-    const std::vector<SizeLedger::Draw> draws = shared_.sizes->draw(
-        wanted * samples / kKeysPerRun + kFewestRuns, terms_.only_expiring, terms_.slots, random_);
-    for (const SizeLedger::Draw& draw : draws) {
-      const auto hash = draw.keys > kKeysPerRun ? static_cast<uint32_t>(random_.next()) : 0;
-      read_run(draw.place, hash, kRowsPerRun);
-    }
-    // The keys that may go are rare among the rows.
-    if (found_.empty() && !draws.empty() && terms_.only_expiring) read_expiry_index();
-    if (found_.empty() && !draws.empty() && !terms_.only_expiring)
-      read_run(draws.front().place, 0, UINT64_MAX);
+    collect(wanted * samples);
     if (found_.empty() && !tick_.error().ok()) return tick_.error();
 
     std::ranges::sort(found_, std::greater(), &Candidate::coldness);
-    const size_t count = std::min(wanted, (found_.size() + samples - 1) / samples);
+    // If all candidates are known, their order is exact.
+    const uint64_t found_per_victim = has_found_all() ? 1 : samples;
+    const size_t count =
+        std::min(wanted, (found_.size() + found_per_victim - 1) / found_per_victim);
     std::vector<std::string> victims(count);
     for (size_t i = 0; i < count; ++i) victims[i] = std::move(found_[i].row_key);
     return victims;
@@ -64,34 +61,48 @@ class VictimSearch {
     rows_->seek(position);
   }
 
-  void read_run(KeyPlace from, uint32_t hash, uint64_t most_rows) {
+  bool has_found_all() const { return found_.size() >= shared_.sizes->keys(terms_.only_expiring); }
+
+  // Where most rows are candidates, one draw in kKeysPerRun is enough. Each pass takes that share,
+  // evenly from all draws.
+  void collect(uint64_t wanted) {
+    const std::vector<KeySampler::Draw> draws =
+        shared_.sizes->draw(wanted + kFewestRuns, terms_.only_expiring, terms_.slots, random_);
+    rows_ = shared_.engine.iterate({}, kRowKeysEnd, nullptr);
+    const uint64_t first_pass = random_.below(kKeysPerRun);
+    uint64_t runs = 0;
+    for (uint64_t pass = first_pass; pass < first_pass + kKeysPerRun; ++pass) {
+      for (size_t i = pass % kKeysPerRun; i < draws.size(); i += kKeysPerRun, ++runs) {
+        KeyPlace from = draws[i].place;
+        if (!draws[i].is_listed && draws[i].keys <= kKeysPerRun) from.hash = 0;
+        read_run(from, draws[i].is_listed ? kMaxMisses : kMaxMissesInSearch);
+      }
+      if (has_found_all() || (found_.size() >= wanted && runs >= kFewestRuns)) return;
+    }
+    // The keys that may go are very rare among the rows of their slots.
+    for (size_t i = 0; i < draws.size() && found_.empty() && tick_.error().ok(); ++i)
+      read_run({draws[i].place.db, draws[i].place.slot, 0}, UINT64_MAX);
+  }
+
+  // `max_misses` holds for the rows of the database in the slot of `from`.
+  void read_run(KeyPlace from, uint64_t max_misses) {
     const size_t enough = found_.size() + kKeysPerRun;
-    seek(from.slot, from.db, hash);
-    for (; most_rows != 0 && found_.size() < enough && rows_->valid(); --most_rows) {
+    seek(from.slot, from.db, from.hash);
+    for (uint64_t misses = 0; found_.size() < enough && rows_->valid();) {
       const auto slot = load_be<uint16_t>(rows_->key().data());
-      if (has_subkey(rows_->key()) || !terms_.slots[slot]) {
+      const auto area = load_be<uint16_t>(rows_->key().data() + sizeof(uint16_t));
+      const size_t found_before = found_.size();
+      const bool is_skipped = area == kPartsArea || !terms_.slots[slot];
+      if (!is_skipped) consider(rows_->key(), rows_->value());
+      misses = found_.size() == found_before ? misses + 1 : 0;
+      if (misses >= (slot == from.slot && area == from.db ? max_misses : kMaxMisses)) break;
+      if (is_skipped) {
         seek(slot + 1, 0, 0);
-        most_rows -= std::min(most_rows - 1, kKeysPerRun);
       } else {
-        consider(rows_->key(), rows_->value());
         rows_->next();
       }
     }
     if (!rows_->status().ok()) tick_.store().rows().fail(rows_->status());
-  }
-
-  void read_expiry_index() {
-    const std::string begin = expiry_position(tick_.now_ms());
-    const auto index = shared_.engine.iterate(begin, expiry_keys_end(), nullptr);
-    for (index->seek(begin); index->valid() && found_.size() < kMostVictims; index->next()) {
-      const std::string_view row_key =
-          decode_expiry_key(index->key()).value_or(ExpiryKeyView{}).row_key;
-      const Result<RowKeyView> key = decode_row_key(row_key);
-      if (!key.ok() || !terms_.slots[key->slot]) continue;
-      const RowPlace at = tick_.store().rows().find(key->db, std::string(row_key));
-      if (at.row) consider(row_key, at.row->value());
-    }
-    if (!index->status().ok()) tick_.store().rows().fail(index->status());
   }
 
   void consider(std::string_view row_key, std::string_view value) {
@@ -120,7 +131,7 @@ class VictimSearch {
   const EvictionTerms& terms_;
   Random& random_;
   Tick tick_;
-  const std::unique_ptr<EngineIterator> rows_ = shared_.engine.iterate({}, kRowKeysEnd, nullptr);
+  std::unique_ptr<EngineIterator> rows_;  // made after the draw, so that it has the drawn keys
   std::vector<Candidate> found_;
   std::unordered_set<uint64_t> seen_;
 };

@@ -1,7 +1,7 @@
 // Eviction: deletes the keys that are worth least, until the rest fit into a number of bytes.
 //
-// As in Redis, the choice is among samples. The SizeLedger draws slots by how many keys they have, and a
-// short run of keys is read at each, without the lock. Then the coldest are deleted as DEL does it.
+// As in Redis, the choice is among samples. The SizeLedger draws keys, and a short run of rows is read at
+// each, without the lock. Then the coldest keys are deleted as DEL does it.
 //
 // Thread safety: one thread at a time, which may wait for the disk and doesn't hold the keyspace's lock.
 #pragma once

@@ -13,6 +13,7 @@
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/keyspace/space/database_slots.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
@@ -83,6 +84,7 @@ Status mend_row(Keyspace& keyspace, const std::string& row_key,
   const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
   shared.cache.begin_commit(hash, row_key, RowRef());
   const Status written = shared.engine.write(*batch);
+  shared.slots->forget();
   shared.databases.library_epoch += 2;  // it may be a library's row
   if (!written.ok()) {
     shared.cache.abort_commit(hash, row_key);

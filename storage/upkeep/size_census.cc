@@ -55,7 +55,7 @@ class SizeCensus::OpenStep {
       PartSizes& sum = found->values[owner.index].added;
       sum = {sum.parts + 1, sum.bytes + bytes};
     } else if (counts(*row, key->db, rows_->key())) {
-      found->keys.push_back({{key->db, key->slot}, 1, key_expiry(*row) != 0, bytes});
+      found->keys.push_back({place_of_key(rows_->key()), 1, key_expiry(*row) != 0, bytes});
     }
   }
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A quiet node gives back the space of what was deleted, in its log and in its table files."""
+"""A quiet node gives back the space of what was deleted or has expired, in its log and in its table
+files. A small database costs no reading of a large one."""
 
 import glob
 import os
@@ -38,6 +39,42 @@ class DiskSpace(E2ETest):
         wait_until(lambda: stored_bytes(server) < 3 * VALUE_BYTES, 60, "the space is free")
         self.assertEqual(connection.integer("STRLEN", "k0"), VALUE_BYTES)
 
+    def test_few_large_keys_that_expire_leave_beside_many_small_ones(self):
+        server = self.start_server()
+        if server.is_redis:
+            self.skipTest("names files of Syntropy")
+        connection = self.connect(server)
+        connection.call("MSET", *(word for i in range(5000) for word in (i, i)))
+        connection.pipeline(("SET", f"k{i}", os.urandom(VALUE_BYTES)) for i in range(100))
+        connection.call("DEBUG", "RELOAD")
+        full = stored_bytes(server)
+        connection.pipeline(("PEXPIRE", f"k{i}", 100) for i in range(100))
+        wait_until(lambda: stored_bytes(server) < full / 4, 60, "the space is free")
+
+    def test_no_member_reads_its_store_for_a_flush_of_a_small_database(self):
+        members = self.new_set().start()
+        primary = members.primary()
+        primary.call("MSET", *(word for i in range(1000) for word in (i, os.urandom(100))))
+        primary.call("SELECT", 1)
+
+        def rows_read():
+            """Once all members have everything, and their trees are ready."""
+            wait_until(lambda: primary.text("WAIT", 2, 1000) == "2", 30, "the replicas follow")
+
+            def ready():
+                infos = [node.fields("INFO", "merkle") for node in members.nodes]
+                return all(info["merkle_stale_slots"] == "0" for info in infos) and infos
+            return [int(info["merkle_rebuild_rows_read"])
+                    for info in wait_until(ready, 30, "the trees are ready")]
+
+        primary.call("SET", "one", 1)
+        before = rows_read()
+        primary.call("FLUSHDB")
+        for node in members.nodes:
+            wait_until(lambda n=node: n.fields("INFO", "merkle")["merkle_rows"] == "1000"
+                       and "db1" not in n.fields("INFO", "keyspace"), 30, "it has flushed")
+        self.assertEqual(rows_read(), before)
+
     def expect_a_flush_to_free(self, *commands):
         server = self.start_server()
         if server.is_redis:
@@ -50,6 +87,11 @@ class DiskSpace(E2ETest):
 
     def test_a_flush_frees_few_long_values(self):
         self.expect_a_flush_to_free(*(("SET", i, os.urandom(5000)) for i in range(200)))
+
+    def test_a_flush_frees_few_long_values_beside_the_keys_of_another_database(self):
+        self.expect_a_flush_to_free(
+            *(("SET", i, i) for i in range(1000)), ("SELECT", 1),
+            *(("SET", i, os.urandom(5000)) for i in range(200)))
 
     def test_a_flush_frees_a_large_value_beside_the_keys_of_another_database(self):
         self.expect_a_flush_to_free(

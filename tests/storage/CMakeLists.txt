@@ -69,6 +69,7 @@ syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/gho
                                    keyspace/derived_events_test.cc
               LINK memory_engine syntropy_types syntropy_upkeep)
 syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc keyspace/page_read_ahead_test.cc types/costs_test.cc
+                                 keyspace/space_costs_test.cc
               LINK memory_engine syntropy_types)
 syntropy_test(in_place_tests SOURCES keyspace/in_place_model_test.cc keyspace/in_place_test.cc
                                      keyspace/partial_row_test.cc keyspace/row_prefetcher_test.cc

@@ -6,6 +6,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/keyspace/space/flushed_space.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
 
@@ -63,13 +64,18 @@ const RowChanges& ChangeReport::collect() {
   }
   drained_rows_.clear();
   KilledRows unnamed = killed();
+  collect_slot_keys();
+  const TickDatabases::Changes& databases = databases_.changes();
+  if (unnamed == KilledRows::kSome && databases.survivors.empty() &&
+      name_flushed_rows(shared_, databases.flush_stamp, &changes_, &drained_rows_)) {
+    unnamed = KilledRows::kNone;
+  }
   if (!shared_.has_log() && !add_drained_changes() && unnamed == KilledRows::kNone) {
     unnamed = KilledRows::kSome;
   }
   if (unnamed == KilledRows::kAll && !add_libraries()) {
     unnamed = KilledRows::kSome;
   }
-  collect_slot_keys();
   changes_.killed = unnamed;
   return changes_;
 }

@@ -5,7 +5,6 @@
 #include <map>
 #include <utility>
 
-#include "storage/base/coding.h"
 #include "storage/keyspace/large/parts.h"
 
 namespace syntropy {
@@ -67,7 +66,7 @@ class SizeMeter {
                      SizeChanges::Key* change) {
     const Result<RowView> row = decode_row(block->leading_bytes());
     if (!row.ok()) return;
-    change->place = {database_of_row(row_key), load_be<uint16_t>(row_key.data())};
+    change->place = place_of_key(row_key);
     change->keys += sign;
     if (key_expiry(*row) != 0) change->expiring += sign;
     change->bytes += sign * size_of_row(block);

@@ -86,7 +86,12 @@ uint64_t drain_parts(TickStore& store, uint64_t limit) {
   const TickRows::UseDisk disk(store.rows());
   rewind_part_expiry(store);
   uint64_t drained = 0;
-  walk_records(store, part_watermark(store.rows()), store.expiry().now_ms(),
+  uint64_t& due_from_ms = store.shared().expiry.fields_due_from_ms;
+  // That time says nothing of the records that the tick itself has written.
+  const bool sees_only_committed = store.rows().records().empty();
+  ExpiryWatermark from = part_watermark(store.rows());
+  if (sees_only_committed && due_from_ms > from.expires_at_ms) from = {due_from_ms, {}};
+  walk_records(store, from, store.expiry().now_ms(),
                [&](const ExpiryWatermark& record, const RowKeyView& key) {
                  set_watermark(store.rows(), record);
                  if (key.subkey.empty()) {
@@ -96,6 +101,8 @@ uint64_t drain_parts(TickStore& store, uint64_t limit) {
                  }
                  return ++drained < limit && store.rows().ok();
                });
+  if (sees_only_committed && drained == 0 && store.rows().ok())
+    due_from_ms = std::max(due_from_ms, store.expiry().now_ms() + 1);
   return drained;
 }
 
@@ -105,6 +112,7 @@ void rewind_part_expiry(TickStore& store) {
   const ExpiryWatermark now{std::max(store.expiry().now_ms(), store.shared().clock.wall_ms()), {}};
   if (now.expires_at_ms >= drained_ms) return;
   set_watermark(store.rows(), now);
+  store.shared().expiry.fields_due_from_ms = 0;  // the records from here on are due once more
   walk_records(store, now, drained_ms, [&](const ExpiryWatermark&, const RowKeyView& key) {
     if (!key.subkey.empty()) settle_part(store, key);
     return store.rows().ok();

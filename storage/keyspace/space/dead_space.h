@@ -1,7 +1,7 @@
 // DeadSpace: says when a compaction of the whole store should free the space of what was deleted or
 // has expired. RocksDB compacts only while it is written to, so a quiet node would keep that space.
 //
-// A compaction is due when deleting has paused, and has killed a tenth of the store since the last one.
+// A compaction is due when a tenth of the store has died since the last one, and little dies any more.
 // So it rewrites at most ten bytes for each one that it frees: no more than the compactions that every
 // byte goes through once it is written.
 //
@@ -18,27 +18,18 @@ class DeadSpace {
  public:
   static constexpr uint64_t kRewrittenPerFreed = 10;
 
-  /// A commit has deleted rows of so many bytes, before compression.
+  /// A commit has deleted rows of so many bytes, before compression. Expired rows count as deleted
+  /// once a compaction may take them.
   void note_deleted(uint64_t bytes) { deleted_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
 
-  struct Moment {
-    uint64_t now_ms = 0;        // monotonic
-    uint64_t keys = 0;          // that are alive
-    uint64_t expired_keys = 0;  // since the start
-  };
-  /// To be called about once a second. True: the caller compacts, and counting begins anew.
-  /// `store_bytes` is asked only when the answer depends on it.
-  bool take_if_due(const Moment& moment, const std::function<uint64_t()>& store_bytes);
+  /// To be called about once a second. `now_ms` is monotonic. True: the caller compacts, and counting
+  /// begins anew. `store_bytes` is asked only when the answer depends on it.
+  bool take_if_due(uint64_t now_ms, const std::function<uint64_t()>& store_bytes);
 
  private:
-  struct Totals {
-    uint64_t deleted_bytes = 0;
-    uint64_t expired_keys = 0;
-  };
-
   std::atomic<uint64_t> deleted_bytes_{0};  // since the start
-  Totals at_compaction_;
-  Totals at_pause_;  // when the present pause began
+  uint64_t at_compaction_ = 0;              // deleted_bytes_ at the last compaction
+  uint64_t at_pause_ = 0;                   // deleted_bytes_ when the present pause began
   uint64_t pause_began_ms_ = 0;
 };
 

@@ -131,6 +131,15 @@ TEST_F(PurgerTest, RemovesNothingWhereTheDiskDoesNotSync) {
   EXPECT_FALSE(has("k")) << "the same proof does for another pass";
 }
 
+TEST_F(PurgerTest, OneStepPurgesFewDeadRowsAmongManyKeys) {
+  for (int i = 0; i < 1000; ++i) ASSERT_TRUE(store_.put("k" + std::to_string(i), "v").ok());
+  for (int i = 0; i < 10; ++i) die("dead" + std::to_string(i));
+  purger_->prove(clock(), now_);
+  pass(now_ + kPause);
+  EXPECT_EQ(purger_->purged_rows(), 10U);
+  EXPECT_FALSE(purger_->wants_step(now_));
+}
+
 TEST_F(PurgerTest, RowsOfSlotsOfAnotherShardStay) {
   die("foreign");
   die("own");

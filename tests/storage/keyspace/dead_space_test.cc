@@ -13,15 +13,15 @@ class DeadSpaceTest : public ::testing::Test {
   int run(int seconds, uint64_t deleted_bytes) {
     int compactions = 0;
     for (int i = 0; i < seconds; ++i) {
-      moment_.now_ms += 1000;
+      now_ms_ += 1000;
       space_.note_deleted(deleted_bytes);
-      compactions += space_.take_if_due(moment_, [] { return kStoreBytes; }) ? 1 : 0;
+      compactions += space_.take_if_due(now_ms_, [] { return kStoreBytes; }) ? 1 : 0;
     }
     return compactions;
   }
 
   DeadSpace space_;
-  DeadSpace::Moment moment_{.keys = 1'000'000};
+  uint64_t now_ms_ = 0;
 };
 
 TEST_F(DeadSpaceTest, CompactsOnceWhenDeletingHasPaused) {
@@ -37,12 +37,12 @@ TEST_F(DeadSpaceTest, SmallDeletionsAddUpToATenth) {
   EXPECT_EQ(run(12, 0), 1);
 }
 
-TEST_F(DeadSpaceTest, ExpiredKeysCountByTheirShare) {
-  moment_.expired_keys = 50'000;
-  EXPECT_EQ(run(100, 0), 0);
-  moment_.expired_keys = 200'000;
-  EXPECT_EQ(run(12, 0), 1);
+TEST_F(DeadSpaceTest, TrickleOfDeletionsKeepsNoLargeOneOnTheDisk) {
+  EXPECT_EQ(run(1, kStoreBytes / 8), 0);
+  EXPECT_EQ(run(100, 50'000), 1);
 }
+
+TEST_F(DeadSpaceTest, SteadyLoadIsLeftToTheEngine) { EXPECT_EQ(run(10'000, 200'000), 0); }
 
 }  // namespace
 }  // namespace syntropy

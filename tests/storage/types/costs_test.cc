@@ -104,11 +104,14 @@ std::set<std::string> scan_keys(Tick& tick, uint16_t db, int* calls) {
 TEST_F(CostsTest, AScanPassesManyDeadRowsInOneCallButNotAll) {
   run([](Tick& tick) {
     for (const std::string& key : numbered(0, Tick::kMaxDeadRows + 1000))
-      tick.put(0, key, RowKind::kString, "v", 0);
+      tick.put(0, "{t}" + key, RowKind::kString, "v", 0);
   });
   run([](Tick& tick) { tick.flush_db(0); });
   run([](Tick& tick) {
-    for (const std::string& key : numbered(0, 3)) tick.put(0, key, RowKind::kString, "v", 0);
+    for (const std::string& key : numbered(0, 3))
+      tick.put(0, "{t}" + key, RowKind::kString, "v", 0);
+  });
+  run([](Tick& tick) {
     int calls = 0;
     EXPECT_EQ(scan_keys(tick, 0, &calls).size(), 3U);
     EXPECT_EQ(calls, 2);

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "storage/row/part.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
@@ -67,6 +69,18 @@ void check_ledger(MergingNode& node, SizeCensus& census) {
   ASSERT_EQ(ledger_of(node).bytes(), bytes_of_living_rows(node));
   ASSERT_EQ(ledger_of(node).keys(false), keyspace.key_count(0) + keyspace.key_count(1));
   ASSERT_EQ(ledger_of(node).keys(true), keyspace.expiring_count(0) + keyspace.expiring_count(1));
+  // Each draw leads straight to a row.
+  std::set<std::string> positions;
+  for (const auto& [row_key, value] : node.standing_rows()) positions.insert(row_key.substr(0, 8));
+  SeededRandom random(1);
+  for (const bool expiring : {false, true}) {
+    for (const auto& draw :
+         ledger_of(node).draw(100, expiring, SizeLedger::Slots().set(), random)) {
+      std::string position;
+      encode_row_position(draw.place.slot, draw.place.db, draw.place.hash, &position);
+      ASSERT_TRUE(draw.is_listed && positions.contains(position));
+    }
+  }
 }
 
 TEST(SizeLedger, FollowsRandomWritesWhileItCountsAndOnAReplica) {
