@@ -147,19 +147,25 @@ std::shared_ptr<const Routing> ParkedClients::routing() const {
 // --- work on other threads -----------------------------------------------------------------------
 
 void ParkedClients::start_fetch(const ConnectionPtr& connection) {
-  parts_.workers.post([this, connection, keys = connection->session.misses()](ThreadStats&) {
-    const ServerContext& server = parts_.server;
-    const uint64_t started_us = server.clock.monotonic_us();
-    // An error shows again, with its text, when the command is executed anew.
-    (void)server.keyspace.fetch(keys);
-    server.latency.record(kLatencyFetch, server.clock.monotonic_us() - started_us,
-                          server.clock.wall_ms() / 1000);
-    post_resume(connection);
-  });
+  const uint64_t started_us = parts_.server.clock.monotonic_us();  // all workers may be busy
+  parts_.workers.post(
+      [this, connection, started_us, keys = connection->session.misses()](ThreadStats&) {
+        const ServerContext& server = parts_.server;
+        // An error shows again, with its text, when the command is executed anew.
+        (void)server.keyspace.fetch(keys);
+        server.latency.record(kLatencyFetch, server.clock.monotonic_us() - started_us,
+                              server.clock.wall_ms() / 1000);
+        post_resume(connection);
+      });
 }
 
 void ParkedClients::start_eviction(const ConnectionPtr& connection) {
-  if (!parts_.server.evictor->await_round([this, connection] { post_resume(connection); })) return;
+  const auto done = [this, connection, started_us = parts_.server.clock.monotonic_us()] {
+    const ServerContext& server = parts_.server;
+    server.latency.note_wait(kLatencyEvictionCycle, server.clock.monotonic_us() - started_us);
+    post_resume(connection);
+  };
+  if (!parts_.server.evictor->await_round(done)) return;
   parts_.workers.post([&server = parts_.server](ThreadStats&) {
     server.evictor->run_round(eviction_admission(server));
   });

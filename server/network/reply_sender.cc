@@ -86,9 +86,13 @@ void ReplySender::hold(Held replies, const ReplyGate& gate) {
                            !connection->guest;
   }
   const size_t clients = for_sync_alone ? replies.connections.size() : 1;
+  const uint64_t began_us = server_.clock.monotonic_us();
+  const std::string_view awaited = for_sync_alone ? kLatencyFsync : kStallReplicas;
+  auto held = std::make_shared<Held>(std::move(replies));
   await_gate(gate, gate_waits(server_, durability_, clients),
-             [this, held = std::make_shared<Held>(std::move(replies))](const ReplyGate& ended) {
+             [this, began_us, awaited, held = std::move(held)](const ReplyGate& ended) {
                if (ended.is_open()) send_held(*held);
+               server_.latency.note_wait(awaited, server_.clock.monotonic_us() - began_us);
                loop_.post([this, held, ended] { release(*held, ended); });
              });
 }

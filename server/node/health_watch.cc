@@ -13,6 +13,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/execution.h"
 #include "server/services/health/health_board.h"
+#include "server/services/stats/latency_report.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
@@ -116,6 +117,8 @@ void HealthWatch::tend() {
     });
   }
   watch_deletions(wall_ms);
+  for (const auto& [event, millis] : server.latency.take_stalls())
+    spdlog::warn("{}", stall_text(event, millis));
   const HealthFacts facts = health_facts(server);
   for (const HealthEvent& event : server.health->note_problems(find_problems(facts), wall_ms)) {
     spdlog::log(event.level >= Severity::kNotice ? spdlog::level::info : spdlog::level::warn,

@@ -1,5 +1,5 @@
-// HealthWatch: keeps the node's HealthBoard up to date. It logs the problems that begin or end, flushes
-// and mass deletions.
+// HealthWatch: keeps the node's HealthBoard up to date. It logs the problems that begin or end, flushes,
+// mass deletions and stalls.
 //
 // Thread safety: tend() on one thread at a time, beside commits on any thread.
 #pragma once

@@ -594,6 +594,8 @@ void Server::start_timer() {
   timer_.async_wait([this](const boost::system::error_code& error) {
     if (error) return;
     on_timer();
+    const auto late = std::chrono::steady_clock::now() - timer_.expiry();
+    latency_.note_wait(kStallTimer, static_cast<uint64_t>(late / std::chrono::microseconds(1)));
     start_timer();
   });
 }

@@ -1,7 +1,11 @@
 #include "server/node/store_threads.h"
 
+#include <spdlog/spdlog.h>
+
+#include <chrono>
 #include <utility>
 
+#include "server/services/stats/latency.h"
 #include "storage/base/thread_role.h"
 
 namespace syntropy {
@@ -49,6 +53,20 @@ StoreThreads::StoreThreads(Durability& durability)
     : durability_(durability), changes_("replication"), reads_("rows") {}
 
 StoreThreads::~StoreThreads() { stop(); }
+
+// Writers wait for such a job: those of this node for the lock, and those of its primary for the copy.
+void StoreThreads::change(std::function<void()> job) {
+  changes_.add([job = std::move(job)] {
+    const auto began = std::chrono::steady_clock::now();
+    job();
+    const auto took = std::chrono::steady_clock::now() - began;
+    if (took < std::chrono::microseconds(LatencyMonitor::kMinStallUs)) return;
+    spdlog::warn(
+        "stall of {} ms (replication): Applying the primary's writes, storing copied rows or "
+        "purging dead rows took long. INFO storage tells whether the disk is behind.",
+        took / std::chrono::milliseconds(1));
+  });
+}
 
 void StoreThreads::stop() {
   changes_.stop();

@@ -23,7 +23,7 @@ class StoreThreads final : public StoreWork {
   /// Waits for the jobs under way; forgets those that haven't begun.
   void stop();
 
-  void change(std::function<void()> job) override { changes_.add(std::move(job)); }
+  void change(std::function<void()> job) override;
   void read(std::function<void()> job) override { reads_.add(std::move(job)); }
   void when_durable(std::function<void(const Status&)> done) override;
   void when_synced(std::function<void(const Status&)> done) override {

@@ -1,6 +1,7 @@
 #include "server/services/stats/latency.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace syntropy {
 
@@ -17,6 +18,17 @@ void LatencyMonitor::add(std::string_view event, uint64_t millis, uint64_t unix_
   }
   if (history.samples.size() == kMaxSamples) history.samples.erase(history.samples.begin());
   history.samples.push_back({unix_time_s, millis});
+}
+
+void LatencyMonitor::add_stall(std::string_view event, uint64_t millis) {
+  const std::lock_guard lock(mutex_);
+  uint64_t& longest_ms = stalls_[std::string(event)];
+  longest_ms = std::max(longest_ms, millis);
+}
+
+std::map<std::string, uint64_t> LatencyMonitor::take_stalls() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(stalls_, {});
 }
 
 std::map<std::string, LatencyHistory, std::less<>> LatencyMonitor::all() const {

@@ -3,6 +3,8 @@
 // An event is a kind of step, by name (kLatencyCommand, ...). Of each, the last 160 seconds in
 // which a spike occurred are kept, each with its longest spike; and the longest ever.
 //
+// A step or a wait of a second or more is a *stall*. Stalls are noted for the log, whatever the threshold.
+//
 // Thread safety: any thread. Below the threshold record() is one relaxed load.
 #pragma once
 
@@ -25,6 +27,9 @@ inline constexpr std::string_view kLatencyFsync = "fsync";               // an e
 inline constexpr std::string_view kLatencyExpireCycle = "expire-cycle";  // a step of active expiry
 inline constexpr std::string_view kLatencyEvictionCycle = "eviction-cycle";
 inline constexpr std::string_view kLatencyFetch = "fetch";  // rows read from disk
+// Waits, which are noted only as stalls.
+inline constexpr std::string_view kStallReplicas = "replicas";  // replies waited for copies
+inline constexpr std::string_view kStallTimer = "timer";        // the main thread's timer was late
 
 struct LatencySample {
   uint64_t unix_time_s = 0;
@@ -40,6 +45,7 @@ struct LatencyHistory {
 class LatencyMonitor {
  public:
   static constexpr size_t kMaxSamples = 160;
+  static constexpr uint64_t kMinStallUs = 1'000'000;
 
   /// The option latency-monitor-threshold; 0: nothing is recorded.
   void set_threshold_ms(uint64_t millis) { threshold_ms_.store(millis, std::memory_order_relaxed); }
@@ -48,7 +54,14 @@ class LatencyMonitor {
   void record(std::string_view event, uint64_t micros, uint64_t unix_time_s) {
     const uint64_t threshold = threshold_ms();
     if (threshold != 0 && micros / 1000 >= threshold) add(event, micros / 1000, unix_time_s);
+    note_wait(event, micros);
   }
+  /// Notes a stall, if it is one, and no sample.
+  void note_wait(std::string_view event, uint64_t micros) {
+    if (micros >= kMinStallUs) add_stall(event, micros / 1000);
+  }
+  /// By event, the milliseconds of its longest stall since the last call.
+  std::map<std::string, uint64_t> take_stalls();
 
   /// By event.
   std::map<std::string, LatencyHistory, std::less<>> all() const;
@@ -61,10 +74,12 @@ class LatencyMonitor {
 
  private:
   void add(std::string_view event, uint64_t millis, uint64_t unix_time_s);
+  void add_stall(std::string_view event, uint64_t millis);
 
   std::atomic<uint64_t> threshold_ms_{0};
   mutable std::mutex mutex_;
   std::map<std::string, LatencyHistory, std::less<>> events_;
+  std::map<std::string, uint64_t> stalls_;
 };
 
 }  // namespace syntropy

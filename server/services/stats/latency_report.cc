@@ -84,10 +84,22 @@ std::string_view advice_on(std::string_view event) {
     return "Rows that were not in memory were read slowly. Raise maxmemory, or "
            "read-threads if the disk serves more requests at a time.";
   }
+  if (event == kStallReplicas) {
+    return "Replies waited until replicas had the writes. The replicas' logs say whether they "
+           "stalled; if not, check the network.";
+  }
+  if (event == kStallTimer) {
+    return "The main thread did not run. The process may have been stopped, swapped out or short of "
+           "processor time.";
+  }
   return {};
 }
 
 }  // namespace
+
+std::string stall_text(std::string_view event, uint64_t millis) {
+  return fmt::format("stall of {} ms ({}): {}", millis, event, advice_on(event));
+}
 
 std::string latency_graph(std::string_view event, const LatencyHistory& history, uint64_t now_s) {
   const size_t shown = std::min(history.samples.size(), kColumns);

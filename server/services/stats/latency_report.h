@@ -17,6 +17,9 @@ namespace syntropy {
 /// the highest and lowest of the samples shown and the highest ever. `history` has samples.
 std::string latency_graph(std::string_view event, const LatencyHistory& history, uint64_t now_s);
 
+/// The line of the log for a stall: how long it was, what was slow, and where to look.
+std::string stall_text(std::string_view event, uint64_t millis);
+
 /// What the spikes look like and what can be done about each kind.
 std::string latency_advice(const std::map<std::string, LatencyHistory, std::less<>>& events,
                            uint64_t threshold_ms, int64_t slowlog_slower_than_us);

@@ -114,5 +114,18 @@ TEST(LatencyAdviceTest, TellsWhenTheSlowLogMissesWhatWasSeen) {
   EXPECT_THAT(latency_advice(events, 10, 10'000), Not(HasSubstr(hint)));
 }
 
+TEST(LatencyStallTest, TheLongestStallOfEachEventIsTakenOnceWhateverTheThreshold) {
+  LatencyMonitor monitor;
+  monitor.record(kLatencyFetch, LatencyMonitor::kMinStallUs - 1, 100);
+  monitor.record(kLatencyCommit, 3'000'000, 100);
+  monitor.record(kLatencyCommit, 2'000'000, 100);
+  monitor.note_wait(kStallReplicas, LatencyMonitor::kMinStallUs);
+  const std::map<std::string, uint64_t> expected = {{"commit", 3000}, {"replicas", 1000}};
+  EXPECT_EQ(monitor.take_stalls(), expected);
+  EXPECT_TRUE(monitor.take_stalls().empty());
+  EXPECT_TRUE(monitor.all().empty());
+  EXPECT_THAT(stall_text(kStallReplicas, 1000), HasSubstr("stall of 1000 ms (replicas): Replies"));
+}
+
 }  // namespace
 }  // namespace syntropy
