@@ -200,6 +200,33 @@ TEST_F(PurgerTest, PassStopsWhenTheProofIsGone) {
   EXPECT_TRUE(purger_->wants_proof(now_));
 }
 
+// A client's write waits behind every step that a replica has yet to apply.
+TEST_F(PurgerTest, StaysAtMostTwoStepsAheadOfTheSlowestReplica) {
+  for (int i = 0; i < 500; ++i) die("k" + std::to_string(i));
+  ReplicationLog& log = *store_.keyspace->replication_log();
+  LogReader replica(log, log.offset());
+  replica.note_applied(log.offset());
+  purger_->prove(clock(), now_);
+  pass(now_ + 20 * kPause);
+  EXPECT_EQ(purger_->purged_rows(), 200U);
+  replica.note_applied(log.offset());
+  pass(now_ + 20 * kPause);
+  EXPECT_EQ(purger_->purged_rows(), 400U);
+}
+
+TEST_F(PurgerTest, ReadsTheDeadRowsBeforeItTakesTheLock) {
+  for (int i = 0; i < 50; ++i) die("k" + std::to_string(i));
+  store_.keyspace->set_row_cache_bytes(0);
+  store_.keyspace->set_row_cache_bytes(size_t{1} << 20);
+  purger_->prove(clock(), now_);
+  purger_->tick(now_);
+  work_once();  // the look at the store
+  const uint64_t fills = store_.keyspace->stats().row_cache.fills;
+  work();
+  EXPECT_EQ(purger_->purged_rows(), 50U);
+  EXPECT_EQ(store_.keyspace->stats().row_cache.fills, fills);
+}
+
 TEST_F(PurgerTest, WhatOneRoleHasFoundTheNextDoesNotPurge) {
   die("k");
   purger_->prove(clock(), now_);
