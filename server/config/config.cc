@@ -52,6 +52,12 @@ std::uint64_t Config::stored_bytes_limit() const {
   return storage.max_memory.resolve(storage.memory_bytes);
 }
 
+std::uint64_t Config::backlog_bytes() const {
+  const std::uint64_t bytes = replication.backlog_size;
+  const bool is_default = bytes == ReplicationConfig().backlog_size;
+  return is_default ? std::min(bytes, storage.effective_max_memory() / 8) : bytes;
+}
+
 int Config::effective_cluster_port() const {
   if (cluster.port != 0 || client_port() == 0) return cluster.port;
   return client_port() + kClusterPortDistance;

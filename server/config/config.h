@@ -248,7 +248,7 @@ struct MonitorConfig {
 };
 
 struct ReplicationConfig {
-  std::uint64_t backlog_size = 64 * kMiB;
+  std::uint64_t backlog_size = 64 * kMiB;  // see Config::backlog_bytes()
   int ping_replica_period_s = 10;
   int timeout_s = 60;
   std::uint64_t anti_entropy_rate = 0;      // bytes a second; 0 = no bound
@@ -355,6 +355,8 @@ struct Config {
   int effective_cluster_port() const;
   /// `max-stored-bytes` if it is set; else `maxmemory` if the policy evicts. 0 = no limit.
   std::uint64_t stored_bytes_limit() const;
+  /// `repl-backlog-size`. At its default value, at most an eighth of the store's memory.
+  std::uint64_t backlog_bytes() const;
   bool operator==(const Config&) const = default;
 };
 

@@ -267,9 +267,9 @@ void add_memory(TableBuilder& table) {
   using OptionalSize = std::optional<std::uint64_t>;
   table.begin(OptionGroup::kStorage);
   table.add("maxmemory", kChangeable | kOfSetOnceChanged,
-            "Memory for the caches and write buffers, in bytes or percent of available memory; at "
-            "least 32mb. 0 is half of available memory. Limits the data on disk only if "
-            "maxmemory-policy evicts.",
+            "Memory for the caches, write buffers, replication backlog and trees, in bytes or "
+            "percent of available memory; at least 32mb. 0 is half of available memory. Limits the "
+            "data on disk only if maxmemory-policy evicts.",
             memory_limit_option(SYNTROPY_FIELD(MemoryLimit, storage.max_memory)));
   table.add("block-cache-size", kAtStart,
             "Memory for blocks of the data files; auto is a share of maxmemory.",

@@ -44,7 +44,8 @@ void add_replication(TableBuilder& table) {
   table.begin(OptionGroup::kReplication);
   table.add("repl-backlog-size", kChangeable,
             "Memory for recent writes that a returning replica needs. A replica that is further "
-            "behind is compared with its primary.",
+            "behind is compared with its primary. At the default value, the backlog takes at most "
+            "an eighth of maxmemory.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, replication.backlog_size), kLeastBacklog,
                           kMaxBytes));
   Option& ping = table.add(

@@ -98,7 +98,7 @@ Status adopt_store(const Config& config, Keyspace& keyspace, Random& random) {
     return was_standalone ? share_database_order(keyspace, random) : Status();
   }
   ReplicationLogOptions options;
-  options.backlog_bytes = config.replication.backlog_size;
+  options.backlog_bytes = config.backlog_bytes();
   const Status started = keyspace.start_replication(options, LineageId::random(random));
   return started.ok() ? share_database_order(keyspace, random) : started;
 }

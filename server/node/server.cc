@@ -210,13 +210,14 @@ Status Server::open_store() {
   options.hash_seed = system_seed();
   options.new_writer_id = new_writer_id();
   options.replicated = config->cluster.has_peers();
-  options.log.backlog_bytes = config->replication.backlog_size;
+  options.log.backlog_bytes = config->backlog_bytes();
   SeededRandom random(system_seed());
   Result<std::unique_ptr<Keyspace>> keyspace =
       syntropy::open_store(open_engine, clock_, purge_, options, random);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
   sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
+  cache_sweeper_ = std::make_unique<CacheSweeper>(*keyspace_);
   warmer_ = std::make_unique<CacheWarmer>(*keyspace_);
   if (const Result<bool> was_member = knows_other_members(*engine_);
       !options.replicated && was_member.ok() && *was_member) {
@@ -357,7 +358,7 @@ Status Server::apply(const Config& previous, const Config& next) {
   context_->watch->set_notifications(next.monitor.keyspace_events);
   context_->watch->tracking().set_most_keys(next.monitor.tracking_table_max_keys);
   if (ReplicationLog* log = keyspace_->replication_log(); log != nullptr) {
-    log->set_backlog_bytes(next.replication.backlog_size);
+    log->set_backlog_bytes(next.backlog_bytes());
   }
   if (cluster_) cluster_->apply(next);
   sites_->apply(next);
@@ -623,7 +624,8 @@ void Server::on_timer() {
   if (now_ms - settled_ms_ < kSettleIntervalMs) return;
   settled_ms_ = now_ms;
   engine_->tend(now_ms);
-  memory_->tend();
+  memory_->tend(trees_ ? trees_->bytes() : 0);
+  sweep_cache();
   warm_cache();
   mender_->tend();
   feed_->tend();
@@ -690,6 +692,14 @@ void Server::apply_spools() {
     durability_->note_write();
     applying_spools_.store(false);
     if (more.ok()) apply_spools();
+  });
+}
+
+void Server::sweep_cache() {
+  if (stopping_ || sweeping_cache_.exchange(true)) return;
+  workers_->post([this](ThreadStats&) {
+    (void)cache_sweeper_->sweep();  // a failed write-back degrades the engine, which is logged
+    sweeping_cache_.store(false);
   });
 }
 

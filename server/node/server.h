@@ -43,6 +43,7 @@
 #include "server/services/upkeep/snapshots.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/upkeep/cache_sweeper.h"
 #include "storage/upkeep/cache_warmer.h"
 #include "storage/upkeep/part_sweeper.h"
 #include "server/node/site_service.h"
@@ -111,6 +112,7 @@ class Server {
   void end_taking_back();
   void settle_purge();
   void sweep_parts();
+  void sweep_cache();
   void warm_cache();
   void apply_spools();
   void tend_evictor();
@@ -123,6 +125,7 @@ class Server {
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<Keyspace> keyspace_;
   std::unique_ptr<PartSweeper> sweeper_;
+  std::unique_ptr<CacheSweeper> cache_sweeper_;
   std::unique_ptr<CacheWarmer> warmer_;
   std::unique_ptr<MemoryKeeper> memory_;
   std::unique_ptr<DiskKeeper> disk_;
@@ -160,6 +163,7 @@ class Server {
   std::atomic<bool> expiring_{false};  // a worker is draining the expiry index
   std::atomic<bool> are_settings_due_{false};
   std::atomic<bool> sweeping_{false};
+  std::atomic<bool> sweeping_cache_{false};
   std::atomic<bool> warming_{false};
   std::atomic<bool> applying_spools_{false};
   std::atomic<bool> evicting_{false};

@@ -226,7 +226,7 @@ Status SiteService::link(SiteList list, const std::function<Status(const SiteLis
   Status done;
   if (server_.keyspace.replication_log() == nullptr) {
     ReplicationLogOptions options;
-    options.backlog_bytes = server_.config.current()->replication.backlog_size;
+    options.backlog_bytes = server_.config.current()->backlog_bytes();
     done = host_.run_exclusively(
         [&] { return server_.keyspace.start_replication(options, LineageId::random(random_)); });
   }

@@ -157,8 +157,7 @@ void ReplicaFeed::append(std::string_view bytes) {
   if (position_.id.empty() || bytes.empty()) return;
   position_.offset += bytes.size();
   backlog_.insert(backlog_.end(), bytes.begin(), bytes.end());
-  const uint64_t kept =
-      std::min<uint64_t>(backlog_.size(), config_.current()->replication.backlog_size);
+  const uint64_t kept = std::min<uint64_t>(backlog_.size(), config_.current()->backlog_bytes());
   backlog_.erase(backlog_.begin(), backlog_.end() - static_cast<ptrdiff_t>(kept));
   for (auto at = replicas_.begin(); at != replicas_.end();) {
     Replica& replica = (at++)->second;

@@ -31,8 +31,9 @@ void MemoryDivider::set_total(uint64_t bytes) {
 }
 
 CacheSizes MemoryDivider::sizes() const {
-  const auto rows = static_cast<uint64_t>(static_cast<double>(given_) * rows_share_);
-  return {rows, given_ - std::min(given_, rows)};
+  const uint64_t both = std::min(given_, total_ - std::min(others_, total_ / 4 * 3));
+  const auto rows = static_cast<uint64_t>(static_cast<double>(both) * rows_share_);
+  return {rows, both - std::min(both, rows)};
 }
 
 CacheSizes MemoryDivider::step(const CacheUse& rows, const CacheUse& blocks,

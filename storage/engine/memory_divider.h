@@ -35,6 +35,9 @@ class MemoryDivider {
   /// The most that both may have together. The same as before changes nothing.
   void set_total(uint64_t bytes);
 
+  /// So much of the total is held by others now. The caches keep a quarter of the total, whatever that is.
+  void set_others(uint64_t bytes) { others_ = bytes; }
+
   /// What the caches may have from now on. `available_bytes`: what this process could still take of
   /// its machine, or its control group, without anything being swapped out or killed.
   /// `reserve_bytes`: how much of that is to stay free.
@@ -44,8 +47,9 @@ class MemoryDivider {
   CacheSizes sizes() const;
 
  private:
-  uint64_t total_;                // what may be used
-  uint64_t given_;                // what is, at most: less than the total under pressure
+  uint64_t total_;  // what may be used
+  uint64_t given_;  // what is, at most: less than the total under pressure
+  uint64_t others_ = 0;
   double rows_share_;             // of what is given
   uint64_t row_near_misses_ = 0;  // at the last step
   uint64_t block_near_misses_ = 0;

@@ -2,6 +2,7 @@
 syntropy_library(
   syntropy_upkeep
   SOURCES active_expiry.cc
+          cache_sweeper.cc
           cache_warmer.cc
           derived_records.cc
           discard.cc

@@ -223,6 +223,16 @@ void RowTrees::clear(bool stale) {
   stale_slots_ = stale ? kSlotCount : 0;
   outgrown_.assign(kSlotCount, false);
   outgrown_slots_ = 0;
+  count_bytes();
+}
+
+// With the tree's lock. The levels above the leaves have a third as many nodes.
+void RowTrees::count_bytes() {
+  uint64_t leaves = kSlotCount;
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    if (tree_->depth(slot) != 0) leaves += nodes_of_level(tree_->depth(slot));
+  }
+  tree_bytes_ = leaves * sizeof(Summary) * 4 / 3;
 }
 
 void RowTrees::make_stale(uint16_t slot) {
@@ -453,6 +463,7 @@ Status RowTrees::rebuild_slots(const SlotRange& range) {
     slots[i].keys += facts->keys[i];
     replace_slot(static_cast<uint16_t>(range.first + i), slots[i]);
   }
+  count_bytes();
   rebuilt_slots_ += slots.size();
   rows_read_ += facts->rows;
   return {};

@@ -133,6 +133,9 @@ class RowTrees final : private CommitListener {
   /// Does not wait for the tree's lock, which a save or a comparison may hold for long.
   RowTreesStats stats() const;
 
+  /// About the memory of the tree, without that of frozen copies. Takes no lock.
+  uint64_t bytes() const { return tree_bytes_; }
+
   /// Counts rows that a session has read.
   void note_session_reads(uint64_t rows) { session_rows_read_ += rows; }
 
@@ -216,6 +219,7 @@ class RowTrees final : private CommitListener {
   void catch_up(Noted noted);
   Noted take_noted();
   void clear(bool stale);
+  void count_bytes();
   Status check_ready(const SlotRanges& slots) const;
   void apply(std::span<const MarkChange> changes);
   void apply(const MarkChange& change);
@@ -246,6 +250,7 @@ class RowTrees final : private CommitListener {
   std::vector<bool> outgrown_;  // the same
   std::atomic<uint64_t> stale_slots_{0};  // stats() reads this and the next one without the lock
   std::atomic<uint64_t> tree_rows_{0};    // Tree::rows()
+  std::atomic<uint64_t> tree_bytes_{0};
   uint64_t outgrown_slots_ = 0;
   std::chrono::steady_clock::time_point shrunk_at_ = std::chrono::steady_clock::now();
   std::vector<MarkChange> spare_changes_;  // empty; its memory is for noted_

@@ -33,6 +33,7 @@ Result<std::unique_ptr<RowTrees>> RowTrees::open(Keyspace& keyspace,
   std::unique_ptr<RowTrees> trees(new RowTrees(keyspace, options));
   const Status loaded = trees->load();
   if (!loaded.ok()) return loaded;
+  trees->count_bytes();
   if (options.background) {
     trees->thread_ = std::thread([&made = *trees] {
       name_this_thread("trees");

@@ -363,7 +363,7 @@ void info_feed(const Call& call, const ReplicaFeed::View& feed, InfoSection& out
   out.field("second_repl_offset", -1);
   out.flag("repl_backlog_active", active);
   out.field("repl_backlog_size",
-            active ? call.server.config.current()->replication.backlog_size : 0);
+            active ? call.server.config.current()->backlog_bytes() : 0);
   out.field("repl_backlog_first_byte_offset", active ? offset - feed.backlog_bytes + 1 : 0);
   out.field("repl_backlog_histlen", feed.backlog_bytes);
 }

@@ -194,8 +194,8 @@ void info_memory(const Call& call, InfoSection& out) {
   out.decimal("mem_fragmentation_ratio", ratio(figures.rss, figures.allocated));
   out.field("mem_fragmentation_bytes", difference(figures.rss, figures.allocated));
   out.field("mem_not_counted_for_evict", 0);
-  out.field("mem_replication_backlog", 0);
-  out.field("mem_total_replication_buffers", 0);
+  out.field("mem_replication_backlog", report.backlog);
+  out.field("mem_total_replication_buffers", report.backlog);
   out.field("mem_clients_slaves", 0);
   out.field("mem_clients_normal", report.clients);
   out.field("mem_cluster_links", 0);
@@ -205,6 +205,7 @@ void info_memory(const Call& call, InfoSection& out) {
   out.field("mem_memtables", report.engine.memtable_bytes);
   out.field("mem_table_readers", report.engine.table_reader_bytes);
   out.field("mem_row_cache", report.row_cache);
+  out.field("mem_merkle_trees", report.trees);
   out.field("mem_allocator", allocator_name());
   out.field("active_defrag_running", 0);
   out.field("lazyfree_pending_objects", 0);

@@ -20,6 +20,7 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
+#include "storage/upkeep/cache_sweeper.h"
 
 namespace syntropy {
 namespace {
@@ -101,7 +102,7 @@ void memory_stats_command(Call& call) {
   out.bytes("peak.allocated", report.peak);
   out.bytes("total.allocated", figures.allocated);
   out.bytes("startup.allocated", report.startup);
-  out.bytes("replication.backlog", 0);
+  out.bytes("replication.backlog", report.backlog);
   out.bytes("clients.slaves", 0);
   out.bytes("clients.normal", report.clients);
   out.bytes("cluster.links", 0);
@@ -177,6 +178,8 @@ void memory_doctor_command(Call& call) {
 void memory_malloc_stats_command(Call& call) { call.reply.verbatim("txt", allocator_report()); }
 
 void memory_purge_command(Call& call) {
+  // A failed disk only keeps the dirty rows in memory, and INFO reports it.
+  (void)CacheSweeper(call.server.keyspace).sweep_all();
   if (release_free_pages()) return call.reply.ok();
   call.reply.error("ERR Error purging dirty pages");
 }
@@ -203,7 +206,7 @@ const CommandSpec kMemorySubcommands[] = {
      .flags = kNoRows | kWorker,
      .handler = memory_purge_command,
      .since = "4.0.0",
-     .summary = "Gives free pages back to the system.",
+     .summary = "Frees the memory of dead keys, and gives free pages back to the system.",
      .complexity = kCostOfAllocator,
      .tips = "request_policy:all_shards response_policy:all_succeeded"},
     memory_report_spec("stats", kNoRows, memory_stats_command, "Returns memory statistics.",

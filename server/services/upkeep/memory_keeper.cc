@@ -8,13 +8,18 @@
 #include "server/system/process_limits.h"
 #include "server/system/process_stats.h"
 #include "storage/engine/engine.h"
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 namespace {
 
-// So much of the memory that this process may use is left to others.
-uint64_t reserve_bytes() { return std::min(process_limits().memory_bytes / 16, kGiB); }
+// So much of the memory that this process may use is left to others. In a small container it must also
+// hold what a write-back and a compaction take between two looks.
+uint64_t reserve_bytes() {
+  const uint64_t all = process_limits().memory_bytes;
+  return std::clamp(all / 16, std::min(all / 4, 32 * kMiB), kGiB);
+}
 
 CacheSizes sizes_of(const StoreMemory& memory) { return {memory.row_cache, memory.block_cache}; }
 
@@ -38,12 +43,16 @@ void MemoryKeeper::configure(const StorageConfig& config) {
   set(divider_.sizes());
 }
 
-void MemoryKeeper::tend() {
+void MemoryKeeper::tend(uint64_t tree_bytes) {
   const std::lock_guard lock(mutex_);
   if (!adapts_) return;
   const RowCacheStats stats = keyspace_.stats().row_cache;
   const CacheUse rows{stats.bytes, stats.near_misses, stats.capacity / RowCache::kNearShare + 1};
-  const uint64_t before = sizes_.rows + sizes_.blocks;
+  const ReplicationLog* const log = keyspace_.replication_log();
+  const uint64_t others =
+      tree_bytes + keyspace_.uses().bytes() + (log != nullptr ? log->held_bytes() : 0);
+  divider_.set_others(others / kMiB * kMiB);  // so the caches seldom change their size
+  const uint64_t before = divider_.sizes().rows + divider_.sizes().blocks;
   const uint64_t available = read_available_memory({});
   const CacheSizes sizes =
       divider_.step(rows, engine_.block_cache_use(), available, reserve_bytes());

@@ -94,6 +94,7 @@ void RocksEngine::tend(uint64_t now_ms) {
   const std::lock_guard lock(tend_mutex_);
   wake_checkpoint(now_ms);
   delete_replaced_files();
+  parts_.block_cache->tables()->tend();
   const uint64_t failed = parts_.watch->damaged_compactions();
   if (failed != damaged_compactions_) {
     damaged_compactions_ = failed;

@@ -62,11 +62,23 @@ void TableBlocks::OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& file)
     deleted_.insert(known.mapped());
 }
 
-void TableBlocks::OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) {
+void TableBlocks::OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) { erase_deleted(); }
+
+void TableBlocks::tend() {
+  constexpr int kMaxWaitedTends = 5;
+  {
+    const std::lock_guard lock(mutex_);
+    if (deleted_.empty() || ++waited_tends_ < kMaxWaitedTends) return;
+  }
+  erase_deleted();
+}
+
+void TableBlocks::erase_deleted() {
   std::unordered_set<Prefix> deleted;
   {
     const std::lock_guard lock(mutex_);
     deleted.swap(deleted_);
+    waited_tends_ = 0;
   }
   const std::shared_ptr<rocksdb::Cache> cache = cache_.lock();
   if (deleted.empty() || cache == nullptr) return;

@@ -38,14 +38,19 @@ class TableBlocks final : public rocksdb::EventListener {
   void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& file) override;
   /// If files were deleted since the last flush, it goes through the whole cache once.
   void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& job) override;
+  /// To be called about once a second. Does the same if no flush has followed a deletion for a while.
+  void tend();
 
  private:
   using Prefix = uint64_t;
+
+  void erase_deleted();
 
   std::weak_ptr<rocksdb::Cache> cache_;  // which owns this
   std::mutex mutex_;
   std::unordered_map<uint64_t, Prefix> prefixes_;  // by file number
   std::unordered_set<Prefix> deleted_;
+  int waited_tends_ = 0;  // since deleted_ was empty
 };
 
 }  // namespace syntropy

@@ -2,7 +2,8 @@
 // the row is in any of that set's ways.
 //
 // The table doubles a few sets at a time, by linear hashing (Litwin, 1980). So adding a row splits
-// only those few, however many rows are cached. Sets never move: each doubling adds a *segment*.
+// only those few, however many rows are cached. Sets never move: each doubling adds a *segment*, and
+// each halving frees one.
 //
 // Invariant: each held row is in set_of() its hash.
 //
@@ -86,6 +87,7 @@ class CacheSets {
   /// On average, before the table grows. Then one row in a thousand finds no room.
   static constexpr size_t kRowsPerSet = 7;
   static constexpr size_t kSplitsPerStep = 4;
+  static constexpr size_t kMinSets = kSplitsPerStep;
 
   struct alignas(64) Set {
     std::array<CacheWay, kWays> ways;
@@ -98,10 +100,12 @@ class CacheSets {
   CacheSets& operator=(const CacheSets&) = delete;
 
   size_t size() const { return size_.load(std::memory_order_acquire); }
+  /// The memory of the sets beyond the first kMinSets.
+  size_t added_bytes() const { return (size() - kMinSets) * sizeof(Set); }
   Set& operator[](size_t index) { return *address_of(index); }
   Set& set_of(uint64_t hash) { return *address_of(index_of(hash)); }
-  /// Asks the processor for both lines of the set: the search for a new key reads them. During a split it
-  /// may be the wrong set, which does no harm.
+  /// Asks the processor for both lines of the set: the search for a new key reads them. While the table
+  /// grows or shrinks it may be the wrong set or a freed one, which does no harm.
   void prefetch(uint64_t hash) const {
     const Set* const set = address_of(index_of(hash));
     prefetch_line(&set->ways.front());
@@ -112,6 +116,8 @@ class CacheSets {
   void grow_for(size_t rows) {
     if (rows >= size() * kRowsPerSet || !std::has_single_bit(size())) split_some();
   }
+  /// Halves the table as often as leaves it at most half full with so many rows. Ways may move.
+  void shrink_for(size_t rows);
 
  private:
   // The low bits of a hash choose the shard, and the high ones are the tag.
@@ -128,14 +134,17 @@ class CacheSets {
   static size_t first_of_segment(size_t segment) { return size_t{1} << segment >> 1; }
   Set* address_of(size_t index) const {
     const auto segment = static_cast<size_t>(std::bit_width(index));
-    return segments_[segment] + (index - first_of_segment(segment));
+    return segments_[segment].load(std::memory_order_relaxed) + (index - first_of_segment(segment));
   }
 
   Set& make_set(size_t index);
   void split_some();
+  bool halve();
+  void free_segment(size_t segment);
 
   std::atomic<size_t> size_{0};  // its release publishes the segments
-  std::array<Set*, kSegments> segments_{};
+  // Those behind the last set are null, or have been freed.
+  std::array<std::atomic<Set*>, kSegments> segments_{};
 };
 
 }  // namespace syntropy

@@ -1,5 +1,7 @@
 #include "storage/keyspace/cache/key_uses.h"
 
+#include <sys/mman.h>
+
 #include <algorithm>
 
 #include "storage/base/random.h"
@@ -35,16 +37,18 @@ void KeyUses::configure(const Options& options) {
 }
 
 void KeyUses::grow(uint64_t keys, uint64_t most_bytes) {
-  constexpr uint64_t kKeysPerSet = 3;  // then few sets overflow
+  const std::lock_guard lock(resize_mutex_);
   if (sets_ == 0) {
-    segments_[0] = std::make_unique<Set[]>(kSegmentSets);
+    segments_[0] = std::make_unique<Segment>();
     sets_ = kSegmentSets;
   }
-  while (sets_ * kKeysPerSet < keys && 2 * bytes() <= most_bytes && !segments_.back()) {
+  while (sets_ * kKeysPerSet < keys && 2 * bytes() <= most_bytes &&
+         sets_ < segments_.size() * kSegmentSets) {
     const uint64_t sets = sets_;
     const uint64_t segments = sets / kSegmentSets;
-    for (uint64_t i = 0; i < segments; ++i)
-      segments_[segments + i] = std::make_unique<Set[]>(kSegmentSets);
+    for (uint64_t i = segments; i < 2 * segments; ++i) {
+      if (!segments_[i]) segments_[i] = std::make_unique<Segment>();
+    }
     const auto for_each_moving = [&](const auto& visit) {
       for (uint64_t index = 0; index < sets; ++index) {
         for (size_t way = 0; way < set_at(index).size(); ++way) {
@@ -59,6 +63,23 @@ void KeyUses::grow(uint64_t keys, uint64_t most_bytes) {
   }
 }
 
+void KeyUses::shrink(uint64_t keys, uint64_t now_ms) {
+  constexpr uint64_t kSpareFactor = 8;
+  const std::lock_guard lock(resize_mutex_);
+  while (sets_ > kSegmentSets && sets_ * kKeysPerSet >= kSpareFactor * keys) {
+    const uint64_t half = sets_ / 2;
+    sets_ = half;
+    for (uint64_t index = 0; index < half; ++index) {
+      for (Word& place : set_at(half + index)) {
+        if (place != 0) keep_if_warmer(set_at(index), place.exchange(0), now_ms);
+      }
+    }
+    // The system takes the pages back. They read as zeros from then on, which are free words.
+    for (uint64_t i = half / kSegmentSets; i < 2 * half / kSegmentSets; ++i)
+      (void)::madvise(segments_[i].get(), sizeof(Segment), MADV_DONTNEED);
+  }
+}
+
 KeyUses::Word* KeyUses::find(uint64_t hash) const {
   Set* const set = set_of(hash);
   if (set == nullptr) return nullptr;
@@ -68,20 +89,35 @@ KeyUses::Word* KeyUses::find(uint64_t hash) const {
   return nullptr;
 }
 
-void KeyUses::insert(uint64_t hash, uint64_t word, uint64_t now_ms) {
-  Set* const set = set_of(hash);
+void KeyUses::insert(Set* set, uint64_t word, uint64_t now_ms) {
   if (set == nullptr) return;
-  Word* coldest = set->data();
+  coldest_in(*set, now_ms).store(word, std::memory_order_relaxed);
+}
+
+void KeyUses::keep_if_warmer(Set& set, uint64_t word, uint64_t now_ms) {
+  Word& place = coldest_in(set, now_ms);
+  if (coldness(word, now_ms) < coldness(place, now_ms))
+    place.store(word, std::memory_order_relaxed);
+}
+
+KeyUses::Word& KeyUses::coldest_in(Set& set, uint64_t now_ms) const {
+  Word* coldest = set.data();
   uint64_t most_cold = 0;
-  for (Word& place : *set) {
-    const uint64_t old = place;
-    if (old == 0) return place.store(word, std::memory_order_relaxed);
-    uint64_t cold = idle_ms_of(old, now_ms);
-    if (counts_) cold |= (uint64_t{UINT8_MAX} - decayed(static_cast<uint8_t>(old), cold)) << 56;
+  for (Word& place : set) {
+    const uint64_t cold = coldness(place, now_ms);
+    if (cold == UINT64_MAX) return place;
     if (cold > most_cold) coldest = &place;
     most_cold = std::max(most_cold, cold);
   }
-  coldest->store(word, std::memory_order_relaxed);
+  return *coldest;
+}
+
+// A free word is the coldest of all.
+uint64_t KeyUses::coldness(uint64_t word, uint64_t now_ms) const {
+  if (word == 0) return UINT64_MAX;
+  const uint64_t idle_ms = idle_ms_of(word, now_ms);
+  if (!counts_) return idle_ms;
+  return (uint64_t{UINT8_MAX} - decayed(static_cast<uint8_t>(word), idle_ms)) << 56 | idle_ms;
 }
 
 uint8_t KeyUses::decayed(uint8_t frequency, uint64_t idle_ms) const {
@@ -100,8 +136,8 @@ uint8_t KeyUses::raised(uint8_t frequency) const {
 void KeyUses::touch(uint64_t hash, uint64_t now_ms) {
   Word* const place = find(hash);
   if (place == nullptr) {
-    return insert(hash, use_word(hash, now_ms, counts_ ? raised(kNewFrequency) : kNewFrequency),
-                  now_ms);
+    return insert(set_of(hash),
+                  use_word(hash, now_ms, counts_ ? raised(kNewFrequency) : kNewFrequency), now_ms);
   }
   const uint64_t old = *place;
   auto frequency = static_cast<uint8_t>(old);
@@ -119,7 +155,7 @@ void KeyUses::give(uint64_t hash, uint64_t now_ms, const Use& use) {
   follows_writes_ = true;
   const uint64_t idle_ms = std::min({use.idle_ms, now_ms, kUseTimes / 4 * kTimeStepMs});
   forget(hash);
-  insert(hash, use_word(hash, now_ms - idle_ms, use.frequency) | kUseGiven, now_ms);
+  insert(set_of(hash), use_word(hash, now_ms - idle_ms, use.frequency) | kUseGiven, now_ms);
 }
 
 KeyUses::Use KeyUses::of(uint64_t hash, uint64_t written_ms, uint64_t now_ms) const {

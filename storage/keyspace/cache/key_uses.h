@@ -7,14 +7,16 @@
 //
 // The tag includes the bits that choose among segments, so the table can double without the keys.
 //
-// Thread safety: any thread, without locks; grow() from one at a time. Of two uses at the same moment,
+// Thread safety: any thread, and only grow() and shrink() take a lock. Of two uses at the same moment,
 // one may be lost.
 #pragma once
 
 #include <array>
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 
 #include "storage/base/prefetch.h"
 
@@ -34,8 +36,11 @@ class KeyUses {
   void configure(const Options& options);
 
   /// Makes room for so many keys, within `most_bytes` and within 256 KiB..256 MiB. Nothing is recorded
-  /// before the first call. The table never shrinks.
+  /// before the first call.
   void grow(uint64_t keys, uint64_t most_bytes);
+  /// Halves the table while it has room for eight times so many keys. The coldest words make way, which
+  /// are mostly those of dead keys. `now_ms` is Unix time.
+  void shrink(uint64_t keys, uint64_t now_ms);
   uint64_t bytes() const { return sets_ * sizeof(Set); }
 
   // `hash` is that of the key's first row key. Times are Unix time.
@@ -57,18 +62,24 @@ class KeyUses {
 
  private:
   static constexpr uint64_t kSegmentSets = 4096;
+  static constexpr uint64_t kKeysPerSet = 3;  // then few sets overflow
   using Word = std::atomic<uint64_t>;
   struct alignas(64) Set : std::array<Word, 8> {};
+  static constexpr size_t kMaxPageBytes = size_t{64} << 10;  // of any platform
+  struct alignas(kMaxPageBytes) Segment : std::array<Set, kSegmentSets> {};
 
   Set& set_at(uint64_t index) const {
-    return segments_[index / kSegmentSets][index % kSegmentSets];
+    return (*segments_[index / kSegmentSets])[index % kSegmentSets];
   }
   Set* set_of(uint64_t hash) const {
     const uint64_t sets = sets_.load(std::memory_order_acquire);
     return sets == 0 ? nullptr : &set_at(hash & (sets - 1));
   }
   Word* find(uint64_t hash) const;
-  void insert(uint64_t hash, uint64_t word, uint64_t now_ms);
+  void insert(Set* set, uint64_t word, uint64_t now_ms);
+  void keep_if_warmer(Set& set, uint64_t word, uint64_t now_ms);
+  Word& coldest_in(Set& set, uint64_t now_ms) const;
+  uint64_t coldness(uint64_t word, uint64_t now_ms) const;
   uint8_t decayed(uint8_t frequency, uint64_t idle_ms) const;
   uint8_t raised(uint8_t frequency) const;
 
@@ -77,7 +88,9 @@ class KeyUses {
   std::atomic<bool> follows_writes_{false};
   std::atomic<uint32_t> log_factor_{Options().log_factor};
   std::atomic<uint32_t> decay_minutes_{Options().decay_minutes};
-  std::array<std::unique_ptr<Set[]>, 1024> segments_;
+  std::mutex resize_mutex_;
+  // A reader may still look into a segment that the table has left, so none is ever freed.
+  std::array<std::unique_ptr<Segment>, 1024> segments_;
 };
 
 }  // namespace syntropy

@@ -92,7 +92,7 @@ struct alignas(64) RowCache::Shard {
     return bytes + ghosts.bytes() + row->footprint() + kReadersBytes / kShards <= capacity;
   }
 
-  size_t all_bytes() const { return bytes + uncached.bytes() + ghosts.bytes(); }
+  size_t all_bytes() const { return bytes + sets.added_bytes() + uncached.bytes() + ghosts.bytes(); }
   bool is_overfull() const { return rows != 0 && all_bytes() > capacity; }
 
   bool fits(const RowRef& row) const { return row->footprint() <= capacity / kRowsPerShard; }
@@ -379,6 +379,51 @@ void RowCache::abort_commit(uint64_t hash, std::string_view key) {
   if (Way* way = shard.end_hiding(hash, key)) way->block()->set_cached(Cached::kShown);
 }
 
+size_t RowCache::visit(Hand* hand, std::vector<RowRef>* rows) {
+  constexpr size_t kSetsPerVisit = 16;  // the shard's readers wait for some microseconds
+  Shard& shard = shards_[hand->shard];
+  const std::lock_guard lock(shard.mutex);
+  const size_t first = std::min(hand->set, shard.sets.size() - 1);  // the shard may have shrunk
+  const size_t end = std::min(first + kSetsPerVisit, shard.sets.size());
+  const auto for_each_way = [&](const auto& take) {
+    for (size_t set = first; set < end; ++set) {
+      for (const Way& way : shard.sets[set].ways) {
+        if (!way.empty()) take(way);
+      }
+    }
+  };
+  for_each_way([](const Way& way) { prefetch_line(way.block()); });
+  for_each_way([rows](const Way& way) {
+    if (RowRef row = way.block()->share_if_shown()) rows->push_back(std::move(row));
+  });
+  if (end < shard.sets.size()) {
+    hand->set = end;
+  } else {
+    const size_t next = hand->shard + 1;
+    *hand = {hand->round + next / kShards, next % kShards, 0};
+  }
+  return end - first;
+}
+
+bool RowCache::drop(const RowRef& row) {
+  Shard& shard = shard_of(row->hash());
+  const std::lock_guard lock(shard.mutex);
+  Way* const way = shard.find_block(row->hash(), row);
+  if (way == nullptr || !row->leave_shown(Cached::kNo)) return false;
+  (void)shard.remove(*way);
+  // The engine still has the row, and rule 3 holds as after any eviction.
+  shard.uncached.add(row->hash(), shard.capacity / kUncachedShare);
+  ++shard.stripe_of(row->hash()).evictions;
+  return true;
+}
+
+void RowCache::shrink() {
+  for (size_t i = 0; i < kShards; ++i) {
+    const std::lock_guard lock(shards_[i].mutex);
+    shards_[i].sets.shrink_for(shards_[i].rows);
+  }
+}
+
 void RowCache::set_capacity(size_t capacity_bytes) {
   capacity_.store(capacity_bytes / kShards * kShards, std::memory_order_relaxed);
   for (size_t i = 0; i < kShards; ++i) {
@@ -402,7 +447,7 @@ RowCacheStats RowCache::stats() const {
     const Shard& shard = shards_[i];
     std::lock_guard lock(shard.mutex);
     sum.capacity += shard.capacity;
-    sum.bytes += shard.all_bytes() + shard.sets.size() * sizeof(Set);
+    sum.bytes += shard.all_bytes() + CacheSets::kMinSets * sizeof(Set);
     sum.rows += shard.rows;
     sum.hits += shard.hits;
     sum.misses += shard.misses;

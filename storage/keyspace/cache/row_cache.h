@@ -38,16 +38,17 @@
 //
 // Shape: 64 shards of sets of 16 ways. A way is one word: the block's address, 16 bits of the hash to
 // tell most others by, and four more bits; so that a lookup nearly always touches one line of the set and
-// then the block. A shard doubles its sets as they fill.
+// then the block. A shard doubles its sets as they fill, and shrink() halves them again.
 //
-// Bounded: the bytes of rows held stay below the capacity; a hand goes round over the ways and
-// evicts those not used since it last came by (CLOCK). Rows above 1/8 of a shard aren't held.
+// Bounded: the bytes of the rows held and of the sets stay below the capacity; a hand goes round over
+// the ways and evicts those not used since it last came by (CLOCK). Rows above 1/8 of a shard aren't held.
 //
 // Thread safety: any thread. Commits of one key are serialized by the keyspace's lock.
 #pragma once
 
 #include <algorithm>
 #include <atomic>
+#include <compare>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -140,6 +141,21 @@ class RowCache {
   void end_removal(uint64_t hash, std::string_view key);
   /// The commit failed: shows the old row again.
   void abort_commit(uint64_t hash, std::string_view key);
+
+  /// A place on a way round the cache.
+  struct Hand {
+    uint64_t round = 0;
+    size_t shard = 0;
+    size_t set = 0;
+    std::strong_ordering operator<=>(const Hand&) const = default;
+  };
+  /// Appends the shown rows of a few sets to `rows`, and moves the hand past these sets. Returns how many
+  /// sets that were, at least 1. Counts as no use.
+  size_t visit(Hand* hand, std::vector<RowRef>* rows);
+  /// Evicts this block, and keeps no ghost of it. False: the block is not shown.
+  bool drop(const RowRef& row);
+  /// Frees the sets that the held rows don't need.
+  void shrink();
 
   void set_capacity(size_t capacity_bytes);
   size_t capacity() const { return capacity_.load(std::memory_order_relaxed); }

@@ -306,6 +306,15 @@ TEST(OptionValues, ClusterAndReplicationAreBoundedAndKnowTheirOldNames) {
   EXPECT_THAT(set_and_get("repl-backlog-size", "1kb"), HasSubstr("16384"));
 }
 
+TEST(ConfigValues, TheBacklogIsAShareOfASmallMemoryUnlessItIsSet) {
+  Config config;
+  EXPECT_EQ(config.backlog_bytes(), 64 * kMiB);
+  config.storage.max_memory.bytes = 64 * kMiB;
+  EXPECT_EQ(config.backlog_bytes(), 8 * kMiB);
+  config.replication.backlog_size = 32 * kMiB;
+  EXPECT_EQ(config.backlog_bytes(), 32 * kMiB);
+}
+
 TEST(ConfigValues, TheClusterPortFollowsTheClientPort) {
   Config config;
   EXPECT_EQ(config.effective_cluster_port(), 17379);

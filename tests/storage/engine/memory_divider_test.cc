@@ -59,6 +59,16 @@ TEST(MemoryDivider, FollowsAnotherTotal) {
   EXPECT_EQ(divider.sizes(), (CacheSizes{60 * kMiB, 20 * kMiB}));
 }
 
+TEST(MemoryDivider, LeavesRoomForOthersAndKeepsAQuarter) {
+  MemoryDivider divider({600 * kMiB, 200 * kMiB});
+  divider.set_others(400 * kMiB);
+  EXPECT_EQ(divider.sizes(), (CacheSizes{300 * kMiB, 100 * kMiB}));
+  divider.set_others(4000 * kMiB);
+  EXPECT_EQ(divider.sizes(), (CacheSizes{150 * kMiB, 50 * kMiB}));
+  divider.set_others(0);
+  EXPECT_EQ(divider.sizes(), (CacheSizes{600 * kMiB, 200 * kMiB}));
+}
+
 TEST(RecentEvictions, CountMissesWithinTheWindow) {
   RecentEvictions evictions;
   evictions.set_window(1000 * 100);

@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "storage/base/random.h"
 #include "storage/engine/bulk_work.h"
@@ -69,6 +70,19 @@ TEST_F(TableBlocksTest, OnlyBlocksOfDeletedFilesGo) {
   const uint64_t left = cached_after_a_flush();
   EXPECT_GE(left, of_one_prefix * 3 / 4);
   EXPECT_LT(left, of_one_prefix * 3 / 2);
+}
+
+TEST_F(TableBlocksTest, BlocksOfDeletedFilesGoWithoutAFurtherFlush) {
+  write_rows("a");
+  read_rows("a");
+  const uint64_t with_blocks = engine_->block_cache_use().held_bytes;
+  write_rows("a");
+  // A thread of RocksDB deletes the files.
+  for (uint64_t now_ms = 1; engine_->block_cache_use().held_bytes > with_blocks / 2; ++now_ms) {
+    ASSERT_LT(now_ms, 10'000'000U) << "the blocks stay";
+    engine_->tend(now_ms);
+    std::this_thread::yield();
+  }
 }
 
 // The parameter is the length of a value.

@@ -57,5 +57,37 @@ TEST(CacheSets, ReleaseTheirRowsInTheMiddleOfADoubling) {
       std::ranges::all_of(rows, [](const RowRef& row) { return row->has_one_reference(); }));
 }
 
+TEST(CacheSets, ShrinkWithTheirRowsAndGrowAgain) {
+  SeededRandom random(3);
+  std::vector<RowRef> rows;
+  CacheSets sets;
+  for (const size_t most : {size_t{3700}, size_t{9000}}) {  // the first ends within a doubling
+    while (rows.size() < most) {
+      sets.grow_for(rows.size());
+      const RowRef row = RowBlock::make(random.next(), "key", "value");
+      if (add_to(sets, row)) rows.push_back(row);
+    }
+    for (; rows.size() > 100; rows.pop_back()) {
+      for (CacheWay& way : sets.set_of(rows.back()->hash()).ways) {
+        if (way.holds(rows.back())) (void)way.take();
+      }
+    }
+    sets.shrink_for(rows.size());
+    EXPECT_EQ(sets.size(), 32U);
+    EXPECT_TRUE(std::ranges::all_of(rows, [&](const RowRef& row) { return is_held(sets, row); }));
+  }
+}
+
+TEST(CacheSets, StayApartWhereTwoDoNotFitIntoOne) {
+  CacheSets sets;
+  sets.grow_for(CacheSets::kMinSets * CacheSets::kRowsPerSet);
+  for (const uint64_t index : {uint64_t{0}, uint64_t{CacheSets::kMinSets}}) {
+    for (size_t way = 0; way <= CacheSets::kWays / 2; ++way)
+      ASSERT_TRUE(add_to(sets, RowBlock::make(index << 8, "key", "value")));
+  }
+  sets.shrink_for(0);
+  EXPECT_EQ(sets.size(), 2 * CacheSets::kMinSets);
+}
+
 }  // namespace
 }  // namespace syntropy

@@ -51,5 +51,24 @@ TEST_F(KeyUsesTest, FrequencyRisesEverMoreSlowlyAndStopsAtItsTop) {
   EXPECT_EQ(uses_.of(1, 0, kStartMs).frequency, 255);
 }
 
+TEST_F(KeyUsesTest, ShrinksWithTheKeysAndKeepsTheRecentOnes) {
+  constexpr uint64_t kKeys = 100'000;
+  constexpr uint64_t kLiving = 1000;
+  const uint64_t least_bytes = uses_.bytes();
+  uses_.grow(kKeys, UINT64_MAX / 4);
+  const uint64_t most_bytes = uses_.bytes();
+  SeededRandom hashes(1);
+  for (uint64_t i = 0; i < kKeys; ++i)
+    uses_.touch(hashes.next(), kStartMs - (i < kLiving ? 0 : 9000));
+  uses_.shrink(kKeys, kStartMs);
+  EXPECT_EQ(uses_.bytes(), most_bytes);
+  uses_.shrink(kLiving, kStartMs);
+  EXPECT_EQ(uses_.bytes(), least_bytes);
+  uses_.grow(kKeys, UINT64_MAX / 4);
+  EXPECT_EQ(uses_.bytes(), most_bytes);
+  SeededRandom again(1);
+  for (uint64_t i = 0; i < kLiving; ++i) ASSERT_EQ(uses_.of(again.next(), 0, kStartMs).idle_ms, 0u);
+}
+
 }  // namespace
 }  // namespace syntropy
