@@ -11,16 +11,41 @@ constexpr TimeMs kOffsetPollMs = 10;
 }  // namespace
 
 void ManualHandshake::start(const NodeId& primary, bool ask_primary, TimeMs now) {
-  do {
-    attempt_ = random_.next();
-  } while (attempt_ == 0);
+  begin_attempt();
   primary_ = primary;
   give_up_at_ = now + options_.manual_timeout_ms - options_.manual_timeout_ms / 10;
   next_at_ = now;
-  told_ = false;
   asks_primary_ = ask_primary;
   may_ask_ = !ask_primary;
   tick(now);
+}
+
+void ManualHandshake::begin_attempt() {
+  do {
+    attempt_ = random_.next();
+  } while (attempt_ == 0);
+  told_ = has_sent_start_ = false;
+}
+
+bool ManualHandshake::is_copying() const {
+  const OwnReplication own = view_.own_replication();
+  return own.owes || !own.complete;
+}
+
+void ManualHandshake::approach_primary(TimeMs now) {
+  if (is_copying()) {
+    if (has_sent_start_) {
+      ready_.send.emplace_back(primary_, MfCancel{attempt_});
+      begin_attempt();  // the primary takes no further MfStart of a cancelled one
+    }
+    next_at_ = now + kOffsetPollMs;
+    return;
+  }
+  check_offset();
+  if (may_ask_ || now < next_at_) return;
+  if (!told_) ready_.send.emplace_back(primary_, MfStart{attempt_});
+  has_sent_start_ = true;
+  next_at_ = now + (told_ ? kOffsetPollMs : options_.resend_ms);
 }
 
 void ManualHandshake::step(const NodeId& from, const MfPaused& message) {
@@ -28,7 +53,7 @@ void ManualHandshake::step(const NodeId& from, const MfPaused& message) {
   told_ = true;
   lineage_ = message.lineage;
   offset_ = message.offset;
-  check_offset();
+  if (!is_copying()) check_offset();
 }
 
 void ManualHandshake::check_offset() {
@@ -94,11 +119,7 @@ void ManualHandshake::tick(TimeMs now) {
     if (moot || now >= give_up_at_) {
       give_up();
     } else if (!may_ask_) {
-      check_offset();
-      if (!may_ask_ && now >= next_at_) {
-        if (!told_) ready_.send.emplace_back(primary_, MfStart{attempt_});
-        next_at_ = now + (told_ ? kOffsetPollMs : options_.resend_ms);
-      }
+      approach_primary(now);
     }
   }
   // Without slots there is nothing to write: clients are sent to the new owner.

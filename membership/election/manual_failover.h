@@ -8,6 +8,9 @@
 //   asks for votes; wins: its claim ends the primary's pause
 //   gives up after 0.9 manual_timeout: MfCancel ->  writes again
 //
+// A copy of the rows may take any time, so no write waits for one. A replica that copies cancels the pause,
+// and asks again when its copy has ended.
+//
 // The replica's time begins before the primary's and is shorter by a tenth: when it wins in its
 // last moment, the primary is still silent and hears of the new owner before it would write again.
 //
@@ -53,6 +56,9 @@ class ManualHandshake {
   TimeMs next_deadline() const;
 
  private:
+  void begin_attempt();
+  bool is_copying() const;
+  void approach_primary(TimeMs now);
   void check_offset();
   void resume();
 
@@ -67,6 +73,7 @@ class ManualHandshake {
   TimeMs give_up_at_ = 0;
   TimeMs next_at_ = 0;  // to send MfStart again or to look at the offset again
   bool told_ = false;   // the primary's offset is known
+  bool has_sent_start_ = false;  // in this attempt
   bool asks_primary_ = false;
   bool may_ask_ = false;
   LineageId lineage_;

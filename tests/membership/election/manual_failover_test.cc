@@ -119,6 +119,31 @@ TEST(ManualFailover, PausesThePrimaryAndTakesOverAtItsOffset) {
   EXPECT_TRUE(primary.tick(60).resume_writes) << "clients are sent to the new owner";
 }
 
+TEST(ManualFailover, PrimaryWritesWhileTheReplicaCopies) {
+  Node primary(1), replica(11);
+  replica.view.own.complete = false;
+  ASSERT_TRUE(replica.election.start_manual(FailoverMode::kDefault, 0).ok());
+  EXPECT_TRUE(replica.take().send.empty());
+  replica.view.own.complete = true;
+  const ElectionReady first = replica.tick(100);
+  ASSERT_NE(only<MfStart>(first, 1), nullptr);
+  ASSERT_NE(primary.step(11, first.send[0].second, 100).pause_writes_until, 0u);
+
+  replica.view.own.owes = true;
+  const ElectionReady cancelled =
+      replica.step(1, MfPaused{only<MfStart>(first, 1)->attempt, lineage(1), 50}, 200);
+  ASSERT_NE(only<MfCancel>(cancelled, 1), nullptr);
+  EXPECT_TRUE(primary.step(11, cancelled.send[0].second, 200).resume_writes);
+  EXPECT_TRUE(replica.tick(300).send.empty());
+
+  replica.view.own.owes = false;
+  const ElectionReady second = replica.tick(400);
+  ASSERT_NE(only<MfStart>(second, 1), nullptr) << "the offset of the first pause is out of date";
+  EXPECT_NE(primary.step(11, second.send[0].second, 400).pause_writes_until, 0u);
+  const MfPaused paused{only<MfStart>(second, 1)->attempt, lineage(1), 50};
+  EXPECT_EQ(requests(replica.step(1, paused, 410)), 3u);
+}
+
 TEST(ManualFailover, OffsetOfAnotherLineageIsNotTheSame) {
   Node replica(11);
   ASSERT_TRUE(replica.election.start_manual(FailoverMode::kDefault, 0).ok());
