@@ -9,6 +9,8 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kDiskLookMs = 50;
+// A lease is renewed twelve times per node timeout, and no alarm tells when it has returned.
+constexpr TimeMs kLeaseLooksPerTimeout = 100;
 // The engine tries to recover once a second. Replicas whose disks fail too drop out in this time.
 constexpr TimeMs kFailingDiskWaitMs = 3000;
 
@@ -41,15 +43,24 @@ bool can_be_replaced(const Membership& membership) {
           membership.group().state().config.has_majority(is_in_reach));
 }
 
-// Whether the other members are a majority, without those that copy and were heard within `silence_ms`.
-bool has_majority_without_copiers(const Membership& membership, const ReplicationStatus& status,
-                                  TimeMs silence_ms) {
-  return membership.group().state().config.has_majority([&](const NodeId& node) {
-    const auto replica = std::ranges::find(status.replicas, node, &ReplicationStatus::Replica::id);
-    const bool copies = replica != status.replicas.end() && replica->lag_ms < silence_ms &&
-                        replica->state == ReplicationStatus::Replica::State::kSyncing;
-    return node != membership.self() && !copies;
+// Whether the lease may be missing only because members still copy. They need this primary, and a new term
+// ends their copies. A replica counts if it was heard within `silence_ms`.
+bool waits_for_copiers(const Membership& membership, const ReplicationStatus& status,
+                       TimeMs silence_ms) {
+  using Replica = ReplicationStatus::Replica;
+  const auto is_in = [&](const NodeId& node, Replica::State state) {
+    const auto replica = std::ranges::find(status.replicas, node, &Replica::id);
+    return replica != status.replicas.end() && replica->lag_ms < silence_ms &&
+           replica->state == state;
+  };
+  const ShardConfig& config = membership.group().state().config;
+  const bool others_need_no_copier = config.has_majority([&](const NodeId& node) {
+    return node != membership.self() && !is_in(node, Replica::State::kSyncing);
   });
+  const bool lease_needs_no_copier = config.has_majority([&](const NodeId& node) {
+    return node == membership.self() || is_in(node, Replica::State::kOnline);
+  });
+  return !others_need_no_copier && !lease_needs_no_copier;
 }
 
 // Whether its observers give it no lease, though it hears of most primaries through third nodes. On the
@@ -64,12 +75,22 @@ bool is_out_of_direct_reach(const Membership& membership, TimeMs now) {
 }
 
 // How many replicas with rows the successor's commits would wait for, with the successor itself.
-size_t replicas_to_probe(const Membership& membership) {
+// A member that only third nodes have heard within `silence_ms` can't be probed, and is taken for quick.
+size_t replicas_to_probe(const Membership& membership, const ReplicationStatus& status,
+                         TimeMs silence_ms) {
   if (!membership.group().is_strict()) return 1;
-  const size_t majority = membership.group().state().config.members.size() / 2 + 1;
-  const auto witnesses = static_cast<size_t>(
-      std::ranges::count_if(membership.group().known().nodes, &KnownShard::Node::is_witness));
-  return majority - std::min(witnesses, majority - 1);
+  const ShardConfig& config = membership.group().state().config;
+  const auto needs_no_probe = [&](const KnownShard::Node& node) {
+    if (node.is_witness) return true;
+    if (node.id == membership.self() || node.silent || !config.contains(node.id)) return false;
+    const auto replica =
+        std::ranges::find(status.replicas, node.id, &ReplicationStatus::Replica::id);
+    return replica == status.replicas.end() || replica->lag_ms >= silence_ms;
+  };
+  const size_t majority = config.members.size() / 2 + 1;
+  const auto unprobed =
+      static_cast<size_t>(std::ranges::count_if(membership.group().known().nodes, needs_no_probe));
+  return majority - std::min(unprobed, majority - 1);
 }
 
 }  // namespace
@@ -97,8 +118,8 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
   const bool is_due = is_slow(disk) && disk.waiting_ms != 0;
   if (probe_ || !is_due || !can_be_replaced(membership)) return false;
   probe_ = Probe{now};
-  replication_.wait_for_syncs(replication_.progress().offset, replicas_to_probe(membership),
-                              now + node_timeout_ms,
+  const size_t replicas = replicas_to_probe(membership, replication_.status(now), node_timeout_ms);
+  replication_.wait_for_syncs(replication_.progress().offset, replicas, now + node_timeout_ms,
                               [this](bool is_met, uint64_t) { probe_->is_met = is_met; });
   return false;
 }
@@ -113,12 +134,27 @@ bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
   // The successor may be out of reach as well, so the hold-down keeps the two from taking turns.
   const bool is_unobserved = wants_lease && is_out_of_direct_reach(membership, now) &&
                              !is_held_down(unfit_at_, node_timeout_ms, now);
-  // Members that still copy give no lease either. They need this primary, and a new term ends their copies.
-  const bool lacks_lease =
-      wants_lease && (group.lease_until() <= now || is_unobserved) &&
-      has_majority_without_copiers(membership, replication_.status(now), 2 * node_timeout_ms);
-  leaseless_since_ = lacks_lease ? std::optional(leaseless_since_.value_or(now)) : std::nullopt;
-  return leaseless_since_ && now >= *leaseless_since_ + 2 * node_timeout_ms;
+  const bool has_lease = group.lease_until() > now && !is_unobserved;
+  const TimeMs limit_ms = 2 * node_timeout_ms;
+  if (wants_lease && !has_lease &&
+      !waits_for_copiers(membership, replication_.status(now), limit_ms)) {
+    leaseless_since_ = leaseless_since_.value_or(now);
+    return now >= *leaseless_since_ + limit_ms;
+  }
+  if (wants_lease && has_lease && !is_held_down(outvoted_at_, node_timeout_ms, now)) {
+    pay_back_leaseless_time(limit_ms, now);
+  } else {
+    leaseless_since_.reset();
+  }
+  return false;
+}
+
+// The node has had its lease since the last tick. However long it had none, it owes at most `limit_ms`.
+void DiskWatch::pay_back_leaseless_time(TimeMs limit_ms, TimeMs now) {
+  if (!leaseless_since_) return;
+  const TimeMs owed_ms = std::min(ticked_at_ - *leaseless_since_, limit_ms);
+  const TimeMs paid_ms = now - ticked_at_;
+  leaseless_since_ = owed_ms > paid_ms ? std::optional(now - (owed_ms - paid_ms)) : std::nullopt;
 }
 
 void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,
@@ -129,7 +165,10 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
   const bool is_slower = is_outpaced(membership, disk, node_timeout_ms, now);
   const bool is_outvoted = lacks_majority(membership, duties.hands_over, node_timeout_ms, now);
   const bool is_watching = probe_ || (is_slow(disk) && !membership.primary());
+  ticked_at_ = now;
   look_at_ = is_watching ? now + kDiskLookMs : UINT64_MAX;
+  if (leaseless_since_)
+    look_at_ = std::min(look_at_, now + 1 + node_timeout_ms / kLeaseLooksPerTimeout);
 
   if (membership.is_unfit()) {
     // No replica has been elected. A primary that can still read is better than none.
@@ -148,6 +187,7 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
   if (!is_unfit || !(holds_up_members || can_be_replaced(membership))) return;
   unfit_at_ = now;
   if (is_slower && !is_hung) slow_at_ = now;
+  if (is_outvoted) outvoted_at_ = now;
   behind_ms_ = 0;
   membership.set_unfit(true, now);
 }

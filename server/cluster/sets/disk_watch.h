@@ -14,11 +14,13 @@
 // The failure detector also sees nothing if a primary is cut off from most members, but a third node reaches
 // all. So a strict primary is unfit too when it has had no lease for two node timeouts (Raft's CheckQuorum).
 // It needs two leases to serve: that of its shard, and that of its observers in the whole cluster.
+// Over slow links a lease may last only for moments. So the time with a lease only pays back the time without.
 //
 // Invariants
 //   1. A primary becomes unfit only while the other nodes could replace it without its vote, or while its
 //      hung disk would hold up the clients of other members for good.
-//   2. A disk that is merely slow makes a node unfit at most once in kHoldDownTimeouts node timeouts.
+//   2. A disk that is merely slow makes a node unfit at most once in kHoldDownTimeouts node timeouts. So does
+//      a lease that comes and goes, because the links of the successor may be as slow.
 //
 // Thread safety: the cluster's loop. No clock, no I/O.
 #pragma once
@@ -63,6 +65,7 @@ class DiskWatch {
   void measure(const DiskActivity& disk, TimeMs now);
   bool lacks_majority(const Membership& membership, bool hands_over, TimeMs node_timeout_ms,
                       TimeMs now);
+  void pay_back_leaseless_time(TimeMs limit_ms, TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
                    TimeMs now);
 
@@ -73,9 +76,12 @@ class DiskWatch {
   TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
   std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
+  /// So far before `ticked_at_` as there is time without a lease to pay back. Unset: there is none.
   std::optional<TimeMs> leaseless_since_;
-  std::optional<TimeMs> unfit_at_;  // when the node became unfit last
-  std::optional<TimeMs> slow_at_;   // when it did so last for a disk that was merely slow
+  TimeMs ticked_at_ = 0;
+  std::optional<TimeMs> unfit_at_;     // when the node became unfit last
+  std::optional<TimeMs> slow_at_;      // when it did so last for a disk that was merely slow
+  std::optional<TimeMs> outvoted_at_;  // when it did so last for lack of a lease
 };
 
 }  // namespace syntropy

@@ -319,6 +319,15 @@ TEST_F(FaultyDisk, ASlowPrimaryHandsOverToQuickReplicas) {
   EXPECT_NE(primary(), &node(0));
 }
 
+TEST_F(FaultyDisk, ASlowPrimaryHandsOverThoughOnlyOneReplicaReachesIt) {
+  form_set();
+  cut(0, 2);
+  node(0).set_sync_delay(settings_.node_timeout / 2);
+  write_for(4 * settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
+  EXPECT_NE(primary(), &node(0));
+}
+
 TEST_F(FaultyDisk, ASlowPrimaryHandsOverThoughItHasJustSteppedAsideForAnotherCause) {
   form_set();
   node(0).hang_disk(DiskHang::kSyncs);

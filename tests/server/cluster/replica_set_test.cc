@@ -336,6 +336,48 @@ TEST_F(SeededNodes, AFailedHandOverDoesNotKeepAPrimaryThatReachesNoMajority) {
   EXPECT_TRUE(run_until(has_successor, 2 * settings_.node_timeout));
 }
 
+// A round trip takes nearly as long as a lease lasts, so the primary has one for a part of each beat.
+class SlowLinks : public SeededNodes {
+ protected:
+  void slow_down(size_t index) {
+    const TimeMs lease_ms = settings_.node_timeout / 3 * 7 / 8;
+    for (const auto& other : nodes_) {
+      network_.set_link(node(index).host(), other->host(), lease_ms * 47 / 100, 0);
+      network_.set_link(other->host(), node(index).host(), lease_ms * 47 / 100, 0);
+    }
+  }
+  void expect_moments_of_lease() {
+    ASSERT_TRUE(run_until([&] { return !node(0).has_lease(); }, settings_.node_timeout));
+    run(settings_.node_timeout / 2);
+    ASSERT_TRUE(run_until([&] { return node(0).has_lease(); }, settings_.node_timeout / 2));
+  }
+};
+
+TEST_F(SlowLinks, APrimaryThatHasItsLeaseOnlyForMomentsStepsAside) {
+  form_set();
+  slow_down(0);
+  expect_moments_of_lease();
+  const auto has_heir = [&] { return admits(node(1)) || admits(node(2)); };
+  EXPECT_TRUE(run_until(has_heir, 4 * settings_.node_timeout));
+}
+
+TEST_F(SlowLinks, EachMemberStepsAsideOnlyOnceIfAllLinksAreSlow) {
+  form_set();
+  for (const size_t index : {0, 1, 2}) slow_down(index);
+  expect_moments_of_lease();
+  std::vector<int> times(nodes_.size());
+  std::vector<bool> was_unfit(nodes_.size());
+  const auto count = [&] {
+    for (size_t i = 0; i < nodes_.size(); ++i) {
+      times[i] += !was_unfit[i] && node(i).membership().is_unfit() ? 1 : 0;
+      was_unfit[i] = node(i).membership().is_unfit();
+    }
+    return false;
+  };
+  run_until(count, DiskWatch::kHoldDownTimeouts * settings_.node_timeout);
+  EXPECT_EQ(std::ranges::max(times), 1);
+}
+
 class SlowHandOver : public SeededNodes {
  protected:
   void SetUp() override {
@@ -473,6 +515,28 @@ TEST_F(LostMajorityScene, ASalvagedSurvivorHandsOverWhatTheSoundOneLacks) {
   expect_writes_at(2);
   EXPECT_EQ(get(node(2), key_), Reply::kPresent);
   EXPECT_TRUE(has_row(node(1), other_key_));
+}
+
+// The survivor can't tell such a write from the last copy of an acknowledged one.
+TEST_F(LostMajorityScene, ASalvagedSurvivorAlsoHandsOverAWriteThatWasNeverCommitted) {
+  form_set();
+  cut_off(0);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kFailed);
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return admits(node(1)) || admits(node(2)); }, kFailoverMs));
+  const size_t heir = admits(node(1)) ? 1 : 2;
+  ASSERT_EQ(get(node(heir), key_), Reply::kAbsent);
+  node(3 - heir).kill();
+  run(5000);
+  node(0).lose_rows(1001, 2000, nullptr, false);
+  node(heir).kill();
+  heal(0);
+  node(0).start();
+  node(heir).start();
+  run(10'000);
+  ASSERT_TRUE(recover(heir, {node(3 - heir).id()}).ok());
+  expect_writes_at(heir);
+  EXPECT_EQ(get(node(heir), key_), Reply::kPresent);
 }
 
 TEST_F(LostMajorityScene, APrimaryThatHasLostRowsGoesOnAlone) {
