@@ -412,8 +412,9 @@ Status ClusterNode::commit_membership() {
 
 void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   for (const SlotMove& move : ready.moves) {
-    if (move.from == membership_->self())
-      mover_.note_lost(SlotRanges{move.range}.difference(membership_->epochs().spare));
+    if (move.from != membership_->self()) continue;
+    mover_.note_lost(SlotRanges{move.range}.difference(membership_->epochs().spare));
+    fence_.note_lost(move.range, *gate().routing());
   }
   if (ready.follow) joining_ = what_to_keep(ready);
   if (ready.store || (unstored_ && at >= store_retry_at_)) {
@@ -566,6 +567,7 @@ void ClusterNode::publish() {
   routing->serial = gate().routing()->serial + 1;
   gate().publish(routing);
   if (fences) {
+    log().fence(fence_.generation());  // at once; only the job waits for a commit that is under way
     work_.change([this, generation = fence_.generation()] {
       LogApplier(keyspace_).fence(generation);
       post([this, generation] {
@@ -583,6 +585,7 @@ void ClusterNode::publish_lease(TimeMs at) {
   const ClusterHealth health = membership_->health(at);
   health_log_.note(*membership_, health, gate().routing().get(), at, node_timeout_ms());
   if (health == ClusterHealth::kCutOff || duplicates_.pending() || !settings_.is_current()) until = 0;
+  if (health == ClusterHealth::kCutOff) replication_.postpone_purge(at);
   const LeaseEnd end = lease_end(until);
   gate().set_serve_until(end.lease_ms, end.wall_ms);
 }

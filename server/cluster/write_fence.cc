@@ -21,6 +21,14 @@ bool owns_any(const Routing& routing, const SlotRanges& slots) {
 
 }  // namespace
 
+// A fence also fails the writes to all other slots. So a move, which has left no key here, needs none.
+void WriteFence::note_lost(SlotRange slots, const Routing& present) {
+  SlotRanges unannounced = SlotRanges{slots}.difference(present.given);
+  for (const Routing::Moving& moving : present.migrating)
+    unannounced.remove(SlotRange{moving.slot, moving.slot});
+  if (owns_any(present, unannounced)) begins_generation_ = true;
+}
+
 bool WriteFence::next_routing(const std::shared_ptr<const Routing>& outdated,
                               const SlotRanges& given) {
   forget_unused();
@@ -28,7 +36,7 @@ bool WriteFence::next_routing(const std::shared_ptr<const Routing>& outdated,
   // No write is under way in slots that were held before they were given.
   const bool newly_given = !given.empty() && given != given_ && !held_.contains(given);
   given_ = given;
-  const bool begins = newly_given || std::exchange(deposed_, false);
+  const bool begins = newly_given || std::exchange(begins_generation_, false);
   if (begins) ++generation_;
   return begins;
 }

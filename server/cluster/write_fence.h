@@ -3,7 +3,7 @@
 //
 // The threads that serve clients admit a request by a Routing (routing.h) and execute it a little
 // later, in a tick that carries the Routing's generation. When this node holds slots for a move,
-// gives slots away or is deposed, the generation grows. The log is then *fenced*: it refuses ticks
+// gives slots away, loses slots or is deposed, the generation grows. The log is then *fenced*: it refuses ticks
 // of older generations (ReplicationLog::fence()). This class says when to fence, and knows how far
 // the log is fenced. ClusterNode publishes the Routing and fences the log.
 //
@@ -44,7 +44,10 @@ class WriteFence {
   bool is_fenced() const { return fenced_ == generation_; }
 
   /// This node is no primary any more: the next Routing begins a generation.
-  void depose() { deposed_ = true; }
+  void depose() { begins_generation_ = true; }
+  /// `slots` are no longer this node's. The next Routing begins a generation, unless the `present` one
+  /// has already announced that they go.
+  void note_lost(SlotRange slots, const Routing& present);
   /// Call before each Routing is made. `outdated`: the Routing that it replaces. `given`: its
   /// Routing::given. True if a generation begins: fence the log, then call fenced().
   bool next_routing(const std::shared_ptr<const Routing>& outdated, const SlotRanges& given);
@@ -69,7 +72,7 @@ class WriteFence {
 
   uint64_t generation_ = 0;
   uint64_t fenced_ = 0;
-  bool deposed_ = false;
+  bool begins_generation_ = false;                      // the next Routing does
   SlotRanges given_;                                    // in the last Routing
   std::vector<std::weak_ptr<const Routing>> outdated_;  // replaced, and maybe still in use
 

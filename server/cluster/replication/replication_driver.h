@@ -128,6 +128,9 @@ class ReplicationDriver final : private CommitListener {
   /// Other nodes may have rows that this one hasn't (Keyspace::expect_unheard()), until they are
   /// proved anew to be equal.
   void expect_unheard();
+  /// Other shards can't offer their rows of this shard's slots now. They get a whole interval for that
+  /// before the next purge, after which such rows would look purged.
+  void postpone_purge(TimeMs now) { purger_.stop(now); }
   /// Whether that node was found equal since it is connected. Of a primary.
   bool proved(const NodeId& node) const;
   /// The nodes that are connected as replicas, and weren't refused.

@@ -90,5 +90,49 @@ TEST_F(ReplacedPrimaryTest, TakesTheSlotBackWhenItsSuccessorIsForgotten) {
   EXPECT_TRUE(node(0).membership().epochs().slots.contains(slot_));
 }
 
+using LostSlotTest = QuorumScene;
+
+// Each of the two has a config without the other, so their shard splits.
+TEST_F(LostSlotTest, SuccessorThatWasCutOffPurgesNothingBeforeItIsOfferedTheRows) {
+  form(3, 4);
+  cut_off(3);
+  SimNode& heir = node(3);
+  ASSERT_TRUE(run_until(
+      [&] { return heir.membership().liveness(node(0).id()) != Liveness::kAlive; }, kFailoverMs));
+  forget(0, 3);
+  ASSERT_TRUE(node(1).membership().del_slots({{7000, 7000}}, node(1).now()).ok());
+  node(1).cluster().obey_membership();
+  run(5000);
+  ASSERT_TRUE(node(0).membership().add_slots({{7000, 7000}}, node(0).now()).ok());
+  node(0).cluster().obey_membership();
+  ASSERT_TRUE(put(node(0), key_).ok());
+  ASSERT_TRUE(heir.membership().fail_over(FailoverMode::kTakeover, heir.now()).ok());
+  heir.cluster().obey_membership();
+  run(5 * settings_.node_timeout);
+  heal(3);
+  meet(1, 3);
+  run(kFailoverMs);
+  ASSERT_TRUE(heir.serves(slot_of(key_)));
+  EXPECT_TRUE(node(0).serves(7000));
+  EXPECT_TRUE(has_row(heir, key_));
+}
+
+TEST_F(LostSlotTest, PrimaryThatKeepsOtherSlotsExecutesNoWriteThatItHasAdmittedBefore) {
+  form(3, 3);
+  const std::optional<Admitted> admitted = admit_at(node(0), key_);
+  ASSERT_TRUE(admitted);
+  SimNode& taker = node(1);
+  ASSERT_TRUE(taker.membership().set_slot_owner(slot_of(key_), taker.id(), taker.now()).ok());
+  ASSERT_TRUE(taker.membership().bump_epoch(taker.now()).ok());
+  taker.cluster().obey_membership();
+  const auto has_lost = [&] {
+    return !node(0).membership().epochs().slots.contains(slot_of(key_));
+  };
+  ASSERT_TRUE(run_until(has_lost, kFailoverMs));
+  const auto write = [&](Tick& tick) { tick.put(0, key_, RowKind::kString, "v", 0); };
+  EXPECT_TRUE(execute_admitted(*admitted, write).is(StatusCode::kUnavailable));
+  EXPECT_EQ(set_nx(node(0), other_key_, WriteAcks::kOne), Reply::kAbsent);
+}
+
 }  // namespace
 }  // namespace syntropy::testing

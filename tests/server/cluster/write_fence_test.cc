@@ -81,6 +81,17 @@ TEST_F(WriteFenceTest, GivenSlotsBeginOneGenerationUnlessTheyWereHeld) {
   EXPECT_EQ(fence_.generation(), 2u);
 }
 
+TEST_F(WriteFenceTest, LostSlotsBeginAGenerationUnlessTheyWereOnTheirWay) {
+  Routing owner;
+  owner.nodes.push_back({.id = owner.self, .host = "self"});
+  owner.given = slots_;
+  owner.migrating.push_back({.slot = 21, .peer = 0});
+  fence_.note_lost({10, 21}, owner);
+  EXPECT_FALSE(publish());
+  fence_.note_lost({10, 22}, owner);
+  EXPECT_TRUE(publish());
+}
+
 TEST_F(WriteFenceTest, DeposedPrimaryBeginsOneGeneration) {
   fence_.depose();
   EXPECT_TRUE(publish());
