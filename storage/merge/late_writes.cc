@@ -116,6 +116,15 @@ bool includes(const std::optional<RowView>& own, const RowView& late) {
   return joined == alone;
 }
 
+// Rule 5, if it is unknown when the two nodes have parted: whether `loser` has grown after the value of
+// `winner` began. `winner` may have grown later still. Rule 1 may have given it that growth before.
+bool has_grown_beside(const RowView& loser, const RowView& winner) {
+  if (!would_erase_growth(winner.version, loser)) return false;
+  if (loser.kind != winner.kind || !accumulates(loser.kind)) return true;
+  const std::string rebased = with_version(loser, winner.version);
+  return !includes(winner, *decode_row(rebased));
+}
+
 // Rule 8: finds the time of a deletion that has left no tombstone. It came after the writes that others
 // have made up to the watermark, and before those of this node, whose clock may have been behind.
 class PurgedWrites {
@@ -473,9 +482,10 @@ void LateWrites::note_conflict(std::string_view row_key, const RowView& own, con
       winner.kind == RowKind::kTombstone || parse_counter(winner, loser.kind).ok();
   if (is_counter(loser.kind) && takes_entries && outlasts(loser, winner.version)) return;
   const Version won = last_write(winner);
-  const bool loses_value =
-      (is_apart(last_write(loser), won) || would_erase_growth(winner, loser)) &&
-      (own.kind != late.kind || own.payload != late.payload);
+  const bool loses_growth =
+      would_erase_growth(winner, loser) || (parted_at_ == 0 && has_grown_beside(loser, winner));
+  const bool loses_value = (is_apart(last_write(loser), won) || loses_growth) &&
+                           (own.kind != late.kind || own.payload != late.payload);
   const Version expiry = key_expiry_version(loser);
   const bool loses_expiry = is_apart(expiry, won) && expiry < winner.version &&
                             (own.kind != late.kind || key_expiry(own) != key_expiry(late));

@@ -29,7 +29,7 @@ class LateWritesTest : public ::testing::TestWithParam<bool> {
     LogRecordBuilder record;
     for (const auto& [db, stamp] : late.flushes) record.add_flush(db, stamp);
     for (const auto& [key, value] : late.rows) record.add_row(key, value);
-    const RowSender sender{.parted_at = parted_at_, .own_slots = own_slots_};
+    const RowSender sender{.parted_at = has_common_log_ ? parted_at_ : 0, .own_slots = own_slots_};
     ASSERT_TRUE(LogApplier(new_.keyspace()).take_over(*record.take(), sender).ok());
     new_.check_derived();
     old_.merge({new_.rows(), new_.flushes()});
@@ -88,6 +88,7 @@ class LateWritesTest : public ::testing::TestWithParam<bool> {
   testing::MergingNode old_{100};
   testing::MergingNode new_{200};
   HlcStamp parted_at_ = 0;
+  bool has_common_log_ = true;
   SlotRanges own_slots_ = SlotRanges::all();
 };
 
@@ -99,6 +100,35 @@ TEST_P(LateWritesTest, CountersThatBeganAfterDifferentPurgesAddUp) {
               },
               add(1000));
   EXPECT_EQ(state(), "1007 1007 - ");
+}
+
+// The new primary was promoted while it copied rows, so its log doesn't tell when the two have parted.
+TEST_P(LateWritesTest, CounterThatBeganAfterAnEarlierPurgeIsSetAsideWithoutACommonLog) {
+  has_common_log_ = false;
+  write_apart([](Tick& tick) { tick.put(0, "other", RowKind::kString, "", 0); }, add(7),
+              [this](Tick& tick) {
+                RowPurger(tick).raise_purge_watermark(parted_at_);
+                add(1000)(tick);
+              });
+  ASSERT_TRUE(state().ends_with("set aside")) << state();
+  EXPECT_TRUE(counters_set_aside().starts_with("7 "));
+}
+
+TEST_P(LateWritesTest, CounterThatWasAddedUpIsNotSetAsideWhenAReplicaOffersItAgain) {
+  has_common_log_ = false;
+  testing::Change stale;
+  write_apart([](Tick& tick) { tick.put(0, "other", RowKind::kString, "", 0); },
+              [&, this](Tick& tick) {
+                RowPurger(tick).raise_purge_watermark(parted_at_);
+                add(7)(tick);
+                new_.clock().advance_ms(1000);
+                stale = new_.run([](Tick& at_new) { (void)at_new.increment(0, "n", 1); });
+              },
+              add(1000));
+  LogRecordBuilder record;
+  for (const auto& [key, value] : stale.rows) record.add_row(key, value);
+  ASSERT_TRUE(LogApplier(new_.keyspace()).take_over(*record.take(), {}).ok());
+  EXPECT_EQ(state(), "1008 1007 - ");
 }
 
 TEST_P(LateWritesTest, OlderDeletionErasesNoIncrements) {
