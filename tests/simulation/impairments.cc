@@ -117,6 +117,8 @@ void Impairments::look(const std::function<bool(const SimNode&)>& is_outsider) {
     Member& member = of(*node);
     member.promised = std::max(member.promised, node->membership().group().state().promised);
     if (!member.taken_from.empty()) look_at_takeover(*node);
+    const bool merges = node->membership().group().state().config.mode == Consistency::kSwitching;
+    if (merges && (is_recovered_ || has_lost_most_disks_)) has_merged_tails_ = true;
   }
   for (const auto& node : nodes_) {
     if (!node->running()) continue;

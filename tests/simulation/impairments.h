@@ -8,6 +8,9 @@
 //   half or more of the members are forgotten at once             kAll
 //   TAKEOVER at a forgotten node, or with half of them silent     kAll
 //
+// After `cluster recover`, or the loss of most disks, the members may merge writes that were never
+// committed: has_merged_tails(). That excuses the loss of no write.
+//
 // An excuse lasts to the end of the run.
 //
 // Thread safety: none.
@@ -49,6 +52,8 @@ class Impairments {
   /// The running node was sent CLUSTER FAILOVER TAKEOVER.
   /// The command drops silent members from the config, so `members` are those of before it.
   void take_over(SimNode& node, std::vector<NodeId> members);
+  /// `syntropy cluster recover` was run.
+  void recover() { is_recovered_ = true; }
 
   /// Every few milliseconds. `is_outsider`: some node has forgotten that one, and not met it again.
   void look(const std::function<bool(const SimNode&)>& is_outsider);
@@ -58,6 +63,7 @@ class Impairments {
   const NodeId& shard_of(const SimNode& node) { return of(node).shard; }
   Excuse excuse() const;
   bool has_lost_most_disks() const { return has_lost_most_disks_; }
+  bool has_merged_tails() const { return has_merged_tails_; }
 
  private:
   struct Member {
@@ -84,6 +90,8 @@ class Impairments {
   std::vector<Member> members_;  // by node
   Excuse excuse_ = Excuse::kNone;
   bool has_lost_most_disks_ = false;
+  bool is_recovered_ = false;
+  bool has_merged_tails_ = false;
 };
 
 }  // namespace syntropy::testing

@@ -39,6 +39,7 @@ void Operator::recover_set() {
   if (lost.empty() || 2 * (impaired + lost.size()) < world_.nodes().size()) return;
   world_.trace(best->name() + " recovers the set");
   world_.past().forced = world_.past().took_over = true;
+  world_.impairments().recover();
   const Status begun = best->membership().recover(lost, best->now());
   if (!begun.ok())
     return world_.fail("the set can't be recovered: " + std::string(begun.message()));

@@ -118,7 +118,9 @@ class World {
   /// kNone if the shards were never strict.
   Excuse excuse() const { return mix_.strict ? impairments_.excuse() : Excuse::kNone; }
   bool is_always_strict() const { return mix_.strict && !past_.left_strict; }
-  bool is_linearizable() const { return is_always_strict() && excuse() == Excuse::kNone; }
+  bool is_linearizable() const {
+    return is_always_strict() && excuse() == Excuse::kNone && !impairments_.has_merged_tails();
+  }
   /// Whether an acknowledged write may be missing in the end.
   bool may_have_lost() const {
     return excuse() != Excuse::kNone || (!is_always_strict() && past_.may_have_lost);

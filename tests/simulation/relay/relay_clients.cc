@@ -232,6 +232,8 @@ void RelayClients::check() {
   if (servers_.empty()) return;
   SimNode* const primary = world_.find(world_.node(0).membership().slots().owner(0));
   if (primary == nullptr) return world_.fail("the set has no primary");
+  // A request that was repeated may now have the effect of its first attempt too.
+  if (world_.impairments().has_merged_tails()) return;
   // A flush has deleted the lists of the rounds that began before it.
   const auto first_unflushed = std::ranges::find(flushes_before_, world_.figures().flushes);
   const auto first_whole = static_cast<uint64_t>(first_unflushed - flushes_before_.begin());

@@ -1,7 +1,8 @@
 // RelayClients: applications that connect to any member of a simulated replica set, and speak the Redis
 // protocol with it (sim_server.h). They send single requests, pipelines, transactions and blocking pops.
 //
-// relay_history.h says what is checked at the end. All the time, this is checked too:
+// relay_history.h says what is checked at the end, unless Impairments::has_merged_tails(). All the time,
+// this is checked too:
 //   1. Each reply fits its command, and no error reveals that the member isn't the primary. A transaction
 //      runs only if the key that it has watched is unchanged, and gets nil only after a WATCH.
 //   2. While its member runs, a client that waits gets a reply or loses its connection in bounded time.
