@@ -203,6 +203,39 @@ TEST_F(LongWriteTest, ReplicaHandsOverAllOfASpoolThatItsPrimaryHasLost) {
   expect_members_everywhere(kMembers);
 }
 
+TEST_F(LongWriteTest, ReplicaWhoseFirstCopyBreaksOffWithASpoolHasNoTransactionSetAside) {
+  const std::string written = keys_in({{100, 199}}, 1).front();
+  const auto transact = [&](Tick& tick) {
+    tick.put(0, written, RowKind::kString, "v", 0);
+    Unit unit;
+    unit.note_key({0, written}, /*is_written=*/true);
+    tick.add_unit(unit);
+  };
+  ASSERT_TRUE(primary().write(primary().generation(), transact).ok());
+  spool();
+  await_replica();
+  cut_off(replica().index());
+  LogRecordBuilder copied;
+  const auto copy = [&](std::string_view key, std::string_view value) {
+    copied.add_unit_record(key, value);
+    return Status();
+  };
+  ASSERT_TRUE(UnitTable::walk(replica().engine(), nullptr, 0, copy).ok());
+  const LogPoint source{primary().log().position().lineage(), primary().log().offset()};
+  // As after the first steps of a copy: no history, the primary's transactions, and its spool.
+  const PrimarySpools keeps_spool{/*is_strict=*/true, {}};
+  ASSERT_TRUE(
+      LogApplier(replica().keyspace()).follow({}, 0, source, {}, *copied.take(), keeps_spool).ok());
+  replica().kill();
+  ASSERT_TRUE(put(primary(), written).ok());
+  heal(replica().index());
+  replica().start();
+  ASSERT_TRUE(run_until([&] { return pending(replica()) == 0; }, kLongMs));
+  finish(primary());
+  expect_members_everywhere(kMembers);
+  EXPECT_TRUE(primary().set_aside().empty());
+}
+
 TEST_F(LongWriteTest, NothingIsPurgedOnAProofFromBeforeItsLastRows) {
   spool();
   finish(primary());
