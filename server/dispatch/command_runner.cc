@@ -43,7 +43,7 @@ void check_further_keys(const SpoolTable& spools, const CommandSpec& spec,
   const bool may_use_any = (spec.flags & kRunsScript) != 0;
   if (!may_use_any && spec.may_use_key == nullptr) return;
   for (const std::string& key : spools.locked_keys()) {
-    if ((may_use_any || spec.may_use_key(args, key)) && !tick.check_lock(key)) return;
+    if ((may_use_any || spec.may_use_key(args, key)) && !tick.key_locks().allows(key)) return;
   }
 }
 
@@ -57,13 +57,14 @@ bool load_rows(const SpoolTable& spools, const Client& client, Tick& tick) {
     look_up_keys(spec, args, client.db, tick);
     if (!keeps_transaction(client)) check_further_keys(spools, spec, args, tick);
   });
-  return tick.misses().empty() && !tick.is_locked_out();
+  return tick.misses().empty() && !tick.key_locks().is_locked_out();
 }
 
 // False: the transaction has long copies, and the tick says that a worker must spool them.
 bool allow_copies(const Client& client, Tick& tick) {
-  if (!tick.may_spool()) return true;
-  if (!TransactionCopies::find(client, tick).empty()) return tick.allow_long_write(UINT64_MAX, 0);
+  if (!tick.long_command().may_spool()) return true;
+  if (!TransactionCopies::find(client, tick).empty())
+    return tick.long_command().allow_write(UINT64_MAX, 0);
   return tick.misses().empty();
 }
 
@@ -91,7 +92,7 @@ bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
   Tick& tick = turn.tick;
   client.in_transaction = true;  // so that no command waits
   client.transaction.for_each([&](const CommandSpec& spec, const auto& args) {
-    if ((spec.flags & kReadOnly) == 0 || tick.is_too_long()) return;
+    if ((spec.flags & kReadOnly) == 0 || tick.long_command().is_too_long()) return;
     if (!may_read_long(spec, args, client.db, tick)) return;
     std::string dropped;
     ReplyWriter writer(&dropped, client.protocol);
@@ -100,7 +101,8 @@ bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
     tick.set_touching(false);
   });
   client.in_transaction = false;
-  return tick.misses().empty() && !tick.is_too_long() && !tick.is_locked_out();
+  return tick.misses().empty() && !tick.long_command().is_too_long() &&
+         !tick.key_locks().is_locked_out();
 }
 
 }  // namespace
@@ -124,10 +126,10 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
     reply.truncate(mark);
     client.waiter.reset();
     if (outcome == RunOutcome::kMissed) {
-      return turn.tick.is_too_long() ? Answer::kTooLong : Answer::kMissedRows;
+      return turn.tick.long_command().is_too_long() ? Answer::kTooLong : Answer::kMissedRows;
     }
     if (outcome == RunOutcome::kLocked && can_run_again(client, request)) {
-      turn.locked_key = turn.tick.locked_key();
+      turn.locked_key = turn.tick.key_locks().locked_key();
       return Answer::kLockedKey;
     }
     reply.error(tick_error(turn.tick.error()));

@@ -19,7 +19,7 @@ namespace syntropy {
 enum class Answer : uint8_t {
   kAnswered,
   kMissedRows,  // fetch Tick::misses(), and run it again
-  kTooLong,     // for an I/O thread, or for one tick if Tick::may_spool()
+  kTooLong,     // for an I/O thread, or for one tick if LongCommand::may_spool()
   kLockedKey,   // run it again when a spool has released a key
 };
 

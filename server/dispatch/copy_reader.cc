@@ -44,7 +44,7 @@ bool CopyReader::run(Client& client, const Request& request, std::string* output
   ReplyWriter reply(output, client.protocol);
   std::shared_ptr<const CopySource> source;
   const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, RunLock::kShared}, [&] {
-    source = turn.tick.read_copy_source(client.db, request.args[1]);
+    source = turn.tick.long_command().read_copy_source(client.db, request.args[1]);
     if (!has_answer(source.get(), request)) return;
     std::vector<std::string_view> args(request.args.begin(), request.args.end());
     args[1] = source->key;

@@ -264,7 +264,7 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if (answer == Answer::kMissedRows) return session.await_rows(turn);
   if (answer == Answer::kLockedKey) {
     if (CopyReader(server_).can_answer(client, request, turn)) return session.await_worker();
-    session.tries().locked_key = turn.tick.locked_key();
+    session.tries().locked_key = turn.tick.key_locks().locked_key();
     return Wait::kPause;
   }
   if (answer == Answer::kTooLong) return session.await_worker();
@@ -286,7 +286,7 @@ Answer Dispatcher::run_single(Session& session, const Request& request, Turn& tu
   Answer answer = request.runs_scripts ? scripts_.run_in_tick(client, request, tier, &output, turn)
                                        : commands_.run(client, request, tier, &output, turn,
                                                        SpoolRunner::may_spool(server_, request));
-  if (answer == Answer::kTooLong && turn.tick.may_spool() && !request.runs_scripts)
+  if (answer == Answer::kTooLong && turn.tick.long_command().may_spool() && !request.runs_scripts)
     return names_locked_key(server_, request) ? Answer::kLockedKey : answer;
   // Any other long write holds the lock on any thread, so a worker would gain nothing.
   if (answer == Answer::kTooLong && request.writes && !request.runs_scripts) {

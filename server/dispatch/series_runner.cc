@@ -28,7 +28,8 @@ std::optional<Answer> SeriesRunner::run(Session& session, const Request& request
     return Answer::kAnswered;
   }
   reply.truncate(mark);
-  if (outcome == RunOutcome::kMissed && !turn.tick.is_too_long()) return Answer::kMissedRows;
+  if (outcome == RunOutcome::kMissed && !turn.tick.long_command().is_too_long())
+    return Answer::kMissedRows;
   pipeline.offer_no_series_for(series_.size() - 1);
   return std::nullopt;
 }

@@ -33,7 +33,7 @@ class SpooledCommand {
   std::string& reply() { return reply_; }
   const Status& error() const { return reader_.error(); }
   /// With kLocked: the key, if the command has found it only while it ran.
-  const std::optional<LockedKey>& locked_key() const { return reader_.locked_key(); }
+  const std::optional<LockedKey>& locked_key() const { return reader_.key_locks().locked_key(); }
   SpoolWriter& spool() { return spool_; }
 
  private:

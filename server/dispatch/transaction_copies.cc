@@ -62,7 +62,8 @@ std::vector<size_t> TransactionCopies::find(const Client& client, Tick& tick) {
   for (size_t place = 0, looks = 0; place < queue.size() && looks < kMaxCopies; ++place) {
     if (!is_copy(queue[place])) continue;
     const std::optional<StoredValue> source = find_value(tick, client.db, queue[place].args[1]);
-    if (!source || !is_collection(source->row.kind) || tick.fits_tick(part_count(tick, *source)))
+    if (!source || !is_collection(source->row.kind) ||
+        tick.long_command().fits_tick(part_count(tick, *source)))
       continue;
     ++looks;
     if (qualifies(queue, place, has_expiring_parts(tick, *source))) places.push_back(place);

@@ -83,7 +83,7 @@ struct RunTerms {
   uint64_t now_ms = 0;  // wall time by which rows expire; 0: no further row expires
   RunLock lock = RunLock::kNone;
   ReadTier tier = ReadTier::kDisk;  // kMemory if the thread must not wait for the disk
-  bool may_spool = false;           // Tick::offer_spool()
+  bool may_spool = false;           // LongCommand::offer_spool()
 };
 
 enum class RunOutcome : uint8_t {
@@ -99,16 +99,16 @@ template <class Body>
   tick.begin_command(terms.now_ms, terms.tier);
   if (terms.lock == RunLock::kExclusive) tick.begin_write();
   if (terms.lock == RunLock::kShared) tick.begin_shared();
-  if (terms.may_spool) tick.offer_spool();
-  tick.set_respects_locks(true);
+  if (terms.may_spool) tick.long_command().offer_spool();
+  tick.key_locks().set_enabled(true);
   body();
-  tick.set_respects_locks(false);
+  tick.key_locks().set_enabled(false);
   tick.end_shared();
-  const bool missed =
-      (terms.tier == ReadTier::kMemory && !tick.misses().empty()) || tick.is_too_long();
+  const bool missed = (terms.tier == ReadTier::kMemory && !tick.misses().empty()) ||
+                      tick.long_command().is_too_long();
   if (!missed && tick.error().ok()) return RunOutcome::kDone;
   tick.rollback_command();
-  if (tick.is_locked_out()) return RunOutcome::kLocked;
+  if (tick.key_locks().is_locked_out()) return RunOutcome::kLocked;
   return missed ? RunOutcome::kMissed : RunOutcome::kFailed;
 }
 

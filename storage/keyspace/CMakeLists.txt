@@ -57,6 +57,8 @@ syntropy_library(
           space/key_sampler.cc
           space/unsettled_purge.cc
           spool/element_sorter.cc
+          spool/key_lock_check.cc
+          spool/long_command.cc
           spool/spool_applier.cc
           spool/spool_table.cc
           spool/spool_writer.cc

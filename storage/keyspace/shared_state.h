@@ -161,7 +161,7 @@ struct SharedState {
   bool has_expiry_versions() const { return has_log() && formats.allows(FormatLevel::kTerms); }
   /// Whether the log can have no patches, because an older node or another site reads it.
   bool sends_whole_rows() const {
-    return has_log() && (site.is_linked() || !formats.allows(kNewestFormatLevel));
+    return has_log() && (site.is_linked() || !formats.allows(FormatLevel::kElementPatches));
   }
   /// Keyspace::unheard_up_to(), but another site may always have rows that never came here.
   HlcStamp unheard_up_to() const {

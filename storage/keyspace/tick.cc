@@ -1,15 +1,11 @@
 // The reading half of a tick and the life of a command; tick_write.cc has the writing half.
 #include "storage/keyspace/tick.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <cassert>
 
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/checked_row.h"
-#include "storage/keyspace/field_expiry.h"
-#include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/row/life.h"
@@ -26,129 +22,52 @@ namespace {
 
 Tick::Tick(Keyspace& keyspace) : store_(keyspace.shared()) {}
 
-Tick::~Tick() { unlock(); }
+Tick::~Tick() = default;
 
 void Tick::begin_command(uint64_t now_ms, ReadTier tier) {
   expiry_.begin_command(now_ms);
-  if (lock_ == Lock::kExclusive) expiry_.follow_clock_back();
+  if (lock_.is_exclusive()) expiry_.follow_clock_back();
   rows_.begin_command(tier);
   lookups_ = {};
-  parts_read_ = 0;
-  is_too_long_ = false;
-  locked_key_.reset();
-  may_spool_ = false;
+  key_locks_.begin_command();
+  long_command_.begin_command();
   save_to(&command_began_);
 }
 
 void Tick::begin_write() {
-  if (lock_ == Lock::kExclusive) return;
+  if (lock_.is_exclusive()) return;
   end_shared();
-  shared_.lock.lock();
+  lock_.take_exclusive();
   note_write_lock();
 }
 
 void Tick::begin_background_write() {
-  assert(lock_ == Lock::kNone && !rows_.is_frozen());
-  shared_.lock.lock_after_waiters();
+  assert(!rows_.is_frozen());
+  lock_.take_exclusive_after_waiters();
   note_write_lock();
 }
 
 void Tick::note_write_lock() {
-  lock_ = Lock::kExclusive;
   rows_.forget_located();  // what was read without the lock may be old by now
   store_.forget_date();
   expiry_.follow_clock_back();
 }
 
 void Tick::begin_shared() {
-  if (lock_ != Lock::kNone || rows_.is_frozen()) return;
-  shared_.lock.lock_shared();
-  lock_ = Lock::kShared;
+  if (lock_.is_held() || rows_.is_frozen()) return;
+  lock_.take_shared();
   rows_.forget_located();
 }
 
 void Tick::end_shared() {
-  if (lock_ == Lock::kShared) unlock();
-  if (!rows_.is_frozen()) return;
-  rows_.read_from(nullptr);
-  snapshot_.reset();
-  partial_keys_.clear();
-  spool_ = nullptr;
-  databases_.thaw();
-}
-
-bool Tick::allow_long_read(uint64_t parts) {
-  constexpr uint64_t kManyParts = 8192;  // some milliseconds, if they are in memory
-  parts_read_ += parts;
-  if (parts_read_ <= kManyParts) return true;
-  if (rows_.tier() == ReadTier::kMemory || may_spool_) {
-    is_too_long_ = true;
-  } else if (lock_ == Lock::kShared) {
-    freeze_present();
-  }
-  return !is_too_long_;
-}
-
-void Tick::freeze(std::shared_ptr<const EngineSnapshot> snapshot) {
-  assert(lock_ == Lock::kShared);
-  snapshot_ = std::move(snapshot);
-  rows_.read_from(snapshot_.get(), TickRows::FrozenReads::kCached);
-  databases_.freeze();
-  unlock();
-}
-
-void Tick::freeze_present() {
-  partial_keys_ = shared_.spools->pending_keys();
-  freeze(shared_.take_snapshot());
-}
-
-void Tick::begin_spooling(SpoolWriter& spool) {
-  freeze_present();
-  spool_ = &spool;
-}
-
-// Expiry, eviction, flushes and other nodes' rows don't wait for the lock on the copy.
-std::shared_ptr<const CopySource> Tick::read_copy_source(uint16_t db, std::string_view key) {
-  SpoolTable& spools = *shared_.spools;
-  std::shared_ptr<const CopySource> source = spools.source_of(databases_.physical(db), key);
-  if (source == nullptr) return nullptr;
-  const RowPlace& at = store_.locate(db, key);
-  if (!at.row || at.row->value() != source->copy_head ||
-      !store_.live(*decode_row(source->copy_head), at.db, at.row_key)) {
-    spools.drop_source(*source);
-    return nullptr;
-  }
-  freeze(source->snapshot);
-  databases_.redirect(db, source->physical_db, source->flush_stamp);
-  return source;
-}
-
-bool Tick::check_locks_for(std::string_view key) {
-  const SpoolTable& spools = *shared_.spools;
-  if (!respects_locks_ || rows_.is_frozen() || !spools.is_locked(key, lock_ == Lock::kExclusive))
-    return true;
-  lock_out(key);
-  return false;
-}
-
-void Tick::lock_out(std::string_view key) {
-  const SpoolTable& spools = *shared_.spools;
-  const Status failure = spools.is_locked(key, /*for_writing=*/false) ? spools.failure() : Status();
-  locked_key_.reset();
-  if (failure.ok()) locked_key_ = {std::string(key), lock_ == Lock::kExclusive};
-  const std::string why = failure.ok() ? "try again" : std::string(failure.message());
-  rows_.fail_at(key, Status::invalid_argument("a long write to the key has not ended: " + why));
+  if (lock_.is_shared()) lock_.release();
+  if (rows_.is_frozen()) long_command_.end_snapshot();
 }
 
 bool Tick::will_exist(uint16_t db, std::string_view key) {
-  const std::optional<bool> spooled = spool_ != nullptr ? spool_->will_exist(db, key) : std::nullopt;
+  SpoolWriter* const spool = long_command_.spool();
+  const std::optional<bool> spooled = spool != nullptr ? spool->will_exist(db, key) : std::nullopt;
   return spooled ? *spooled : expiry_of(db, key).has_value();
-}
-
-void Tick::unlock() {
-  if (lock_ == Lock::kExclusive) shared_.lock.unlock();
-  if (lock_ == Lock::kShared) shared_.lock.unlock_shared();
-  lock_ = Lock::kNone;
 }
 
 Tick::Savepoint Tick::savepoint() {
@@ -186,7 +105,7 @@ void Tick::release_savepoints() {
 Status Tick::commit() {
   end_shared();
   expired_.clear();
-  const bool writes = lock_ == Lock::kExclusive && has_writes();
+  const bool writes = lock_.is_exclusive() && has_writes();
   const Result<bool> logged = writes ? commit_.write() : false;
   if (!key_changes().empty()) {
     if (!writes) {
@@ -197,7 +116,7 @@ Status Tick::commit() {
   }
   key_changes().are_named = false;
   save_to(&command_began_);
-  unlock();
+  lock_.release();
   if (logged.ok() && *logged) {
     shared_.listeners.for_each([](CommitListener& listener) { listener.log_moved(); });
   }
@@ -216,7 +135,7 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
 
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   if (rows_.is_frozen()) return get_frozen(db, key);
-  if (lock_ != Lock::kNone) return get_once(db, key);
+  if (lock_.is_held()) return get_once(db, key);
   // Without the lock, the row, the mapping and the flush stamps aren't of one moment by themselves.
   while (true) {
     const uint64_t epoch = shared_.databases.epoch.load();
@@ -237,14 +156,11 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   }
 }
 
-// Most commands have checked their keys before the snapshot, but SORT finds further ones.
 std::optional<RowView> Tick::get_frozen(uint16_t db, std::string_view key) {
-  if (respects_locks_ && std::ranges::count(partial_keys_, key) != 0) {
-    lock_out(key);
-    return std::nullopt;
-  }
+  if (!key_locks_.allows_in_snapshot(key)) return std::nullopt;
   const std::optional<RowView> row = get_once(db, key);
-  if (spool_ != nullptr) spool_->note_read(db, key, row ? rows_.located().row : RowRef());
+  if (SpoolWriter* const spool = long_command_.spool())
+    spool->note_read(db, key, row ? rows_.located().row : RowRef());
   return row;
 }
 
@@ -253,7 +169,7 @@ void Tick::note_use(const RowPlace& at, bool is_live) {
   KeyUses& uses = *shared_.uses;
   if (is_live) return uses.touch(at.hash, now_ms());
   // A key that is made here inherits nothing from an earlier one of its name.
-  if (lock_ == Lock::kExclusive && uses.follows_writes() && rows_.ok()) uses.forget(at.hash);
+  if (lock_.is_exclusive() && uses.follows_writes() && rows_.ok()) uses.forget(at.hash);
 }
 
 void Tick::note_overwrite(const RowPlace& at) {
@@ -266,7 +182,7 @@ void Tick::note_overwrite(const RowPlace& at) {
 std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
   RowPlace& at = store_.locate(db, key);
   // Without the lock it gets no further than a head, and only a value with a head has a spool.
-  if (lock_ != Lock::kNone && !check_lock(key)) return std::nullopt;
+  if (lock_.is_held() && !key_locks_.allows(key)) return std::nullopt;
   if (at.written || databases_.rearranged()) rows_.note_uncommitted();
   if (!at.row) {
     note_use(at, false);
@@ -279,7 +195,7 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
     return std::nullopt;
   }
   if (is_collection(row->kind) && at.row->memo_room() == 0) at.row->prefetch();
-  if (lock_ == Lock::kNone && has_parts(*row) && !rows_.is_frozen()) {
+  if (!lock_.is_held() && has_parts(*row) && !rows_.is_frozen()) {
     begin_shared();  // a head and its parts must be of one moment
     return get_once(db, key);
   }
@@ -302,26 +218,12 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
 
 HlcStamp Tick::latest_stamp() const {
   // Holding the lock exclusively, the tick's own uncommitted rows count as well.
-  return lock_ == Lock::kExclusive ? shared_.versions.highest() : shared_.versions.committed();
+  return lock_.is_exclusive() ? shared_.versions.highest() : shared_.versions.committed();
 }
 
 HlcStamp Tick::watch_stamp() const {
   // Not latest_stamp(): writes stay below a stamp that is too far ahead to be followed.
-  return lock_ == Lock::kExclusive ? shared_.versions.last() : shared_.versions.committed_last();
-}
-
-uint64_t Tick::fingerprint(uint16_t db, std::string_view key, HlcStamp since) {
-  if (const std::optional<RowView> row = get(db, key)) {
-    const RowRef stored = rows_.located().row;
-    // The row stays as it is when a field expires.
-    const uint64_t fields = count_fields_left(store_, databases_.physical(db), key, *row);
-    return XXH3_64bits_withSeed(stored->value().data(), stored->value().size(), fields) | 2;
-  }
-  const auto of_absence = [&](HlcStamp gone_at) { return gone_at > since ? (gone_at << 2) | 1 : 0; };
-  // Of what was purged since, nobody knows any more whether it had come and gone.
-  if (!rows_.located().row) return of_absence(databases_.purged_keys_up_to());
-  const Result<RowView> dead = decode_row(rows_.located().row->value());
-  return dead.ok() ? of_absence(dead->version.stamp) : 0;
+  return lock_.is_exclusive() ? shared_.versions.last() : shared_.versions.committed_last();
 }
 
 Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, uint64_t budget,
@@ -330,7 +232,7 @@ Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, u
   const uint16_t physical_db = databases_.physical(db);
   const TickRows::UseDisk disk(rows_);
   // As in get().
-  const bool shared = lock_ == Lock::kNone && shared_.expiry.overrun_ms.load() != 0;
+  const bool shared = !lock_.is_held() && shared_.expiry.overrun_ms.load() != 0;
   if (shared) begin_shared();
   Result<std::optional<ScanPosition>> next = scan_on(physical_db, from, budget, visit, end_slot);
   if (shared) end_shared();

@@ -15,14 +15,16 @@
 //
 // Database numbers here are those that clients see; SWAPDB's mapping is applied inside.
 //
-// Tick itself has the lock, and keys as commands see them. Its parts, from the bottom up:
+// Tick itself has the keys as commands see them. Its parts, from the bottom up:
 //   TickRows        rows as bytes: overlay, cache, engine
 //   TickDatabases   flushes and SWAPDB
 //   TickExpiry      the time, and draining the expiry index
 //   TickStore       what is alive, and which version a write gets
 //   TickCommit      the batch and the log, with KeyCounts; calls the CommitListeners
+//   TickLock        its hold on the keyspace's lock
+//   KeyLockCheck    keys that long writes have locked
+//   LongCommand     a command that goes on with a snapshot, and may write to a spool
 // CollectionWriter and StringPieces write values that may have Parts.
-// SpoolWriter takes the writes of a long command, whose tick reads a snapshot.
 // RowMerger brings the rows of other nodes into a tick.
 //
 // Thread safety: one thread at a time. Several ticks of one keyspace run on several threads.
@@ -43,9 +45,11 @@
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/commit/tick_commit.h"
+#include "storage/keyspace/commit/tick_lock.h"
 #include "storage/keyspace/key_counts.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/spool/locked_key.h"
+#include "storage/keyspace/spool/key_lock_check.h"
+#include "storage/keyspace/spool/long_command.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/collection_edit.h"
@@ -54,8 +58,6 @@
 namespace syntropy {
 
 class PartialRow;
-class SpoolWriter;
-struct CopySource;
 
 /// Where a scan stands: the next (slot, hash) to visit. 0,0 is the start.
 struct ScanPosition {
@@ -66,7 +68,7 @@ struct ScanPosition {
 class Tick {
  public:
   explicit Tick(Keyspace& keyspace);
-  ~Tick();  // releases; uncommitted writes are dropped
+  ~Tick();  // releases the lock; uncommitted writes are dropped
   Tick(const Tick&) = delete;
   Tick& operator=(const Tick&) = delete;
 
@@ -86,7 +88,7 @@ class Tick {
   /// Takes the lock shared until end_shared(); nothing when held exclusively.
   void begin_shared();
   void end_shared();
-  bool holds_lock() const { return lock_ != Lock::kNone; }
+  bool holds_lock() const { return lock_.is_held(); }
   /// Whose the rows are was judged by what was known under this number: commit() fails when that
   /// has been fenced off meanwhile (ReplicationLog::fence()). UINT64_MAX: it doesn't matter.
   void set_routing_generation(uint64_t generation) { commit_.set_routing_generation(generation); }
@@ -163,11 +165,6 @@ class Tick {
     return databases_.logical(physical_db);
   }
 
-  /// The command is about to read so many parts. If they are many, no writer must wait for it: a
-  /// command that only reads goes on with a snapshot, without the lock. False: it may not use the disk
-  /// here. It reads no further, and is_too_long() tells the caller to run it again where it may.
-  bool allow_long_read(uint64_t parts);
-  bool is_too_long() const { return is_too_long_; }
   /// Begins a command that reads the snapshot, at exactly that time, until end_shared(). No lock is held.
   void read_from(const EngineSnapshot& snapshot, uint64_t now_ms) {
     begin_command(now_ms, ReadTier::kDisk);
@@ -175,46 +172,12 @@ class Tick {
     rows_.read_from(&snapshot);
   }
 
-  // --- long writes (storage/keyspace/spool/) -----------------------------------------------------
+  // --- long commands (storage/keyspace/spool/) ---------------------------------------------------
 
-  /// While true, a key that a spool has locked is neither read nor written. The command fails instead,
-  /// and is_locked_out() tells the caller to run it again later. Off at first.
-  void set_respects_locks(bool respects) { respects_locks_ = respects; }
-  bool is_locked_out() const { return locked_key_.has_value(); }
-  const std::optional<LockedKey>& locked_key() const { return locked_key_; }
-  /// The same check ahead of time. False: the command has failed.
-  bool check_lock(std::string_view key) {
-    return !shared_.parts.has_locks.load(std::memory_order_relaxed) || check_locks_for(key);
-  }
-
-  /// For a command that holds the lock shared, and reads only this key. If a pending spool copies a
-  /// value there, the command goes on with the snapshot of its source until end_shared(): `db` is the
-  /// source's database, and the command must read the source's key instead. Null: there is no source.
-  std::shared_ptr<const CopySource> read_copy_source(uint16_t db, std::string_view key);
-
-  /// If the current command turns out to be long, is_too_long() tells the caller to run it again with
-  /// a SpoolWriter.
-  void offer_spool() { may_spool_ = true; }
-  bool may_spool() const { return may_spool_; }
-  /// Whether a change of so many elements and bytes is too short for a spool.
-  bool fits_tick(uint64_t changes, uint64_t bytes = 0) const {
-    return shared_.part_limits.fits_tick(changes, bytes);
-  }
-  /// The command is about to change so many elements and bytes in all. False: see offer_spool().
-  bool allow_long_write(uint64_t changes, uint64_t bytes) {
-    if (may_spool_ && !fits_tick(changes, bytes)) is_too_long_ = true;
-    return !is_too_long_;
-  }
-  /// The command is about to make a write that no spool takes. False: it is in a tick that spools, and
-  /// must write nothing.
-  bool allow_other_write();
-  /// For SpoolWriter::begin(). Until end_shared(), the command reads a snapshot, and put_elements(),
-  /// change_elements() and erase() go to `spool`. They don't say which changes make a difference.
-  void begin_spooling(SpoolWriter& spool);
-  /// Null unless the tick spools.
-  SpoolWriter* spool() const { return spool_; }
-  /// Of a tick that spools.
-  const std::shared_ptr<const EngineSnapshot>& snapshot() const { return snapshot_; }
+  KeyLockCheck& key_locks() { return key_locks_; }
+  const KeyLockCheck& key_locks() const { return key_locks_; }
+  LongCommand& long_command() { return long_command_; }
+  const LongCommand& long_command() const { return long_command_; }
   /// Whether the key is there after the command's writes so far. A tick that spools can't get() them.
   bool will_exist(uint16_t db, std::string_view key);
   /// A version above all that is in the key's value, and above those that were given before.
@@ -236,10 +199,7 @@ class Tick {
   /// The current command counts as so many, whatever it wrote (RENAME writes two keys).
   void set_changes(uint64_t count) { key_changes_ = count; }
 
-  /// For WATCH: a number that changes whenever the live row does. For an absent key it is 0, and
-  /// changes each time that the key comes and goes after the stamp `since`.
-  uint64_t fingerprint(uint16_t db, std::string_view key, HlcStamp since);
-  /// A `since` for the present: all further writes are stamped later.
+  /// For WATCH (storage/types/watched_rows.h): all further writes are stamped later.
   HlcStamp watch_stamp() const;
   /// No row that was committed so far was stamped later.
   HlcStamp latest_stamp() const;
@@ -323,7 +283,7 @@ class Tick {
   Status commit();
   bool has_writes() const { return commit_.has_writes(); }
   /// Before commit(): if the tick has only made keys and deleted them again, and no other node or
-  /// listener has to hear of that, nothing will be written. fingerprint() doesn't show those keys then.
+  /// listener has to hear of that, nothing will be written. WATCH doesn't see those keys then.
   void drop_transient_writes() { commit_.drop_transient_writes(); }
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
   size_t pending_bytes() const { return rows_.pending_bytes(); }
@@ -337,20 +297,13 @@ class Tick {
   /// For storage/ alone.
   TickStore& store() { return store_; }
   TickStore& store_to_write() {
-    assert(lock_ == Lock::kExclusive);
+    assert(lock_.is_exclusive());
     return store_;
   }
 
  private:
-  enum class Lock { kNone, kShared, kExclusive };
-
   std::optional<RowView> get_once(uint16_t db, std::string_view key);
   std::optional<RowView> get_frozen(uint16_t db, std::string_view key);
-  bool check_locks_for(std::string_view key);
-  void lock_out(std::string_view key);
-  bool allow_changes(std::span<const ElementChange> changes);
-  void freeze(std::shared_ptr<const EngineSnapshot> snapshot);
-  void freeze_present();
   Result<std::optional<ScanPosition>> scan_on(uint16_t physical_db, ScanPosition from,
                                               uint64_t budget, const Visitor& visit,
                                               uint16_t end_slot);
@@ -364,10 +317,7 @@ class Tick {
 
   void save_to(Savepoint* now);
   void note_write_lock();
-  void unlock();
 
-  std::shared_ptr<const EngineSnapshot> snapshot_;  // of a long read
-  std::vector<std::string> partial_keys_;           // whose spools were pending in that snapshot
   TickStore store_;
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();
@@ -375,7 +325,9 @@ class Tick {
   TickExpiry& expiry_ = store_.expiry();
   TickCommit commit_{store_, this};
   KeyCounts counts_{store_};  // for commands; the commit measures for itself
-  Lock lock_ = Lock::kNone;
+  TickLock lock_{shared_.lock};
+  KeyLockCheck key_locks_{store_, lock_};
+  LongCommand long_command_{store_, lock_, key_locks_};
   bool notes_expired_ = false;
   std::vector<std::pair<std::string, RowRef>> expired_;  // by row key, as they were found
 
@@ -385,13 +337,7 @@ class Tick {
   Lookups lookups_;
   bool touching_ = false;
   uint64_t last_touched_ = 0;  // a hash: a command that looks at its key twice uses it once
-  uint64_t parts_read_ = 0;
-  bool is_too_long_ = false;
-  bool respects_locks_ = false;
-  bool may_spool_ = false;
-  SpoolWriter* spool_ = nullptr;
   uint64_t key_changes_ = 0;
-  std::optional<LockedKey> locked_key_;
 };
 
 }  // namespace syntropy

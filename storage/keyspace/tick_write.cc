@@ -43,7 +43,7 @@ void Tick::write_key(RowPlace& at, const RowView& row) {
 // Has the effects of get(), if it finds the row.
 std::optional<PartialRow> Tick::get_partial(uint16_t db, std::string_view key) {
   std::optional<PartialRow> partial = PartialRow::find(store_, db, key);
-  if (!partial || !check_lock(key)) return std::nullopt;
+  if (!partial || !key_locks_.allows(key)) return std::nullopt;
   note_use(partial->place(), /*is_live=*/true);
   ++lookups_.found;
   return partial;
@@ -51,7 +51,7 @@ std::optional<PartialRow> Tick::get_partial(uint16_t db, std::string_view key) {
 
 void Tick::prepare_put(uint16_t db, std::string_view key) {
   if (!store_.has_ghost(db, key)) return (void)get(db, key);
-  if (lock_ != Lock::kNone) check_lock(key);
+  if (lock_.is_held()) key_locks_.allows(key);
 }
 
 void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view payload,
@@ -60,7 +60,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
     erase(db, key);
     return;
   }
-  if (!check_lock(key)) return;
+  if (!key_locks_.allows(key)) return;
   RowPlace& at = store_.locate_replaced(db, key);
   if (!at.known) return;  // the command will be run again, or fail
   note_overwrite(at);
@@ -102,9 +102,9 @@ bool Tick::bury_expired_keys() {
 }
 
 bool Tick::erase(uint16_t db, std::string_view key) {
-  if (spool_ != nullptr) {
+  if (SpoolWriter* const spool = long_command_.spool()) {
     const bool is_there = get(db, key).has_value();
-    spool_->erase(db, key);
+    spool->erase(db, key);
     key_changes_ += is_there;
     return is_there;
   }
@@ -198,34 +198,21 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
   return *value + delta;
 }
 
-bool Tick::allow_other_write() {
-  may_spool_ = false;
-  if (spool_ != nullptr) spool_->set_unfit();
-  return spool_ == nullptr;
-}
-
 Version Tick::next_version(uint16_t db, std::string_view key) {
-  if (spool_ != nullptr) return spool_->next_version();
+  if (SpoolWriter* const spool = long_command_.spool()) return spool->next_version();
   return store_to_write().next_version(store_.locate(db, key));
-}
-
-bool Tick::allow_changes(std::span<const ElementChange> changes) {
-  if (!may_spool_) return true;
-  uint64_t bytes = 0;
-  for (const ElementChange& change : changes) bytes += change.name.size() + change.value.size();
-  return allow_long_write(changes.size(), bytes);
 }
 
 size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,
                              std::span<ElementChange> changes) {
-  if (spool_ != nullptr) {
-    key_changes_ += spool_->edit(db, key, kind);
-    for (const ElementChange& change : changes) spool_->add(change);
+  if (SpoolWriter* const spool = long_command_.spool()) {
+    key_changes_ += spool->edit(db, key, kind);
+    for (const ElementChange& change : changes) spool->add(change);
     return changes.size();
   }
   RowPlace& at = store_.locate(db, key);
   // Otherwise the command will be run again, or fail.
-  if (!at.known || !check_lock(key) || !allow_changes(changes)) return 0;
+  if (!at.known || !key_locks_.allows(key) || !long_command_.allow_changes(changes)) return 0;
   const size_t changed = CollectionWriter(store_to_write(), at, key, kind).change(changes);
   key_changes_ += changed != 0;
   return changed;
@@ -233,14 +220,14 @@ size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,
 
 void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
                         std::span<ElementChange> elements, uint64_t expires_at_ms) {
-  if (spool_ != nullptr) {
+  if (SpoolWriter* const spool = long_command_.spool()) {
     ++key_changes_;
-    spool_->replace(db, key, kind, expires_at_ms);
-    for (const ElementChange& element : elements) spool_->add(element);
+    spool->replace(db, key, kind, expires_at_ms);
+    for (const ElementChange& element : elements) spool->add(element);
     return;
   }
   RowPlace& at = store_.locate(db, key);
-  if (!at.known || !check_lock(key) || !allow_changes(elements)) return;
+  if (!at.known || !key_locks_.allows(key) || !long_command_.allow_changes(elements)) return;
   note_overwrite(at);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= now_ms();
   if (!is_past &&
@@ -252,7 +239,7 @@ void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
 }
 
 void Tick::flush_db(uint16_t db) {
-  assert(lock_ == Lock::kExclusive);
+  assert(lock_.is_exclusive());
   if (is_linked()) {
     return fail(Status::invalid_argument(
         "a linked site can't flush a database: 'syntropy site flush' deletes the keys at all sites"));
@@ -265,7 +252,7 @@ void Tick::flush_db(uint16_t db) {
 }
 
 void Tick::swap_dbs(uint16_t a, uint16_t b) {
-  assert(lock_ == Lock::kExclusive);
+  assert(lock_.is_exclusive());
   if (is_linked()) return fail(Status::invalid_argument("a linked site can't swap databases"));
   databases_.swap(a, b);
   if (shared_.has_log()) write_database_order(store_);
@@ -275,7 +262,7 @@ void Tick::swap_dbs(uint16_t a, uint16_t b) {
 }
 
 uint64_t Tick::drain_expired(uint64_t limit) {
-  assert(lock_ == Lock::kExclusive);
+  assert(lock_.is_exclusive());
   const size_t before = expiry_.drained().size();
   const Status collected = expiry_.drain_due(limit);
   if (!collected.ok()) rows_.fail(collected);

@@ -71,14 +71,14 @@ class ImageReader {
     const Parts parts(tick_.store(), owner);
     if (query_.subkeys) {
       image_.is_partial = true;
-      tick_.allow_long_read(query_.subkeys->size());
+      tick_.long_command().allow_read(query_.subkeys->size());
       for (const std::string_view subkey : *query_.subkeys) {
         if (!subkey.starts_with(static_cast<char>(owner.kind))) continue;
         add(subkey.substr(1), stored_.part(parts, subkey.substr(1)));
       }
       return;
     }
-    tick_.allow_long_read(parts.summary().rows);
+    tick_.long_command().allow_read(parts.summary().rows);
     uint64_t position = query_.cursor;
     while (position < PartDirectory::kEnd && tick_.store().rows().ok()) {
       const bool is_full = image_.elements.size() >= query_.max_elements || bytes_ >= kMaxPageBytes;

@@ -34,19 +34,22 @@ ElementWriter::ElementWriter(Tick& tick, const Target& target) : tick_(tick), ta
 
 bool ElementWriter::add(const ElementChange& change) {
   constexpr size_t kSpooledAtOnceBytes = size_t{64} << 10;
-  if (!tick_.error().ok() || !tick_.allow_long_write(++count_, gathered_.size())) return false;
+  if (!tick_.error().ok() || !tick_.long_command().allow_write(++count_, gathered_.size()))
+    return false;
   append_spooled_change(&gathered_, change);
-  if (tick_.spool() != nullptr && gathered_.size() >= kSpooledAtOnceBytes) write_gathered();
+  if (tick_.long_command().spool() != nullptr && gathered_.size() >= kSpooledAtOnceBytes)
+    write_gathered();
   return true;
 }
 
 void ElementWriter::finish() {
-  if (!tick_.is_too_long() && (target_.replaces || !gathered_.empty())) write_gathered();
+  if (!tick_.long_command().is_too_long() && (target_.replaces || !gathered_.empty()))
+    write_gathered();
 }
 
 void ElementWriter::write_gathered() {
   std::vector<ElementChange> changes;
-  if (tick_.spool() == nullptr) changes.reserve(count_);
+  if (tick_.long_command().spool() == nullptr) changes.reserve(count_);
   (void)decode_spool_chunk(gathered_, &changes);
   if (std::exchange(target_.replaces, false)) {
     tick_.put_elements(target_.db, target_.key, target_.kind, changes, target_.expires_at_ms);
@@ -67,7 +70,7 @@ void remove_ranks(Tick& tick, const ElementWriter::Target& target, const Ordered
       removed / kRemovedPerKept >= elements.size() - removed) {
     return keep_other_ranks(tick, target, elements, ranks, others);
   }
-  if (!tick.allow_long_write(removed, 0)) return;
+  if (!tick.long_command().allow_write(removed, 0)) return;
   ElementWriter writer(tick, target);
   for (const RankRange& gone : ranks) {
     if (gone.size() == 0) continue;

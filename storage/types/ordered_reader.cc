@@ -73,7 +73,7 @@ void OrderedReader::walk_index(RankRange ranks, bool backwards, bool with_values
     constexpr uint64_t kProbedEntries = 4096;
     walked += to - from;
     const uint64_t cost = (walked <= kProbedEntries ? walked : ranks.size()) / kEntriesPerPart;
-    if (!tick_.allow_long_read(cost - std::exchange(charged, cost))) return false;
+    if (!tick_.long_command().allow_read(cost - std::exchange(charged, cost))) return false;
     while (from < to) {
       const size_t i = backwards ? --to : from++;
       if (!visit_entry(leaf.key(i), leaf.value(i))) return false;
@@ -85,7 +85,7 @@ void OrderedReader::walk_index(RankRange ranks, bool backwards, bool with_values
 
 // An element that is too long for the index. Goes on after a miss, so that one fetch brings all.
 bool OrderedReader::visit_part(std::string_view place, const Visitor& visit) const {
-  if (!tick_.allow_long_read(1)) return false;
+  if (!tick_.long_command().allow_read(1)) return false;
   const RowPlace at = parts_->find(place);
   if (const std::optional<RowView> part = parts_->row_at(at)) return visit(place, part->payload);
   TickRows& rows = tick_.store().rows();

@@ -3,7 +3,7 @@
 namespace syntropy {
 
 void OrderedValue::change(std::span<ElementChange> changes) {
-  if (changes.empty() || tick().is_too_long()) return;
+  if (changes.empty() || tick().long_command().is_too_long()) return;
   tick().change_elements(db_, key_, kind_, changes);
 }
 
@@ -18,7 +18,7 @@ std::vector<NamedValue> OrderedValue::pop(uint64_t count, bool from_end) {
 
 void OrderedValue::pop_while(uint64_t count, bool from_end, const Visitor& visit) {
   const RankRange ranks = all().part(0, count, from_end);
-  if (!tick().allow_long_write(ranks.size(), 0)) return;
+  if (!tick().long_command().allow_write(ranks.size(), 0)) return;
   if (ranks.size() == 1 && is_in_row()) {  // then the name stays valid, and needs no copy
     ElementChange removal{{}, ElementChange::What::kRemove, {}};
     walk(ranks, from_end, [&](std::string_view name, std::string_view value) {

@@ -54,7 +54,7 @@ void intersect(std::span<const CollectionReader> sets, uint64_t limit, const Mem
 void unite_sets(Tick& tick, std::span<const CollectionReader> sets, const MemberVisitor& visit) {
   ElementSorter sorter(tick);
   for (const CollectionReader& set : sets) {
-    if (!tick.allow_long_write(set.size(), 0)) return;
+    if (!tick.long_command().allow_write(set.size(), 0)) return;
     set.for_each([&](std::string_view member, const RowView&) { sorter.add(member, {}); });
   }
   std::optional<std::string> last;
@@ -94,13 +94,13 @@ void pop_members(Tick& tick, uint16_t db, std::string_view key, const Collection
   constexpr uint64_t kPassesPerDraw = 64;
   uint64_t left = set.size();
   count = std::min(count, left);
-  if (!tick.allow_long_write(count, 0)) return;
+  if (!tick.long_command().allow_write(count, 0)) return;
   ElementWriter writer(tick, {db, key, RowKind::kSet});
   const auto pop = [&](std::string_view member) {
     visit(member);
     writer.remove(member);
   };
-  if (tick.spool() == nullptr || count < left / kPassesPerDraw) {
+  if (tick.long_command().spool() == nullptr || count < left / kPassesPerDraw) {
     for (const NamedValue& member : set.sample(count, random)) pop(member.name);
   } else {
     // Selection sampling (Knuth, TAOCP 3.4.2, algorithm S) keeps nothing in memory.

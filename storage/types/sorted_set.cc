@@ -44,7 +44,8 @@ Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rule
     added.score = score;
     if (old != score) ++(old ? added.rescored : added.members);
     if (members.size() > 1) pending[member] = score;
-    if (rules.increments && tick().is_linked() && !tick().spool() && whole_score(old.value_or(0))) {
+    if (rules.increments && tick().is_linked() && !tick().long_command().spool() &&
+        whole_score(old.value_or(0))) {
       if (const std::optional<int64_t> step = whole_score(given); step && whole_score(score)) {
         changes.push_back(
             {member, ElementChange::What::kCountScore, {}, /*expires_at_ms=*/0, *step});

@@ -96,7 +96,7 @@ void SpreadCollection::walk_pages(uint64_t from, uint64_t to, const Visitor& vis
 }
 
 uint64_t SpreadCollection::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {
-  if (!tick_.allow_long_read(std::min(count, parts_.summary().listed))) return 0;
+  if (!tick_.long_command().allow_read(std::min(count, parts_.summary().listed))) return 0;
   // Positions are this node's own. A cursor names the seed that they come from, and one of another
   // node begins anew. It fits into the 53 bits that every client can hold.
   const uint64_t tag = parts_.summary().seed % (uint64_t{1} << 20);
@@ -121,7 +121,7 @@ void SpreadCollection::for_each_name(const std::function<bool(std::string_view)>
   };
   for (uint64_t from = 0; from < summary.pages && goes_on; from += kPagesPerStep) {
     const uint64_t to = std::min(from + kPagesPerStep, summary.pages);
-    if (!tick_.allow_long_read((to - from) * summary.listed / summary.pages)) return;
+    if (!tick_.long_command().allow_read((to - from) * summary.listed / summary.pages)) return;
     walk_pages(from, to, take);
   }
 }
@@ -158,12 +158,12 @@ void SpreadCollection::walk_order(const Visitor& visit) const {
 }
 
 void SpreadCollection::for_each(const Visitor& visit) const {
-  if (tick_.allow_long_read(parts_.summary().listed)) visit_all(visit);
+  if (tick_.long_command().allow_read(parts_.summary().listed)) visit_all(visit);
 }
 
 // Only its part says whether a field has expired. And a snapshot may be walked in another order.
 void SpreadCollection::list_names(const Visitor& visit) const {
-  if (!tick_.allow_long_read(parts_.summary().listed)) return;
+  if (!tick_.long_command().allow_read(parts_.summary().listed)) return;
   if (parts_.summary().expiring != 0 || rows_.is_frozen() || has_scores(owner_.kind))
     return visit_all(visit);
   uint64_t visited = 0;
@@ -176,7 +176,7 @@ void SpreadCollection::list_names(const Visitor& visit) const {
 }
 
 void SpreadCollection::list_members(const Visitor& visit) const {
-  if (tick_.allow_long_read(parts_.summary().listed / kMembersPerRead)) visit_all(visit);
+  if (tick_.long_command().allow_read(parts_.summary().listed / kMembersPerRead)) visit_all(visit);
 }
 
 void SpreadCollection::visit_all(const Visitor& visit) const {
@@ -201,7 +201,7 @@ std::optional<NamedValue> SpreadCollection::any(Random& random) const {
   const uint64_t places = 3 * summary.listed / summary.pages + 4;  // hardly any page has more
   std::optional<NamedValue> chosen;
   DigitsBuffer digits;
-  while (!chosen && rows_.ok() && tick_.allow_long_read(1)) {
+  while (!chosen && rows_.ok() && tick_.long_command().allow_read(1)) {
     const PartDirectory::Page page = parts_.directory().read(random.below(summary.pages));
     const uint64_t place = random.below(std::max<uint64_t>(places, page.names.size()));
     if (place >= page.names.size()) continue;

@@ -60,7 +60,7 @@ uint64_t part_bytes(Tick& tick, const StoredValue& value, uint64_t samples) {
   const Parts parts(tick.store(), {value.physical_db, value.key, value.row.kind});
   const uint64_t listed = parts.summary().listed;
   const bool reads_all = samples >= listed;
-  if (!tick.allow_long_read(std::min(samples, listed))) return 0;
+  if (!tick.long_command().allow_read(std::min(samples, listed))) return 0;
   uint64_t bytes = 0;
   uint64_t sampled = 0;
   // The entries of a stream come last.

@@ -29,7 +29,7 @@ std::string_view StringReader::read(uint64_t offset, uint64_t count) {
   if (offset >= size_) return {};
   if (value_.row.kind != RowKind::kLongString) return whole_.substr(offset, count);
   count = std::min(count, size_ - offset);
-  if (!tick_.allow_long_read(count / kPieceBytes)) return {};
+  if (!tick_.long_command().allow_read(count / kPieceBytes)) return {};
   buffer_.clear();
   pieces().read(offset, count, &buffer_);
   return buffer_;
@@ -49,7 +49,7 @@ void StringReader::read_stored_chunks(uint64_t offset, uint64_t count, const Chu
   const bool is_mostly_holes =
       value_.row.kind == RowKind::kLongString && count / kPieceBytes > 2 * pieces().count();
   if (!is_mostly_holes) return read_chunks(offset, count, visit);
-  if (!tick_.allow_long_read(pieces().count())) return;
+  if (!tick_.long_command().allow_read(pieces().count())) return;
   for (const uint64_t number : pieces().numbers()) {
     const uint64_t from = std::max(number * kPieceBytes, offset);
     const uint64_t to = std::min((number + 1) * kPieceBytes, offset + count);
@@ -61,7 +61,8 @@ void StringReader::read_stored_chunks(uint64_t offset, uint64_t count, const Chu
 
 SparseString StringReader::read_sparse() {
   if (value_.row.kind == RowKind::kLongString)
-    return tick_.allow_long_read(pieces().count()) ? pieces().read_sparse() : SparseString{};
+    return tick_.long_command().allow_read(pieces().count()) ? pieces().read_sparse()
+                                                             : SparseString{};
   SparseString string{size_};
   for (uint64_t offset = 0; offset < size_; offset += kPieceBytes)
     string.pieces.emplace(offset / kPieceBytes, whole_.substr(offset, kPieceBytes));

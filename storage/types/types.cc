@@ -279,7 +279,7 @@ Status import_value(Tick& tick, uint16_t db, std::string_view key, const ValueCo
                     uint64_t expires_at_ms) {
   const Result<RowKind> kind = kind_for(content);
   if (!kind.ok()) return kind.status();
-  if (!is_collection(*kind) && !tick.allow_other_write()) return {};
+  if (!is_collection(*kind) && !tick.long_command().allow_other_write()) return {};
   return type_of(*kind).import_content(tick, {db, key, *kind, expires_at_ms}, content);
 }
 
@@ -324,7 +324,7 @@ Status append_value(Tick& tick, uint16_t db, std::string_view key, const ValueCo
 
 Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key) {
   const RowView& row = value.row;
-  if (!is_collection(row.kind) && !tick.allow_other_write()) return {};
+  if (!is_collection(row.kind) && !tick.long_command().allow_other_write()) return {};
   if (row.kind == RowKind::kLongString) {
     put_sparse(tick, db, key, StringReader(tick, value).read_sparse(), row.expires_at_ms);
     return {};
@@ -334,10 +334,10 @@ Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string
     return {};
   }
   const uint64_t parts = part_count(tick, value);
-  if (!tick.allow_long_write(parts, 0)) return {};
-  const bool spools = tick.spool() != nullptr;
+  if (!tick.long_command().allow_write(parts, 0)) return {};
+  const bool spools = tick.long_command().spool() != nullptr;
   if (!spools && parts > kMostElementsAtOnce) return too_large_collection();
-  if (spools) tick.spool()->note_copy(value.physical_db, value.key);
+  if (spools) tick.long_command().spool()->note_copy(value.physical_db, value.key);
   if (spools && row.kind == RowKind::kStream) {
     copy_stream(tick, value, db, key);
     return {};

@@ -36,10 +36,27 @@ uint64_t of_stream(const StreamReader& stream, const CollectionHead& head) {
 
 }  // namespace
 
+uint64_t row_fingerprint(Tick& tick, uint16_t db, std::string_view key, HlcStamp since) {
+  const std::optional<RowView> row = tick.get(db, key);
+  const RowRef stored = tick.store().rows().located().row;
+  if (row) {
+    // The row stays as it is when a field expires.
+    const uint64_t fields = count_fields_left(tick.store(), tick.physical_database(db), key, *row);
+    return of_live_key(stored->value().data(), stored->value().size(), fields);
+  }
+  const auto of_absence = [&](HlcStamp gone_at) {
+    return gone_at > since ? (gone_at << 2) | 1 : 0;
+  };
+  // Of what was purged since, nobody knows any more whether it had come and gone.
+  if (!stored) return of_absence(purged_keys_up_to(tick));
+  const Result<RowView> dead = decode_row(stored->value());
+  return dead.ok() ? of_absence(dead->version.stamp) : 0;
+}
+
 uint64_t watch_fingerprint(Tick& tick, uint16_t db, std::string_view key, HlcStamp since) {
   const std::optional<RowView> row = tick.get(db, key);
   if (!row || (row->kind != RowKind::kStream && !is_spread(*row)))
-    return tick.fingerprint(db, key, since);
+    return row_fingerprint(tick, db, key, since);
   CollectionHead head = parse_collection(*row)->head;
   if (row->kind == RowKind::kStream)
     return of_stream(StreamReader(tick, stored_value(tick, db, key, *row)), head);

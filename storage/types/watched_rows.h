@@ -15,7 +15,11 @@ namespace syntropy {
 
 class Tick;
 
-/// Tick::fingerprint(), without what is no change to a client that watches: the groups, producers and last
+/// A number that changes whenever the key's live row does. For an absent key it is 0, and changes each time
+/// that the key comes and goes after the stamp `since` (Tick::watch_stamp()).
+uint64_t row_fingerprint(Tick& tick, uint16_t db, std::string_view key, HlcStamp since);
+
+/// row_fingerprint(), without what is no change to a client that watches: the groups, producers and last
 /// id of a stream, as in Redis, and the purge's notes in the head of a large collection.
 uint64_t watch_fingerprint(Tick& tick, uint16_t db, std::string_view key, HlcStamp since);
 

@@ -59,7 +59,7 @@ void reply_status(Call& call, const Status& status) {
 bool await_whole_values(Call& call) {
   SpoolTable& spools = call.server.keyspace.spools();
   if (spools.pending_count() == 0) return true;
-  if (!call.tick.allow_long_read(UINT32_MAX)) return false;
+  if (!call.tick.long_command().allow_read(UINT32_MAX)) return false;
   const SpoolTable::Pause pause(spools);
   const Status waited =
       SpoolApplier(call.server.keyspace).await([&] { return spools.pending_count() == 0; });

@@ -85,12 +85,12 @@ std::optional<ValueContent> decode_payload(Call& call, std::string_view payload,
   }
   const uint64_t max_bytes = call.server.config.current()->clients.proto_max_bulk_len;
   const auto take = [&](const ValueContent& piece) { importer.add(piece); };
-  Result<ValueContent> value = call.tick.spool() != nullptr
+  Result<ValueContent> value = call.tick.long_command().spool() != nullptr
                                    ? decode_dump_pieces(payload, max_bytes, take)
                                    : decode_dump_value(payload, max_bytes);
   if (value.status().is(StatusCode::kIncomplete)) {
     value = decode_dump_value(payload, max_bytes);
-    if (value.ok() && !call.tick.allow_other_write()) return std::nullopt;  // it is run again
+    if (value.ok() && !call.tick.long_command().allow_other_write()) return std::nullopt;  // it is run again
   }
   const Status checked = value.ok() ? check_content(*value) : value.status();
   if (checked.ok()) return std::move(*value);
@@ -132,10 +132,10 @@ void restore_command(Call& call) {
   if (!ttl) return;
   if (*ttl < 0) return call.reply.error("ERR Invalid TTL value, must be >= 0");
   const std::string_view payload = call.args[3];
-  if ((options.append || is_string_payload(payload)) && !call.tick.allow_other_write()) return;
+  if ((options.append || is_string_payload(payload)) && !call.tick.long_command().allow_other_write()) return;
   // A long payload isn't decoded here just to count its elements.
   constexpr size_t kUsualElementBytes = 32;
-  if (!call.tick.allow_long_write(payload.size() / kUsualElementBytes, 0)) return;
+  if (!call.tick.long_command().allow_write(payload.size() / kUsualElementBytes, 0)) return;
   const uint64_t expires_at_ms = restored_expiry(*ttl, options.absolute_ttl, call.now_ms);
   ValueImporter importer(call.tick, call.db(), key, expires_at_ms);
   const std::optional<ValueContent> value = decode_payload(call, payload, importer);

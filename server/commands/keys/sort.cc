@@ -96,7 +96,8 @@ std::optional<std::string> look_up_pattern(Call& call, std::string_view pattern,
                                            std::string_view element) {
   if (pattern == "#") return std::string(element);
   const size_t star = pattern.find('*');
-  if (star == std::string_view::npos || !call.tick.allow_long_read(1)) return std::nullopt;
+  if (star == std::string_view::npos || !call.tick.long_command().allow_read(1))
+    return std::nullopt;
   const size_t arrow = pattern.substr(0, pattern.size() - 1).find("->", star);
   const std::string key = std::string(pattern.substr(0, arrow)).replace(star, 1, element);
   if (arrow == std::string_view::npos) {
@@ -241,7 +242,7 @@ void sort_ordered(Call& call, const StoredValue& value, const SortQuery& query) 
   const bool backwards = !query.sorts && query.descending;
   const RankRange ranks =
       query.sorts ? elements.all() : elements.all().part(query.offset, query.count, backwards);
-  if (!call.tick.allow_long_read(ranks.size())) return;
+  if (!call.tick.long_command().allow_read(ranks.size())) return;
   const auto add_all = [&](auto& receiver) {
     elements.walk(ranks, backwards, [&](std::string_view name, std::string_view element) {
       receiver.add(value.row.kind == RowKind::kList ? element : name);
@@ -263,7 +264,9 @@ void sort_command(Call& call) {
   const std::optional<SortQuery> query = parse_sort_query(call);
   if (!query) return;
   // A spool would have to check each key of a pattern again, while all clients wait.
-  if (query->destination && query->reads_other_keys() && !call.tick.allow_other_write()) return;
+  if (query->destination && query->reads_other_keys() &&
+      !call.tick.long_command().allow_other_write())
+    return;
   const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[1]);
   if (!value) return SortOutput(call, *query, 0).finish();
   const RowKind kind = value->row.kind;

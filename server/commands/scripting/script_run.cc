@@ -134,7 +134,7 @@ class ScriptRun final : public ScriptHost {
 
   // The tick then says is_too_long(), as of a command that would read too much.
   bool give_up() {
-    if (attempt_.mode == Mode::kTentative) call_.tick.allow_long_read(UINT32_MAX);
+    if (attempt_.mode == Mode::kTentative) call_.tick.long_command().allow_read(UINT32_MAX);
     return false;
   }
 

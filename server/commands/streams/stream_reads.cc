@@ -293,7 +293,8 @@ bool suits_spool(const ReadRequest& request) {
 void xread_command(Call& call) {
   const std::optional<ReadRequest> request = parse_read(call);
   if (!request) return;
-  if (request->consumer && !suits_spool(*request) && !call.tick.allow_other_write()) return;
+  if (request->consumer && !suits_spool(*request) && !call.tick.long_command().allow_other_write())
+    return;
   if (read_streams(call, *request)) return;
   if (!request->timeout_ms || call.client.in_transaction || call.client.served_key)
     return call.reply.null_array();

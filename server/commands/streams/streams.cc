@@ -59,7 +59,7 @@ class TrimOptions {
     uint64_t removed = 0;
     if (!trim_) {
       stream.add(id, fields);
-    } else if (call_.tick.spool() == nullptr) {
+    } else if (call_.tick.long_command().spool() == nullptr) {
       const Stream::NewEntry entry{id, fields};
       removed = stream.add_and_trim({&entry, 1}, complete_trim(fields));
     } else {  // a spool isn't read back
@@ -165,7 +165,7 @@ void xadd_command(Call& call) {
         "ERR The ID specified in XADD is equal or smaller than the target stream top item");
   const bool fits_spool =
       stream.exists() && options.may_trim_first(*id) && !idempotence.is_wanted();
-  if (!fits_spool && !call.tick.allow_other_write()) return;
+  if (!fits_spool && !call.tick.long_command().allow_other_write()) return;
   options.add_and_trim(stream, *id, fields);
   if (idempotence.is_wanted()) idempotence.remember(fields, *id);
   reply_id(call.reply, *id);

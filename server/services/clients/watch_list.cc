@@ -99,7 +99,7 @@ void WatchList::swap_dbs(Tick& tick, uint16_t a, uint16_t b) {
     const bool exists = tick.get(a, state.key).has_value() || tick.get(b, state.key).has_value();
     concerned.emplace_back(&entry, exists ? WatchVerdict::kChanged : entry.verdict(tick));
   }
-  if (!tick.misses().empty() || tick.is_locked_out()) return;
+  if (!tick.misses().empty() || tick.key_locks().is_locked_out()) return;
   tick.swap_dbs(a, b);
   for (const auto& [entry, verdict] : concerned) {
     entry->note(verdict);

@@ -1,6 +1,6 @@
 // CopySource: the collection that a spool copies, in the snapshot from which it was read. While the spool
 // is pending, the copy is incomplete, but it has the same contents. So a read of the copy can be
-// answered from its source (Tick::read_copy_source()).
+// answered from its source (LongCommand::read_copy_source()).
 //
 // It is only in the memory of the node that ran the command.
 //

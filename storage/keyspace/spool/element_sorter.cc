@@ -37,7 +37,7 @@ struct RunCursor {
 }  // namespace
 
 ElementSorter::ElementSorter(Tick& tick, Order order)
-    : spool_(tick.spool()),
+    : spool_(tick.long_command().spool()),
       max_bytes_(tick.store().shared().part_limits.sort_bytes),
       order_(order) {}
 

@@ -25,7 +25,7 @@ bool SpoolWriter::begin(Tick& reader, std::span<const std::string_view> keys) {
   id_ = keyspace_.spools().open(keys, reader.latest_stamp()).value_or(0);
   if (id_ == 0) return false;
   reader_ = &reader;
-  reader.begin_spooling(*this);
+  reader.long_command().begin_spooling(*this);
   return true;
 }
 
@@ -50,7 +50,7 @@ void SpoolWriter::replace(uint16_t db, std::string_view key, RowKind kind, uint6
 }
 
 void SpoolWriter::note_copy(uint16_t physical_db, std::string_view key) {
-  source_ = {reader_->snapshot(), physical_db,
+  source_ = {reader_->long_command().snapshot(), physical_db,
              reader_->store().databases().flush_stamp(physical_db), std::string(key)};
 }
 

@@ -145,9 +145,10 @@ void visit_combination(Tick& tick, const Combination& combination, const ScoreVi
     operands.sort([](const Operand& a, const Operand& b) { return a.size() < b.size(); });
   // The result of a union has all of these, and any other operation looks them up.
   const bool is_union = combination.operation == Operation::kUnion;
-  if (!tick.allow_long_write((is_union ? operands.back() : operands.front()).size(), 0)) return;
+  if (!tick.long_command().allow_write((is_union ? operands.back() : operands.front()).size(), 0))
+    return;
   if (!is_union) return filter(operands, combination, visit);
-  if (tick.spool() == nullptr) return unite(operands, combination.aggregate, visit);
+  if (tick.long_command().spool() == nullptr) return unite(operands, combination.aggregate, visit);
   unite_by_sorting(tick, operands, combination.aggregate, visit);
 }
 

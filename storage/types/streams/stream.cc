@@ -59,7 +59,8 @@ std::vector<ElementChange> Stream::staged_changes() const {
 void Stream::write() {
   if (staged_.empty()) return;
   std::vector<ElementChange> changes = staged_changes();
-  if (!tick_.is_too_long()) tick_.change_elements(db_, key_, RowKind::kStream, changes);
+  if (!tick_.long_command().is_too_long())
+    tick_.change_elements(db_, key_, RowKind::kStream, changes);
   note_written();
 }
 
@@ -70,7 +71,8 @@ void Stream::note_written() {
 }
 
 void Stream::spool_staged() {
-  if (tick_.spool() == nullptr || tick_.fits_tick(staged_.size())) return;
+  if (tick_.long_command().spool() == nullptr || tick_.long_command().fits_tick(staged_.size()))
+    return;
   std::vector<ElementChange> changes = staged_changes();
   tick_.change_elements(db_, key_, RowKind::kStream, changes);
   staged_.clear();

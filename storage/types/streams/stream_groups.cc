@@ -175,7 +175,8 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   if (walk(ahead, count - delivered, false, std::cref(advance)) != 0)
     stage_group(consumer.group, state);
   // This saves the caller's touch_consumer() a write. A spool would get the consumer twice.
-  const auto last = delivered != 0 && !tick_.spool() ? times(consumer) : std::nullopt;
+  const auto last =
+      delivered != 0 && !tick_.long_command().spool() ? times(consumer) : std::nullopt;
   if (last) stage_seen(consumer, last, needs_ack);
   write();
   if (last) touched_ = {consumer.group, consumer.name, needs_ack};

@@ -72,7 +72,8 @@ void StreamProducers::write() {
       change.what = ElementChange::What::kRemove;
     }
   }
-  if (!tick_.is_too_long()) tick_.change_elements(db_, key_, RowKind::kStream, changes);
+  if (!tick_.long_command().is_too_long())
+    tick_.change_elements(db_, key_, RowKind::kStream, changes);
 }
 
 }  // namespace syntropy

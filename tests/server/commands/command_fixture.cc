@@ -9,6 +9,7 @@
 #include "server/protocol/resp/quoting.h"
 #include "server/services/clients/key_watch.h"
 #include "storage/keyspace/tick.h"
+#include "storage/types/watched_rows.h"
 
 namespace syntropy {
 namespace {
@@ -182,7 +183,7 @@ uint64_t CommandFixture::fingerprint(std::string_view key) {
   commit();
   Tick tick(*services_.keyspace);
   tick.begin_command(now_ms(), ReadTier::kMemory);
-  return tick.fingerprint(client_.db, key, 0);
+  return row_fingerprint(tick, client_.db, key, 0);
 }
 
 int64_t CommandFixture::ttl_ms(std::string_view key) {

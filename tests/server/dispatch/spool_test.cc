@@ -173,7 +173,7 @@ TEST_F(SpoolTest, SourceGoesWithItsSpoolAlsoIfTheCommitFails) {
       reader.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
       ASSERT_TRUE(spool.begin(reader, keys));
       ASSERT_TRUE(copy_value(reader, *find_value(reader, 0, "new"), 0, "live").ok());
-      snapshot = reader.snapshot();
+      snapshot = reader.long_command().snapshot();
       Tick tick(*node_.keyspace);
       tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
       tick.begin_write();
@@ -194,9 +194,9 @@ TEST_F(SpoolTest, LongWalkLeavesTheIoThreadEarly) {
   const OrderedReader list(tick, 0, "l", RowKind::kList);
   size_t visited = 0;
   list.walk(list.all(), false, [&](auto, auto) { return ++visited < 3000; });
-  EXPECT_FALSE(tick.is_too_long()) << "it has stopped early";
+  EXPECT_FALSE(tick.long_command().is_too_long()) << "it has stopped early";
   list.walk(list.all(), false, [&](auto, auto) { return ++visited != 0; });
-  EXPECT_TRUE(tick.is_too_long());
+  EXPECT_TRUE(tick.long_command().is_too_long());
   EXPECT_LT(visited, 8000U);
 }
 

@@ -70,7 +70,7 @@ class InPlaceStore {
     auto tick = std::make_unique<Tick>(*keyspace_);
     begin(*tick);
     tick->begin_shared();
-    EXPECT_TRUE(tick->allow_long_read(1'000'000) && !tick->holds_lock());
+    EXPECT_TRUE(tick->long_command().allow_read(1'000'000) && !tick->holds_lock());
     return tick;
   }
 

@@ -160,7 +160,7 @@ TEST_F(InPlaceTest, LongReadSharesCachedRowsThatAreAsOldAsItsSnapshot) {
   // A check or a backup must read what is stored.
   Tick checker(store_->keyspace());
   store_->begin(checker);
-  checker.read_from(*reader->snapshot(), clock_.wall_ms());
+  checker.read_from(*reader->long_command().snapshot(), clock_.wall_ms());
   EXPECT_NE(checker.get(0, "string")->payload.end(), address_of("string"));
 }
 

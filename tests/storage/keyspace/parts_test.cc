@@ -423,7 +423,7 @@ TEST_F(PartsOfTwo, ALongReadSeesOneMomentAndLetsWritersGoOn) {
     if (seen++ == 0) a_.run([](Tick& other) { drop_fields(other, 0, 100); });
   };
   CollectionReader(tick, 0, "k", RowKind::kHash).for_each(visit);
-  EXPECT_TRUE(tick.is_too_long());
+  EXPECT_TRUE(tick.long_command().is_too_long());
   tick.begin_command(a_.clock().wall_ms(), ReadTier::kDisk);
   CollectionReader(tick, 0, "k", RowKind::kHash).for_each(visit);
   EXPECT_EQ(seen, 9000u);

@@ -231,7 +231,7 @@ TEST(SyncOrder, ALongReadKeepsTheRowsOfAFlushToo) {
   Tick reader(*store.keyspace);
   reader.begin_command(store.clock.wall_ms(), ReadTier::kDisk);
   reader.begin_shared();
-  ASSERT_TRUE(reader.allow_long_read(UINT32_MAX));
+  ASSERT_TRUE(reader.long_command().allow_read(UINT32_MAX));
   store.flush(0);
   ASSERT_TRUE(store.keyspace->settle_purge().ok());
   ASSERT_TRUE(store.engine.compact({}, {}, nullptr).ok());

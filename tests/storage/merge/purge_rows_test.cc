@@ -4,6 +4,7 @@
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/upkeep/discard.h"
+#include "storage/types/watched_rows.h"
 #include "tests/storage/merge/purge_store.h"
 
 namespace syntropy {
@@ -92,8 +93,8 @@ TEST_F(PurgeRows, WatchSeesThatAPurgedKeyCameAndWent) {
   ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
   Tick tick(writer_.keyspace());
   tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
-  EXPECT_NE(tick.fingerprint(0, "k", watched), 0u);
-  EXPECT_EQ(tick.fingerprint(0, "k", tick.watch_stamp()), 0u);
+  EXPECT_NE(row_fingerprint(tick, 0, "k", watched), 0u);
+  EXPECT_EQ(row_fingerprint(tick, 0, "k", tick.watch_stamp()), 0u);
 }
 
 TEST_F(PurgeRows, FailedCommitLeavesTheRow) {

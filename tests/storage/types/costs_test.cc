@@ -580,7 +580,7 @@ TEST_F(CostsTest, ALongReadSeesNoLaterFlushOrSwap) {
   Tick reader(*keyspace_);
   reader.begin_command(clock_.wall_ms(), ReadTier::kDisk);
   reader.begin_shared();
-  ASSERT_TRUE(reader.allow_long_read(UINT32_MAX));
+  ASSERT_TRUE(reader.long_command().allow_read(UINT32_MAX));
   run([](Tick& tick) { tick.flush_db(0); });
   EXPECT_TRUE(reader.get(0, "k"));
   run([](Tick& tick) { tick.swap_dbs(0, 1); });
