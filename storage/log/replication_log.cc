@@ -218,10 +218,28 @@ void ReplicationLog::publish() {
   if (!staged.records.empty()) {
     if (has_patch(staged.records)) patches_end_ = position_.offset;
     held_bytes_ += staged.records.size();
-    backlog_.push_back({begin, std::move(staged.records)});
+    append(begin, std::move(staged.records));
   }
   offset_.store(position_.offset, std::memory_order_release);
   trim();
+}
+
+// A record grows by doubling while it is built, and a segment has a fixed cost. Either would make the
+// backlog take up to twice the memory that it counts.
+void ReplicationLog::append(uint64_t begin, std::string records) {
+  constexpr uint64_t kMaxSharedBytes = uint64_t{64} << 10;
+  constexpr size_t kMaxCopiedBytes = size_t{1} << 20;  // beyond it, spare pages were never touched
+  const uint64_t shared_bytes = std::min(kMaxSharedBytes, options_.backlog_bytes / 256);
+  if (!backlog_.empty()) {
+    std::string& last = backlog_.back().bytes;
+    assert(backlog_.back().end() == begin);
+    if (last.size() + records.size() <= shared_bytes) {
+      last.append(records);
+      return;
+    }
+    if (last.size() <= kMaxCopiedBytes) last.shrink_to_fit();
+  }
+  backlog_.push_back({begin, std::move(records)});
 }
 
 // Keeps of the bytes held those that are a part of the new position's log as well.

@@ -168,6 +168,7 @@ class ReplicationLog {
 
   ReplicationLog(const ReplicationLogOptions& options, LogPosition position);
   void stage_records(std::string records, EngineBatch& batch);
+  void append(uint64_t begin, std::string records);
   void cut(const LogPosition& to);
   void trim();
   uint64_t begin_locked() const;
