@@ -66,7 +66,7 @@ syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/gho
                                    keyspace/cache_sets_test.cc keyspace/row_fetch_test.cc
                                    upkeep/part_sweeper_test.cc keyspace/keyspace_lock_test.cc
                                    keyspace/dead_space_test.cc upkeep/cache_warmer_test.cc
-                                   keyspace/derived_events_test.cc
+                                   keyspace/derived_events_test.cc upkeep/cache_sweeper_test.cc
               LINK memory_engine syntropy_types syntropy_upkeep)
 syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc keyspace/page_read_ahead_test.cc types/costs_test.cc
                                  keyspace/space_costs_test.cc
