@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <optional>
+#include <shared_mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/keyspace/cache/key_uses.h"
@@ -21,6 +23,10 @@ namespace {
 // hand goes on while an eighth of the rows are dead, or fewer if they are longer.
 constexpr uint64_t kSetsPerSweep = 512;
 constexpr uint64_t kFreedBytesPerSet = 64;
+
+RowCache::Hand one_round_after(const RowCache::Hand& hand) {
+  return {hand.round + 1, hand.shard, hand.set};
+}
 
 HlcStamp last_flush_of(const SharedState& shared, uint16_t db) {
   return db < shared.databases.count ? shared.databases.at[db].flush_stamp.load() : 0;
@@ -71,7 +77,7 @@ bool is_dead_block(SharedState& shared, const RowBlock& block) {
 CacheSweeper::CacheSweeper(Keyspace& keyspace) : shared_(keyspace.shared()) {}
 
 Status CacheSweeper::sweep() {
-  const uint64_t dropped_dirty_bytes = drop_dead_rows(kSetsPerSweep);
+  const uint64_t dropped_dirty_bytes = may_have_dead_rows() ? drop_dead_rows(kSetsPerSweep) : 0;
   shrink_key_uses();
   if (!is_write_back_due(dropped_dirty_bytes)) return {};
   dead_dirty_bytes_ = 0;
@@ -85,8 +91,19 @@ Status CacheSweeper::sweep_all() {
   return shared_.engine.flush();
 }
 
+// Rows die by commits, also when they expire. And a reader may bring a dead row back from the engine.
+bool CacheSweeper::may_have_dead_rows() {
+  uint64_t changes = shared_.cache.stats().fills;
+  {
+    const std::shared_lock lock(shared_.lock);
+    changes += shared_.commits;
+  }
+  if (std::exchange(changes_, changes) != changes) rests_at_ = one_round_after(hand_);
+  return hand_ < rests_at_;
+}
+
 uint64_t CacheSweeper::drop_dead_rows(uint64_t sets) {
-  const RowCache::Hand end{hand_.round + 1, hand_.shard, hand_.set};
+  const RowCache::Hand end = one_round_after(hand_);
   uint64_t freed_bytes = 0;
   uint64_t dirty_bytes = 0;
   std::vector<RowRef> rows;

@@ -4,6 +4,7 @@
 // No commit lists what a flush or the deletion of a large value kills. So a hand goes round the cache
 // and judges the rows that it meets. Each second it visits a few thousand. Each byte that it frees pays
 // for further visits. So it crosses the whole cache after a mass death, and costs little otherwise.
+// The hand rests once it has gone round a cache that nothing has changed.
 //
 // A dropped row that is dirty keeps its memory until it is written back. The sweeper asks for that when
 // such rows take a quarter of the write buffers, and the dying has ebbed.
@@ -44,11 +45,14 @@ class CacheSweeper {
  private:
   /// Returns the bytes of the dropped rows that something else still holds.
   uint64_t drop_dead_rows(uint64_t sets);
+  bool may_have_dead_rows();
   bool is_write_back_due(uint64_t dropped_dirty_bytes);
   void shrink_key_uses();
 
   SharedState& shared_;
   RowCache::Hand hand_;
+  RowCache::Hand rests_at_;  // one round after the last change
+  uint64_t changes_ = 0;     // commits, and rows read into the cache, as of the last sweep
   uint64_t visited_rows_ = 0;
   uint64_t dead_dirty_bytes_ = 0;  // dropped since it last asked for a write-back
   int calm_sweeps_ = 0;            // in a row

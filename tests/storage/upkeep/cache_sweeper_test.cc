@@ -132,6 +132,9 @@ TEST_P(CacheSweeperTest, LivingRowsStayAndFewOfThemAreVisited) {
   EXPECT_LT(sweeper_->visited_rows(), rows / 8);
   sweep(20);
   EXPECT_EQ(cache().rows, rows - 1);
+  const uint64_t visited = sweeper_->visited_rows();
+  sweep(1);
+  EXPECT_EQ(sweeper_->visited_rows(), visited) << "nothing has changed for a whole round";
   EXPECT_EQ(disk_.figure("write_backs"), write_backs);
 }
 
