@@ -62,6 +62,18 @@ class ClockedStore {
     return tick.get(0, key).has_value();
   }
 
+  uint64_t scanned_keys() {
+    Tick tick(*keyspace_);
+    tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+    uint64_t keys = 0;
+    const auto add = [&keys](std::string_view, const RowView&) {
+      ++keys;
+      return true;
+    };
+    EXPECT_TRUE(tick.scan(0, {}, UINT64_MAX, add).ok());
+    return keys;
+  }
+
   uint64_t count() {
     Tick tick(*keyspace_);
     tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
@@ -261,6 +273,19 @@ TEST_F(SetBackClockOfShard, AReplicaCountsAgainWhatItsPrimaryHasNotExpired) {
   replica_.clock().advance_ms(kHourMs);
   EXPECT_FALSE(replica_.has("k"));
   EXPECT_EQ(replica_.count(), 0u);
+}
+
+TEST_F(SetBackClockOfShard, AScanFindsAgainWhatItHasPassedAsExpired) {
+  primary_.set("k", kHourMs);
+  primary_.set("later", 2 * kHourMs);
+  replica_.pull(primary_);
+  replica_.be_ahead_for_a_moment(kDayMs);
+  EXPECT_EQ(replica_.scanned_keys(), 0u);
+  EXPECT_EQ(replica_.count(), 0u) << "the clock is followed back";
+  EXPECT_EQ(replica_.scanned_keys(), 2u) << "while they are alive, and not counted";
+  replica_.expire();
+  ASSERT_EQ(replica_.keyspace().overrun_ms(), 0u);
+  EXPECT_EQ(replica_.scanned_keys(), 2u);
 }
 
 // It is no write of a user's.
