@@ -11,6 +11,18 @@ bool knows_only_contacts(const MembershipState& state) {
                              [](const MemberRecordPtr& other) { return other->entries.empty(); });
 }
 
+// A write from before the last loss of a disk may be rolled back. It seems to be held again once a later
+// write of its row is under way, and a power cut may take that one.
+void note_rolled_back(World& world, std::vector<Ledger::Number> held) {
+  const TimeMs last_loss = std::ranges::max(world.past().lost_at);
+  std::erase_if(held, [&](Ledger::Number number) {
+    return world.ledger().write(number).acknowledged_at > last_loss;
+  });
+  std::vector<MemoryDisk*> disks;
+  for (const auto& node : world.nodes()) disks.push_back(&node->disk());
+  world.ledger().note_unsynced(held, disks);
+}
+
 }  // namespace
 
 void ProcessTrouble::start_again(SimNode& node) {
@@ -127,6 +139,9 @@ void ProcessTrouble::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs mo
   for (SimNode* const node : nodes) {
     world_.trace("power cut of " + node->name());
     held.push_back(world_.held_by(*node));
+  }
+  if (world_.excuse() != Excuse::kNone) {
+    for (const auto& numbers : held) note_rolled_back(world_, numbers);
   }
   for (SimNode* const node : nodes) power_off(*node);
   const bool is_synced = world_.settings().sync == SyncPolicy::kAlways || world_.is_always_strict();
