@@ -345,7 +345,8 @@ void ClusterNode::refresh(TimeMs now) {
   }
   OwnReplication own = replication_.own(now);
   own.complete = own.complete && joining_ == StateStore::Keep::kLog;
-  own.sync_ms = work_.disk_activity().last_sync_ms;
+  const DiskActivity disk = work_.disk_activity();  // a sync that hangs never becomes the last one
+  own.sync_ms = disk.waiting_ms >= node_timeout_ms() ? disk.waiting_ms : disk.last_sync_ms;
   membership_->set_replication(own, now);
   const bool has_copy = own.complete && !own.owes && !options_.membership.place.is_witness;
   if (std::exchange(has_copy_, has_copy) != has_copy) routing_due_ = true;

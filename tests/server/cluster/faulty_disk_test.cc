@@ -293,6 +293,17 @@ TEST_F(FaultyDisk, AFailoverToAReplicaWhoseSyncHangsEndsInTime) {
   EXPECT_GT(write_for(100), 0U);
 }
 
+TEST_F(FaultyDisk, AReplicaRefusesAFailoverWhileItsSyncHangs) {
+  form_set();
+  node(1).hang_disk(DiskHang::kSyncs);
+  write_for(3 * settings_.node_timeout / 2);
+  const Status begun = node(1).membership().fail_over(FailoverMode::kDefault, node(1).now());
+  node(1).cluster().obey_membership();
+  EXPECT_TRUE(begun.is(StatusCode::kIoError));
+  run(100);
+  EXPECT_GT(write_for(100), 0U);
+}
+
 TEST_F(FaultyDisk, AReplicaRefusesAFailoverWhileItsDiskIsSlow) {
   form_set();
   const auto fail_over = [&] {
