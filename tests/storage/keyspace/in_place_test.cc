@@ -272,6 +272,16 @@ TEST_F(WatchedInPlaceTest, EventsOfARowThatChangesInPlaceAreDerived) {
   EXPECT_EQ(events_, std::vector<std::string_view>{"expire"});
 }
 
+// Two changes in one tick join the splice of the first element with that of the head.
+TEST_F(WatchedInPlaceTest, RemovalOfTheFirstElementIsInTheRecord) {
+  write([](Tick& tick) {
+    ElementChange removal{.name = "0", .what = ElementChange::What::kRemove, .value = {}};
+    tick.change_elements(0, "hash", RowKind::kHash, {&removal, 1});
+    put_field(tick, "hash", "25", "other");
+  });
+  EXPECT_EQ(events_, (std::vector<std::string_view>{"hset", "hdel"}));
+}
+
 TEST_F(WatchedInPlaceTest, NextCommitOfTheTickDerivesItsEventsAgain) {
   write([&](Tick& tick) {
     tick.key_changes().are_named = true;
