@@ -1,9 +1,6 @@
-// BulkWork: marks a thread that goes once through very many rows, such as the sweep of a large value.
-// Nobody is likely to use these rows soon, so they pass through memory and don't stay there:
-//
-//   - The row cache doesn't count the thread's misses, so they begin no pass that warms it.
-//   - The blocks of table files that the thread reads leave the block cache soon (rocks/block_ring.h).
-//   - Its writes are written back early, and Engine::is_behind() asks it to wait (logged/bulk_share.h).
+// BulkWork: marks a thread that looks up very many rows once each, as a long read of a snapshot does.
+// Nobody is likely to use these rows soon. So the blocks of table files that the thread reads leave the
+// block cache soon (rocks/block_ring.h).
 //
 // It changes what the work costs, and never a result.
 //

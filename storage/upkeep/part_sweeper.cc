@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "storage/base/slot.h"
-#include "storage/engine/bulk_work.h"
 #include "storage/keyspace/cache/row_fetch.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/large/parts.h"
@@ -161,7 +160,6 @@ Result<bool> PartSweeper::step() {
     const Result<bool> chosen = choose_slot(tick);
     if (!chosen.ok() || !*chosen) return chosen;
   }
-  const BulkWork bulk(is_bulk_);
   if (found_.is_done()) {
     Result<Batch> batch =
         pass_ == Pass::kByName ? find_by_name() : Batch{find_dead_parts(tick.store(), &next_), {}};
@@ -209,7 +207,6 @@ Result<bool> PartSweeper::choose_slot(Tick& tick) {
   slot_ = slot;
   next_ = walks ? parts_begin(slot) : part_records_of_slot(kPartSweepPrefix, slot);
   needs_walk_ = false;
-  is_bulk_ = dead >= bulk_parts_;
   return true;
 }
 

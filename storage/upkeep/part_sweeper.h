@@ -31,10 +31,8 @@ class Tick;
 
 class PartSweeper {
  public:
-  /// `keyspace` must outlive this. The sweep of a slot with `bulk_parts` dead parts or more is bulk
-  /// work (storage/engine/bulk_work.h).
-  explicit PartSweeper(Keyspace& keyspace, uint64_t bulk_parts = uint64_t{1} << 16)
-      : keyspace_(keyspace), bulk_parts_(bulk_parts) {}
+  /// `keyspace` must outlive this.
+  explicit PartSweeper(Keyspace& keyspace) : keyspace_(keyspace) {}
 
   /// False: step() would do nothing.
   bool has_work() const;
@@ -62,14 +60,12 @@ class PartSweeper {
   void end_pass();
 
   Keyspace& keyspace_;
-  const uint64_t bulk_parts_;
   Pass pass_ = Pass::kNone;
   uint32_t slot_ = 0;        // with kNone, the first one to look at
   std::string next_;         // where the pass goes on: a sweep record, or a row key
   Batch found_;              // what the pass has found last, before `next_`
   uint64_t read_to_ = 0;     // the lowest page or node of `next_` that has been read
   bool needs_walk_ = false;  // the first pass has left dead parts in the slot
-  bool is_bulk_ = false;     // the slot has so many dead parts that its sweep is bulk work
 };
 
 struct PartsInSlot {

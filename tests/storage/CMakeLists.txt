@@ -59,7 +59,7 @@ syntropy_lump_apart(row/collection_test.cc)
 
 syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_upkeep)
 syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/splice_test.cc
-                                          engine/value_patch_test.cc engine/bulk_work_test.cc
+                                          engine/value_patch_test.cc
                                           engine/logged_model_test.cc engine/patch_chain_test.cc
               LINK memory_engine)
 syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/ghost_rows_test.cc

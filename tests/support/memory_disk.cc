@@ -15,10 +15,8 @@ MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge)
     : random_(seed),
       purge_(purge),
       guard_(purge != nullptr ? std::make_shared<PurgeGuard>(*purge) : nullptr),
-      options_{.buffer_bytes = uint64_t{4096} << random_.below(4),
-               .bulk_bytes = 512,
-               .background = false,
-               .purge = guard_},
+      options_{
+          .buffer_bytes = uint64_t{4096} << random_.below(4), .background = false, .purge = guard_},
       tables_(std::make_shared<MemoryEngine>(guard_.get())) {
   const Status opened = open();
   assert(opened.ok());

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "storage/base/thread_role.h"
-#include "storage/engine/bulk_work.h"
 #include "storage/engine/logged/dirty_iterator.h"
 #include "storage/row/local_records.h"
 
@@ -17,8 +16,6 @@ namespace {
 // The thread sorts new keys whenever there are so many, so that no reader has to sort more.
 constexpr size_t kSortInterval = size_t{1} << 15;
 constexpr size_t kMaxStepBytes = size_t{256} << 10;
-// Each piece of a write-back is a table file. With more of them, compactions would hold up writers.
-constexpr size_t kMaxWriteBackPieces = 16;
 // A start writes back at once what takes no more memory than this. More would delay it.
 constexpr size_t kMaxBytesWrittenAtStart = size_t{16} << 20;
 
@@ -365,7 +362,6 @@ Status LoggedEngine::write(EngineBatch& given) {
       return Status::unavailable("the store is not open for writes");
     if (Status healthy = health(); !healthy.ok() || batch.empty()) return healthy;
     const size_t entries_before = active_->entries();
-    const auto bytes_before = static_cast<int64_t>(active_->whole_bytes());
     const double fill_before = fill_;
     if (const uint64_t room = room_for_whole_rows(); batch.bytes() > room || chained_bytes_ != 0)
       chain_writer_.chain(batch.changes(), dirty_, *active_, room);
@@ -374,8 +370,6 @@ Status LoggedEngine::write(EngineBatch& given) {
     if (!appended.status.ok()) (void)degrade(appended.status);
     dirty_.apply(batch.changes(), log_->sequence());
     note_appended(appended.bytes);
-    bulk_.note_write(static_cast<int64_t>(active_->whole_bytes()) - bytes_before,
-                     BulkWork::active());
     delay = pacer_.delay({fill_, fill_ - fill_before, has_frozen_, backlog_});
     has_work = (is_write_back_due() && !has_frozen_) ||
                entries_before / kSortInterval != active_->entries() / kSortInterval;
@@ -567,9 +561,8 @@ void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
   was_crowded_ = static_cast<double>(active_->whole_bytes()) >=
                  WritePacer::kFreezeFill * static_cast<double>(options_.buffer_bytes);
   pacer_.set_write_back_buffers(buffers_of(*active_));
-  frozen_.push_back({std::exchange(active_, std::move(next)), sequence, log_->segment(),
-                     options_.purge.get(), bulk_.wants_write_back()});
-  bulk_.note_frozen();
+  frozen_.push_back(
+      {std::exchange(active_, std::move(next)), sequence, log_->segment(), options_.purge.get()});
   dirty_.push(active_, log_->sequence());
   encoder_.begin_segment();
   segment_bytes_ = 0;
@@ -582,11 +575,8 @@ void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
 
 // The tables hold a piece in memory, and the rows of chains may fill many buffers.
 uint64_t LoggedEngine::piece_bytes_of(const Frozen& frozen) const {
-  const uint64_t bytes = frozen.table->whole_bytes();
   const uint64_t buffers = buffers_of(*frozen.table);
-  const uint64_t most = buffers > 1 ? bytes / buffers : UINT64_MAX;
-  if (!frozen.is_for_bulk_work) return most;
-  return std::min(most, std::max<uint64_t>(options_.bulk_bytes, bytes / kMaxWriteBackPieces));
+  return buffers > 1 ? frozen.table->whole_bytes() / buffers : UINT64_MAX;
 }
 
 // How many buffers its write-back fills.
@@ -623,7 +613,6 @@ void LoggedEngine::finish_write_back() {
     pacer_.set_write_back_time(std::chrono::steady_clock::now() - write_back_began_);
   }
   frozen_.pop_front();
-  if (frozen_.empty()) bulk_.note_written_back();
   dirty_.retire_oldest();
   ++write_backs_;
   if (options_.compaction_backlog) backlog_ = options_.compaction_backlog();

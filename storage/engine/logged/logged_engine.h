@@ -14,7 +14,6 @@
 // one is full too.
 // When memory would end the segments, small changes of long rows become patch chains (chain_writer.h).
 // A segment is also full when the rows of its chains have kChainedBuffers times `buffer_bytes`.
-// Bulk work has a segment written back before it is full (bulk_share.h).
 //
 // Failure, as in engine.h. recover() begins a new segment with the outcome of all commits that were
 // not synced, and completes the write-back.
@@ -42,7 +41,6 @@
 #include <thread>
 
 #include "storage/engine/engine.h"
-#include "storage/engine/logged/bulk_share.h"
 #include "storage/engine/logged/chain_writer.h"
 #include "storage/engine/logged/commit_encoder.h"
 #include "storage/engine/logged/dirty_set.h"
@@ -64,8 +62,6 @@ enum class LogDamagePolicy {
 
 struct LoggedEngineOptions {
   uint64_t buffer_bytes = uint64_t{32} << 20;
-  /// The memory that bulk work may add to a segment before that is written back.
-  uint64_t bulk_bytes = uint64_t{8} << 20;
   /// Whether commits that change large values are compressed. A replay reads both kinds.
   bool compresses = true;
   LogDamagePolicy on_damage = LogDamagePolicy::kRefuse;
@@ -116,8 +112,7 @@ class LoggedEngine final : public Engine {
   std::vector<DamagedFile> damaged_files() const override { return tables_->damaged_files(); }
   Status replace_damaged(const DamagedFile& file, std::atomic<bool>* cancelled = nullptr) override;
   bool is_behind() const override {
-    return backlog_ > 0 || fill_ >= (has_frozen_ ? WritePacer::kPacedFill * 0.9 : 0.9) ||
-           bulk_.must_wait();
+    return backlog_ > 0 || fill_ >= (has_frozen_ ? WritePacer::kPacedFill * 0.9 : 0.9);
   }
   bool is_costly_to_change(const RowBlock& stored) const override;
   void tend(uint64_t now_ms) override;
@@ -133,7 +128,6 @@ class LoggedEngine final : public Engine {
     uint64_t sequence = 0;
     uint64_t next_segment = 0;
     const PurgeGuard* purge = nullptr;  // null after a replay: the owner has yet to set it up
-    bool is_for_bulk_work = false;      // it is written back in pieces, which take less memory
   };
 
   LoggedEngine(std::shared_ptr<Engine> tables, std::shared_ptr<SegmentFiles> files,
@@ -149,9 +143,7 @@ class LoggedEngine final : public Engine {
   void note_appended(size_t bytes);
   void freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence);
 
-  bool is_write_back_due() const {
-    return fill_ >= WritePacer::kFreezeFill || bulk_.wants_write_back();
-  }
+  bool is_write_back_due() const { return fill_ >= WritePacer::kFreezeFill; }
   void after_write(WritePacer::Duration delay);
   void wake();
   void run();
@@ -191,7 +183,6 @@ class LoggedEngine final : public Engine {
   WritePacer pacer_{options_.buffer_bytes};
   bool is_closed_ = false;
 
-  BulkShare bulk_{options_.bulk_bytes};
   std::atomic<double> fill_{0};     // of the active segment: see WritePacer
   std::atomic<double> backlog_{0};  // of compactions, as of the last write-back or tend()
   std::atomic<bool> has_frozen_{false};

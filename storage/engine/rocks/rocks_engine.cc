@@ -87,7 +87,7 @@ class RocksIterator final : public EngineIterator {
     options.iterate_lower_bound = &lower_slice_;
     if (!upper_.empty()) options.iterate_upper_bound = &upper_slice_;
     options.snapshot = snapshot;
-    options.fill_cache = snapshot == nullptr && !ReadAroundDamage::active() && !BulkWork::active();
+    options.fill_cache = snapshot == nullptr && !ReadAroundDamage::active();
     iterator_.reset(db.NewIterator(options));
   }
 

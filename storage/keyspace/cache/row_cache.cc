@@ -7,7 +7,6 @@
 #include <cassert>
 
 #include "storage/base/compare_short.h"
-#include "storage/engine/bulk_work.h"
 #include "storage/engine/recent_evictions.h"
 #include "storage/keyspace/cache/cache_sets.h"
 #include "storage/keyspace/cache/uncached_keys.h"
@@ -213,8 +212,6 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const Bli
     }
     shard.ghosts.note_miss(hash);
   }
-  // The misses of clients decide how much memory the cache gets.
-  if (way == nullptr && BulkWork::active()) return {RowRef(), false, stripe.generation};
   if (way == nullptr) {
     ++shard.misses;
     shard.evicted.note_miss(hash);
@@ -298,7 +295,7 @@ void RowCache::fill(const RowRef& row, uint32_t generation) {
   std::lock_guard lock(shard.mutex);
   shard.admissions = std::min(shard.admissions + kAdmissionsPerMiss, kMostAdmissions);
   shard.ghosts.note_read(*row.get());
-  if (!BulkWork::active()) ++shard.fills;
+  ++shard.fills;
   const Stripe& stripe = shard.stripe_of(row->hash());
   if (stripe.generation != generation || stripe.committing != 0) return;
   // Another reader may have been faster, with the same row.

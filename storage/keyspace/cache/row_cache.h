@@ -68,7 +68,7 @@ struct RowCacheStats {
   uint64_t rows = 0;
   uint64_t hits = 0;
   uint64_t misses = 0;
-  uint64_t fills = 0;  // misses of rows that the engine had, without those of bulk work
+  uint64_t fills = 0;  // misses of rows that the engine had
   uint64_t evictions = 0;
   uint64_t ghosts = 0;
   uint64_t ghost_bytes = 0;  // a part of `bytes`

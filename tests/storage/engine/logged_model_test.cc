@@ -7,7 +7,6 @@
 #include <deque>
 #include <map>
 
-#include "storage/engine/bulk_work.h"
 #include "storage/engine/logged/logged_engine.h"
 #include "tests/storage/engine/logged_contents.h"
 #include "tests/support/memory_disk.h"
@@ -36,10 +35,7 @@ struct LeaseFilter final : PurgeFilter {
 class LoggedModel {
  public:
   LoggedModel(uint64_t seed, bool has_long_rows)
-      : random_(seed),
-        disk_(seed, &leases_),
-        has_bulk_work_(seed % 3 == 0),
-        has_long_rows_(has_long_rows) {}
+      : random_(seed), disk_(seed, &leases_), has_long_rows_(has_long_rows) {}
 
   size_t chained_writes() const { return chained_writes_; }
 
@@ -96,7 +92,6 @@ class LoggedModel {
   }
 
   bool commit(EngineBatch& batch, Contents next) {
-    const BulkWork bulk(has_bulk_work_ && !random_.one_in(4));
     if (!engine().write(batch).ok()) return false;
     states_.push_back(std::move(next));
     if (engine().health().ok()) acknowledged_ = states_.size() - 1;
@@ -256,7 +251,6 @@ class LoggedModel {
   SeededRandom random_;
   LeaseFilter leases_;
   MemoryDisk disk_;
-  const bool has_bulk_work_;
   const bool has_long_rows_;
   std::map<std::string, RowRef> cache_;  // of long rows
   size_t chained_writes_ = 0;

@@ -109,7 +109,6 @@ TEST_P(BlockRingTest, BulkWorkAndSnapshotsDontFillTheCache) {
       kLimit);
   {
     const BulkWork bulk(true);
-    EXPECT_EQ(testing::scan(*engine_, "a", "b").size(), rows);
     EXPECT_LT(cached_by(get), kLimit);
   }
   EXPECT_GT(cached_by(get), kLimit);

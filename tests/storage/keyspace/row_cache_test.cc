@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "storage/base/random.h"
-#include "storage/engine/bulk_work.h"
 
 namespace syntropy {
 namespace {
@@ -75,16 +74,6 @@ TEST(RowCache, HoldsWhatWasRead) {
   read_through(cache, "a", "1");
   EXPECT_EQ(cached(cache, "a"), "1");
   EXPECT_EQ(cached(cache, "b"), std::nullopt);
-}
-
-// Misses decide how much memory the cache gets.
-TEST(RowCache, CountsNoMissOfBulkWork) {
-  RowCache cache(1 << 20);
-  for (const bool is_bulk : {true, false}) {
-    const BulkWork bulk(is_bulk);
-    EXPECT_EQ(cached(cache, "a"), std::nullopt);
-    EXPECT_EQ(cache.stats().misses, is_bulk ? 0U : 1U);
-  }
 }
 
 TEST(RowCache, HidesARowWhileItIsWritten) {

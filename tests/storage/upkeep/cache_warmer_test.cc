@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "storage/engine/bulk_work.h"
 #include "storage/keyspace/cache/row_fetch.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
@@ -74,11 +73,8 @@ TEST_F(CacheWarmerTest, ReadsAllRowsAfterManyMissesAndNoneBefore) {
   EXPECT_LT(stats.evictions, kRows / 100) << "only from sets that were full";
 }
 
-TEST_F(CacheWarmerTest, BeginsNoPassForAbsentKeysOrForBulkWork) {
+TEST_F(CacheWarmerTest, BeginsNoPassForAbsentKeys) {
   read(kRows, 2 * CacheWarmer::kMinMisses);
-  EXPECT_FALSE(makes_pass());
-  const BulkWork bulk(true);
-  read(0, 2 * CacheWarmer::kMinMisses);
   EXPECT_FALSE(makes_pass());
 }
 
