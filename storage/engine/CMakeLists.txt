@@ -21,7 +21,6 @@ syntropy_library(
           logged/value_patch.cc
           logged/write_ahead_log.cc
           logged/write_back.cc
-          rocks/block_ring.cc
           rocks/deferred_deletion.cc
           rocks/page_cache_reads.cc
           rocks/rocks_block_cache.cc

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "storage/base/prefetch.h"
-#include "storage/engine/bulk_work.h"
 #include "storage/engine/logged/patch_chain.h"
 
 namespace syntropy {
@@ -88,7 +87,6 @@ Status WriteBack::add_entry(const DirtyEntry& entry) {
 // A row whose base lies in a damaged place is lost with that place, like the other rows there. The tables
 // report the damage. To stop for it would refuse the very writes that mend it.
 Status WriteBack::add_chain(const DirtyEntry& entry) {
-  const BulkWork bulk(true);
   Status read = tables_.get(entry.key(), ReadTier::kDisk, &chained_);
   const bool is_lost = read.is(StatusCode::kCorruption) || read.is(StatusCode::kNotFound);
   if (!read.ok() && !is_lost) return read;

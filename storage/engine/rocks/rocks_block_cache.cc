@@ -31,7 +31,6 @@ class RocksBlockCache::Evicted {
   }
   void note_miss(const rocksdb::Slice& key) {
     tables_->note_miss(key.ToStringView());
-    BlockRing::note_miss(key.ToStringView());
     const std::lock_guard lock(mutex_);
     recent_.note_miss(hash_of(key));
   }

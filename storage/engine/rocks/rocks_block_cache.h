@@ -11,7 +11,6 @@
 #include <memory>
 
 #include "storage/engine/memory_divider.h"
-#include "storage/engine/rocks/block_ring.h"
 #include "storage/engine/rocks/table_blocks.h"
 
 namespace syntropy {
@@ -25,8 +24,6 @@ class RocksBlockCache {
   const std::shared_ptr<TableBlocks>& tables() const { return tables_; }
   void set_capacity(uint64_t bytes);
   CacheUse use() const;
-  /// See BlockRing::end_read().
-  void end_bulk_read(bool has_found_row) { ring_.end_read(has_found_row, *cache_); }
 
  private:
   class Evicted;
@@ -35,7 +32,6 @@ class RocksBlockCache {
   std::shared_ptr<TableBlocks> tables_ = std::make_shared<TableBlocks>();
   std::shared_ptr<Evicted> evicted_;
   std::shared_ptr<rocksdb::Cache> cache_;
-  BlockRing ring_;
 };
 
 }  // namespace syntropy

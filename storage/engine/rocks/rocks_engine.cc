@@ -11,7 +11,6 @@
 #include "storage/base/coding.h"
 #include "storage/base/format_level.h"
 #include "storage/base/thread_role.h"
-#include "storage/engine/bulk_work.h"
 #include "storage/engine/rocks/page_cache_reads.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
 #include "storage/engine/rocks/rocks_setup.h"
@@ -224,7 +223,6 @@ Status RocksEngine::get(std::string_view key, ReadTier tier, std::string* value)
 Status RocksEngine::get_at(const EngineSnapshot& snapshot, std::string_view key,
                            std::string* value) {
   if (ReadAroundDamage::active()) return Engine::get_at(snapshot, key, value);
-  const BulkWork bulk(true);  // as an iterator over a snapshot, it doesn't fill the cache
   rocksdb::ReadOptions options;
   options.snapshot = static_cast<const RocksSnapshot&>(snapshot).get();
   return read(options, key, ReadTier::kDisk, value);
@@ -236,7 +234,6 @@ Status RocksEngine::read(const rocksdb::ReadOptions& options, std::string_view k
   if (tier == ReadTier::kMemory) page_cache_only.emplace();
   rocksdb::PinnableSlice slice(value);
   const rocksdb::Status status = db_->Get(options, db_->DefaultColumnFamily(), key, &slice);
-  if (BulkWork::active()) parts_.block_cache->end_bulk_read(status.ok());
   if (status.ok()) {
     // A row from a memtable was copied into `value` already; one from a block is pinned there.
     if (slice.IsPinned()) value->assign(slice.data(), slice.size());

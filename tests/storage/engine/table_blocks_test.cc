@@ -1,13 +1,10 @@
 #include <gtest/gtest.h>
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <thread>
 
 #include "storage/base/random.h"
-#include "storage/engine/bulk_work.h"
-#include "storage/engine/rocks/block_ring.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
@@ -83,35 +80,6 @@ TEST_F(TableBlocksTest, BlocksOfDeletedFilesGoWithoutAFurtherFlush) {
     engine_->tend(now_ms);
     std::this_thread::yield();
   }
-}
-
-// The parameter is the length of a value.
-class BlockRingTest : public TableBlocksTest, public ::testing::WithParamInterface<uint64_t> {};
-INSTANTIATE_TEST_SUITE_P(UsualAndLongBlocks, BlockRingTest, ::testing::Values(4 << 10, 64 << 10));
-
-TEST_P(BlockRingTest, BulkWorkAndSnapshotsDontFillTheCache) {
-  const uint64_t rows = 2 * BlockRing::kBytes / GetParam();
-  const auto key = [](uint64_t i) { return "a" + std::to_string(i); };
-  const std::unique_ptr<EngineBatch> batch = engine_->new_batch();
-  for (uint64_t i = 0; i < rows; ++i) batch->put(key(i), std::string(GetParam(), 'v'));
-  ASSERT_TRUE(engine_->write(*batch).ok());
-  const uint64_t at_first = cached_after_a_flush();
-  const auto cached_by = [&](const std::function<bool(const std::string&)>& read) {
-    for (uint64_t i = 0; i < rows; ++i) EXPECT_TRUE(read(key(i)));
-    return engine_->block_cache_use().held_bytes - at_first;
-  };
-  const auto get = [&](const std::string& row) { return testing::get(*engine_, row).has_value(); };
-  const std::unique_ptr<EngineSnapshot> snapshot = engine_->snapshot();
-  std::string value;
-  constexpr uint64_t kLimit = BlockRing::kBytes * 3 / 2;
-  EXPECT_LT(
-      cached_by([&](const auto& row) { return engine_->get_at(*snapshot, row, &value).ok(); }),
-      kLimit);
-  {
-    const BulkWork bulk(true);
-    EXPECT_LT(cached_by(get), kLimit);
-  }
-  EXPECT_GT(cached_by(get), kLimit);
 }
 
 // By these misses the node divides its memory between the block cache and the row cache.
