@@ -110,7 +110,11 @@ TEST_F(LostSlotTest, SuccessorThatWasCutOffPurgesNothingBeforeItIsOfferedTheRows
   heir.cluster().obey_membership();
   run(5 * settings_.node_timeout);
   heal(3);
+  cut(0, 3);
   meet(1, 3);
+  ASSERT_TRUE(run_until([&] { return heir.serves(slot_of(key_)); }, kFailoverMs));
+  run(settings_.node_timeout / 3);  // less than the interval of purges
+  heal(3);
   run(kFailoverMs);
   ASSERT_TRUE(heir.serves(slot_of(key_)));
   EXPECT_TRUE(node(0).serves(7000));

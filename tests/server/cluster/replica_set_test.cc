@@ -361,6 +361,31 @@ TEST_F(SlowLinks, APrimaryThatHasItsLeaseOnlyForMomentsStepsAside) {
   EXPECT_TRUE(run_until(has_heir, 4 * settings_.node_timeout));
 }
 
+TEST_F(SlowLinks, APrimaryDoesNotWaitForACopyThatItsLeaseDoesNotNeed) {
+  form_set();
+  node(2).kill();
+  // The values don't compress, so the copy takes many round trips.
+  SeededRandom random(1);
+  for (const std::string& key : keys_in(SlotRanges::all(), 3000)) {
+    std::string value(400, '\0');
+    for (char& byte : value) byte = static_cast<char>(random.next());
+    const auto write = [&](Tick& tick) { tick.put(0, key, RowKind::kString, value, 0); };
+    ASSERT_TRUE(node(0).write(node(0).generation(), write).ok());
+  }
+  ASSERT_TRUE(
+      run_until([&] { return node(1).log().offset() == node(0).log().offset(); }, kFailoverMs));
+  run(2 * settings_.node_timeout);
+  node(2).start();
+  const auto copies = [&] { return node(2).log().position().owed.has_value(); };
+  ASSERT_TRUE(run_until(copies, kFailoverMs));
+  slow_down(0);
+  run(3 * settings_.node_timeout);
+  ASSERT_TRUE(copies());
+  // After the copy, a wait that began anew would take longer.
+  EXPECT_TRUE(
+      run_until([&] { return admits(node(1)) || admits(node(2)); }, 2 * settings_.node_timeout));
+}
+
 TEST_F(SlowLinks, EachMemberStepsAsideOnlyOnceIfAllLinksAreSlow) {
   form_set();
   for (const size_t index : {0, 1, 2}) slow_down(index);
