@@ -454,6 +454,7 @@ TEST_F(ClusterTest, TakeoverNeedsNobody) {
 
 TEST_F(ClusterTest, AFailoverBeginsWithAWordToThePrimary) {
   join_as_replica();
+  membership().set_replication({.lineage = {}, .complete = true}, cluster().now());
   EXPECT_EQ(run("CLUSTER FAILOVER"), kOkReply);
   const auto& sends = cluster().last_ready.sends;
   EXPECT_TRUE(std::any_of(sends.begin(), sends.end(), [](const MembershipSend& send) {
