@@ -23,8 +23,6 @@ std::string describe(const Write& write) {
          (write.flushed ? ", flushed" : "") + (write.rowless ? ", left no row" : "");
 }
 
-using ReadRow = std::function<Status(const std::string& row_key, std::string* value)>;
-
 /// The row of a key, or of an element of a collection.
 std::optional<std::string> read_row(const std::string& row_key, const ReadRow& read) {
   std::string value;
@@ -284,11 +282,11 @@ void Ledger::note_purges(size_t node, Engine& engine,
 }
 
 // Whether the store has no such row, and has purged one that was deleted later.
-bool Ledger::superseded(const Write& write, Engine& engine) const {
+bool Ledger::superseded(const Write& write, const ReadRow& read) const {
   const auto at = erased_.find(write.row_key);
   return at != erased_.end() && std::ranges::any_of(at->second.numbers, [&](const Number number) {
            const Write& erased = writes_[number];
-           return deletes(erased, write) && knows_purge(engine, erased);
+           return deletes(erased, write) && knows_purge(read, erased);
          });
 }
 
@@ -341,10 +339,13 @@ void Ledger::acknowledge(Number number, TimeMs now) {
 bool Ledger::has(MemoryDisk& disk, Number number, bool durable) const {
   Engine& engine = disk.engine();
   const Write& write = writes_[number];
-  if (write.gone || write.rowless || write.flushed || superseded(write, engine)) return true;
+  if (write.gone || write.rowless || write.flushed || superseded(write, reader_of(engine))) return true;
   if (!durable) return has_write(engine, write);
-  return has_write(
-      [&](const std::string& key, std::string* bytes) { return disk.get_durable(key, bytes); }, write);
+  const ReadRow synced = [&](const std::string& key, std::string* bytes) {
+    return disk.get_durable(key, bytes);
+  };
+  // The element's removal may be synced, and a still later write of it only applied.
+  return has_write(synced, write) || superseded(write, synced);
 }
 
 std::vector<Ledger::Number> Ledger::held(Engine& engine) const {
@@ -408,7 +409,7 @@ std::string Ledger::find_destroyed(const std::function<Engine*(const std::string
     if (write.acknowledged_at + kKnownAfterMs > last_at[write.history.back().id]) continue;
     if (!required(write) || set_aside.contains(std::string(whole_key(write)))) continue;
     Engine& engine = *store_of(write.key);
-    if (has_write(engine, write) || superseded(write, engine)) continue;
+    if (has_write(engine, write) || superseded(write, reader_of(engine))) continue;
     // A deletion has had its effect if there is no row.
     if (write.kind == Write::Kind::kErase && !row_of(engine, write.row_key)) continue;
     return "a committed write is destroyed, and not set aside: " + describe(write) +
@@ -430,7 +431,7 @@ std::string Ledger::check_row(const std::string& row_key, Engine& engine,
     // The shard may purge up to a later time without asking an outsider.
     const bool is_given_up =
         (write.as_outsider && knows_purge(engine, write)) || (looks_purged && is_kept);
-    if (required(write) && !has_write(engine, write) && !superseded(write, engine) &&
+    if (required(write) && !has_write(engine, write) && !superseded(write, reader_of(engine)) &&
         !is_given_up) {
       return "an acknowledged write is lost: " + describe(write) + state_of(row_key, engine);
     }

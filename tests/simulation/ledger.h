@@ -75,6 +75,9 @@ struct Write {
   bool flushed = false;  // a flush has killed it
 };
 
+/// Reads a store as it is, or as it would be after the loss of power.
+using ReadRow = std::function<Status(const std::string& row_key, std::string* value)>;
+
 class Ledger {
  public:
   using Number = size_t;
@@ -145,7 +148,7 @@ class Ledger {
   };
 
   void lose(Write& write);
-  bool superseded(const Write& write, Engine& engine) const;
+  bool superseded(const Write& write, const ReadRow& read) const;
   std::string check_row(const std::string& row_key, Engine& engine,
                         const std::vector<Number>& numbers, bool is_set_aside) const;
   bool is_shielded(const RowView& row, const std::vector<Number>& numbers) const;

@@ -4,9 +4,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <optional>
 #include <set>
 #include <string>
 
+#include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 #include "tests/support/engine_helpers.h"
@@ -66,6 +68,63 @@ TEST(Ledger, OnlyAMoveToAFlushedShardGivesTheSameValueANewVersion) {
   EXPECT_EQ(verdict_on_later_version("v", kWriteVersion.stamp), "");
   EXPECT_THAT(verdict_on_later_version("v", kWriteVersion.stamp - 1), is_unknown);
   EXPECT_THAT(verdict_on_later_version("other", kWriteVersion.stamp), is_unknown);
+}
+
+// The member "m" of the set "k" in a strict shard.
+class LedgerOfElements : public ::testing::Test {
+ protected:
+  /// Stores the set at that stamp. It always has another member.
+  void store(HlcStamp stamp, std::optional<HlcStamp> member) {
+    CollectionBuilder builder;
+    for (const auto& [name, added] : {std::pair("a", std::optional<HlcStamp>(1)), {"m", member}}) {
+      std::string element;
+      if (added) encode_row({RowKind::kString, {*added, 1}, 0, {}}, &element);
+      if (added) builder.add(name, element, *decode_row(element));
+    }
+    std::string row_key;
+    std::string row;
+    encode_row_key(0, "k", {}, &row_key);
+    builder.finish(RowKind::kSet, {stamp, 1}, {}, &row);
+    ASSERT_TRUE(put(disk_.engine(), row_key, row).ok());
+  }
+  Ledger::Number write(Write::Kind kind, HlcStamp stamp) {
+    Write write;
+    write.kind = kind;
+    write.key = std::string("k") + kElementBorder + "m";
+    write.may_be_traceless = kind == Write::Kind::kErase;
+    store(stamp, write.may_be_traceless ? std::nullopt : std::optional(stamp));
+    Ledger::Number number = 0;
+    EXPECT_EQ(ledger_.add(write, 1, disk_.engine(), &number), "");
+    ledger_.acknowledge(number, stamp);
+    return number;
+  }
+  std::string verdict() {
+    return ledger_.check([this](const std::string&) { return &disk_.engine(); }, {});
+  }
+
+  MemoryDisk disk_{1, nullptr};
+  Ledger ledger_;
+};
+
+TEST_F(LedgerOfElements, ARemovedElementMustStayAwayAndAnAddedOneMustStay) {
+  write(Write::Kind::kPut, 10);
+  write(Write::Kind::kErase, 20);
+  EXPECT_EQ(verdict(), "");
+  store(30, 10);
+  EXPECT_THAT(verdict(), ::testing::HasSubstr("is lost: DEL"));
+  write(Write::Kind::kPut, 40);
+  store(50, std::nullopt);
+  EXPECT_THAT(verdict(), ::testing::HasSubstr("is lost: SET"));
+}
+
+TEST_F(LedgerOfElements, AWriteIsDurableIfItsRemovalIs) {
+  const Ledger::Number first = write(Write::Kind::kPut, 10);
+  EXPECT_FALSE(ledger_.has(disk_, first, /*durable=*/true));
+  write(Write::Kind::kErase, 20);
+  ASSERT_TRUE(disk_.engine().sync().ok());
+  const Ledger::Number last = write(Write::Kind::kPut, 30);
+  EXPECT_TRUE(ledger_.has(disk_, first, /*durable=*/true));
+  EXPECT_FALSE(ledger_.has(disk_, last, /*durable=*/true));
 }
 
 Write of_outsider() {
