@@ -37,6 +37,13 @@ ElectionOptions election_options(const MembershipOptions& options) {
   return election;
 }
 
+SuspectsFact fact_of(std::span<const Suspect> suspects) {
+  SuspectsFact fact;
+  for (const Suspect& suspect : suspects.first(std::min(suspects.size(), kMaxSuspects)))
+    fact.suspects.push_back({suspect.subject, suspect.incarnation});
+  return fact;
+}
+
 }  // namespace
 
 Membership::Membership(const MembershipOptions& options, const MembershipState& state,
@@ -126,7 +133,8 @@ void Membership::introduce(TimeMs now) {
   tell_role(now);
   tell(EntryKey::kSoftware, encode(SoftwareFact{options_.software}), now);
   tell_slots(now);
-  tell(EntryKey::kSuspects, encode(SuspectsFact{}), now);
+  // The detector reports only changes, and may have found a suspect while this node listened.
+  tell(EntryKey::kSuspects, encode(fact_of(detector_.published_suspects())), now);
   tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
   tell(EntryKey::kJoined, encode_join_stamp(joined_), now);
   tell_replication(now);
@@ -611,15 +619,8 @@ bool Membership::pump_detector(TimeMs now) {
     tell_incarnation(now);
     ready_.store = true;
   }
-  if (detector_ready_.suspects) {
-    SuspectsFact fact;
-    for (const Suspect& suspect : *detector_ready_.suspects) {
-      if (fact.suspects.size() < kMaxSuspects) {
-        fact.suspects.push_back({suspect.subject, suspect.incarnation});
-      }
-    }
-    tell(EntryKey::kSuspects, encode(fact), now);
-  }
+  if (detector_ready_.suspects)
+    tell(EntryKey::kSuspects, encode(fact_of(*detector_ready_.suspects)), now);
   for (const Suspect& suspect : detector_ready_.failed) {
     ready_.failed.push_back(suspect.subject);
     forgotten_.reconsider(suspect.subject);

@@ -143,6 +143,8 @@ class FailureDetector final : private Witness {
   bool is_failed(const NodeId& id) const { return box_.is_failed(id); }
   /// How many observers suspect it at its incarnation, for CLUSTER COUNT-FAILURE-REPORTS.
   size_t failure_reports(const NodeId& id) const;
+  /// The last Ready::suspects, or the one that is yet to be taken.
+  std::span<const Suspect> published_suspects() const { return published_; }
   /// Of all FAIL decisions: a part of the hash by which two views know that they agree.
   uint64_t failed_hash() const;
   /// All FAIL decisions, to be sent to a node whose hash differs. Nullopt: there are none.

@@ -640,6 +640,20 @@ TEST_F(Readiness, TheOthersStayReadyWhileAMemberIsReplaced) {
   EXPECT_TRUE(is_ready(2));
 }
 
+// A restarted node listens to the others before it publishes anything, and finds its suspect meanwhile.
+TEST_F(Readiness, AMemberThatStaysDownFailsThoughAllOthersHaveRestarted) {
+  form_set();
+  const NodeId absent = node(2).id();
+  for (size_t i = 0; i < 3; ++i) node(i).kill();
+  node(0).start();
+  run(settings_.node_timeout / 2);
+  node(1).start();
+  const auto has_failed = [&] {
+    return node(0).membership().liveness(absent) == Liveness::kFailed;
+  };
+  EXPECT_TRUE(run_until(has_failed, 10 * settings_.node_timeout));
+}
+
 TEST_F(Readiness, AMemberThatCannotReachThePrimaryIsNotReady) {
   form_set();
   cut(0, 1);
