@@ -103,8 +103,10 @@ void Impairments::look_at_takeover(SimNode& node) {
 void Impairments::note_caught_up(SimNode& node) {
   Member& member = of(node);
   // Only a primary that has led all the time is sure to have what the older disk lacks.
-  const bool has_elected =
-      !node.membership().primary() || highest_term(member.shard) != member.older_since.value_or(0);
+  // The older disk has also forgotten its term, so it may have elected a primary in a lower one.
+  const Term term = member.older_since.value_or(0);
+  const bool has_elected = !node.membership().primary() || highest_term(member.shard) != term ||
+                           node.membership().group().state().promised < term;
   if (member.older_since && has_elected) raise(Excuse::kSetAside);
   member = {.shard = node.membership().shard(),
             .promised = node.membership().group().state().promised,

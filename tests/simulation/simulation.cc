@@ -261,7 +261,7 @@ std::string Simulation::unrest() {
     if (!node->running()) return node->name() + " is down";
     const Membership& membership = node->membership();
     if (membership.members().size() != world_.nodes().size())
-      return node->name() + " knows too few";
+      return node->name() + " knows too few or too many nodes";
     if (!membership.slots().complete()) return node->name() + " sees slots without an owner";
     if (!node->cluster().settled()) return node->name() + " hasn't settled";
     if (std::ranges::any_of(membership.group().known().nodes, &KnownShard::Node::silent)) {
