@@ -141,6 +141,10 @@ class Options(SettingsCase):
                 self.assertNotIn("settings-differ", node.text("INFO", "problems"))
                 self.assertTrue(self.accepts(node, "ann", "pw"))
         log_in_with(members.nodes, VALUES["requirepass"])
+        # The switch begins a moment later. Writes may be refused during it.
+        wait_until(lambda: {node.fields("INFO", "replication")["shard_consistency"]
+                            for node in members.nodes} == {expected["cluster-consistency"]},
+                   SETTLE_TIMEOUT_S, "the set has switched its mode")
         members.start()
         check()
         members.kill_primary_and_return()
