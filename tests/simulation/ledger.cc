@@ -290,6 +290,14 @@ bool Ledger::superseded(const Write& write, const ReadRow& read) const {
          });
 }
 
+bool Ledger::is_removed_without_trace(const Write& write, const ReadRow& read) const {
+  const auto at = erased_.find(write.row_key);
+  return at != erased_.end() && std::ranges::any_of(at->second.numbers, [&](const Number number) {
+           const Write& erased = writes_[number];
+           return erased.is_traceless && deletes(erased, write) && has_write(read, erased);
+         });
+}
+
 void Ledger::disk_changed(size_t node, Engine& engine) {
   // What had been deleted there before, and was gone for that reason, may be forgotten with it.
   for (Write& write : writes_) {
@@ -375,8 +383,10 @@ size_t Ledger::give_up(const std::vector<Number>& held, const std::vector<Engine
   size_t lost = 0;
   for (const Number number : held) {
     Write& write = writes_[number];
-    const bool kept = std::any_of(others.begin(), others.end(),
-                                  [&](Engine* other) { return has_write(*other, write); });
+    // A write that was removed without a trace is held again while a later write of its element is.
+    const bool kept = std::ranges::any_of(others, [&](Engine* other) {
+      return has_write(*other, write) || is_removed_without_trace(write, reader_of(*other));
+    });
     if (write.gone || kept) continue;
     lose(write);
     lost += !write.is_unsynced;

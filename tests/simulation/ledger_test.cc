@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
@@ -125,6 +126,17 @@ TEST_F(LedgerOfElements, AWriteIsDurableIfItsRemovalIs) {
   const Ledger::Number last = write(Write::Kind::kPut, 30);
   EXPECT_TRUE(ledger_.has(disk_, first, /*durable=*/true));
   EXPECT_FALSE(ledger_.has(disk_, last, /*durable=*/true));
+}
+
+TEST_F(LedgerOfElements, APowerCutThatTakesTheLastWriteLosesNoRemovedOne) {
+  const Ledger::Number first = write(Write::Kind::kPut, 10);
+  write(Write::Kind::kErase, 20);
+  const Ledger::Number last = write(Write::Kind::kPut, 30);
+  const std::vector<Ledger::Number> held = ledger_.held(disk_.engine());
+  store(20, std::nullopt);
+  EXPECT_EQ(ledger_.lose_since(held, disk_.engine(), {}), 1U);
+  EXPECT_FALSE(ledger_.write(first).lost);
+  EXPECT_TRUE(ledger_.write(last).lost);
 }
 
 Write of_outsider() {
