@@ -157,6 +157,10 @@ class ShardGroup {
   const LogMark& leader_commit() const { return leader_commit_; }
   /// When this node's lease ends. 0: it has none.
   TimeMs lease_until() const { return lease_until_; }
+  /// Of a leader: whether the member has answered a beat that was sent at `time` or later.
+  bool has_echoed(const NodeId& member, TimeMs time) const {
+    return lease_.has_echoed(member, time);
+  }
   /// Of the config, with the changes that wait for the next one.
   const ShardSlots& slots() const { return next_slots_ ? *next_slots_ : state_.config.slots; }
   /// Those that a majority has stored last. Null unless this node leads a strict shard with a lease.

@@ -37,6 +37,7 @@ syntropy_library(
           sets/direct_link.cc
           sets/disk_watch.cc
           sets/leader_mark.cc
+          sets/quorum_check.cc
           sets/relay_links.cc
           sets/seeding.cc
           sets/succession.cc

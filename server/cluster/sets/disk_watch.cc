@@ -18,10 +18,6 @@ bool is_slow(const DiskActivity& disk) {
   return std::max(disk.waiting_ms, disk.last_sync_ms) >= DiskWatch::kSlowMs;
 }
 
-bool is_held_down(std::optional<TimeMs> since, TimeMs node_timeout_ms, TimeMs now) {
-  return since && now < *since + DiskWatch::kHoldDownTimeouts * node_timeout_ms;
-}
-
 // The primaries of three or more shards elect a successor in a shard that merges.
 bool needs_own_majority(const Membership& membership) {
   return membership.group().is_strict() || membership.slots().owner_count() <= 2;
@@ -41,37 +37,6 @@ bool can_be_replaced(const Membership& membership) {
   return std::ranges::any_of(shard.nodes, may_lead) &&
          (!needs_own_majority(membership) ||
           membership.group().state().config.has_majority(is_in_reach));
-}
-
-// Whether the lease may be missing only because members still copy. They need this primary, and a new term
-// ends their copies. A replica counts if it was heard within `silence_ms`.
-bool waits_for_copiers(const Membership& membership, const ReplicationStatus& status,
-                       TimeMs silence_ms) {
-  using Replica = ReplicationStatus::Replica;
-  const auto is_in = [&](const NodeId& node, Replica::State state) {
-    const auto replica = std::ranges::find(status.replicas, node, &Replica::id);
-    return replica != status.replicas.end() && replica->lag_ms < silence_ms &&
-           replica->state == state;
-  };
-  const ShardConfig& config = membership.group().state().config;
-  const bool others_need_no_copier = config.has_majority([&](const NodeId& node) {
-    return node != membership.self() && !is_in(node, Replica::State::kSyncing);
-  });
-  const bool lease_needs_no_copier = config.has_majority([&](const NodeId& node) {
-    return node == membership.self() || is_in(node, Replica::State::kOnline);
-  });
-  return !others_need_no_copier && !lease_needs_no_copier;
-}
-
-// Whether its observers give it no lease, though it hears of most primaries through third nodes. On the
-// smaller side of a plain partition, a successor could serve no better.
-bool is_out_of_direct_reach(const Membership& membership, TimeMs now) {
-  if (membership.serve_until() > now || membership.yields_to_twin()) return false;
-  const auto is_alive = [&](const NodeId& id) {
-    return id == membership.self() || membership.liveness(id) == Liveness::kAlive;
-  };
-  const auto alive = std::ranges::count_if(membership.slots().owners(), is_alive);
-  return 2 * static_cast<size_t>(alive) > membership.slots().owner_count();
 }
 
 // How many replicas with rows the successor's commits would wait for, with the successor itself.
@@ -124,50 +89,16 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
   return false;
 }
 
-bool DiskWatch::lacks_majority(const Membership& membership, bool hands_over,
-                               TimeMs node_timeout_ms, TimeMs now) {
-  const ShardGroup& group = membership.group();
-  // A hand-over gives up the lease. But it must not hide that the lease was gone before it began.
-  const bool has_given_up_lease = hands_over && !leaseless_since_;
-  const bool wants_lease =
-      group.is_strict() && !membership.primary() && !membership.is_unfit() && !has_given_up_lease;
-  // The successor may be out of reach as well, so the hold-down keeps the two from taking turns.
-  const bool is_unobserved = wants_lease && is_out_of_direct_reach(membership, now) &&
-                             !is_held_down(unfit_at_, node_timeout_ms, now);
-  const bool has_lease = group.lease_until() > now && !is_unobserved;
-  const TimeMs limit_ms = 2 * node_timeout_ms;
-  if (wants_lease && !has_lease &&
-      !waits_for_copiers(membership, replication_.status(now), limit_ms)) {
-    leaseless_since_ = leaseless_since_.value_or(now);
-    return now >= *leaseless_since_ + limit_ms;
-  }
-  if (wants_lease && has_lease && !is_held_down(outvoted_at_, node_timeout_ms, now)) {
-    pay_back_leaseless_time(limit_ms, now);
-  } else {
-    leaseless_since_.reset();
-  }
-  return false;
-}
-
-// The node has had its lease since the last tick. However long it had none, it owes at most `limit_ms`.
-void DiskWatch::pay_back_leaseless_time(TimeMs limit_ms, TimeMs now) {
-  if (!leaseless_since_) return;
-  const TimeMs owed_ms = std::min(ticked_at_ - *leaseless_since_, limit_ms);
-  const TimeMs paid_ms = now - ticked_at_;
-  leaseless_since_ = owed_ms > paid_ms ? std::optional(now - (owed_ms - paid_ms)) : std::nullopt;
-}
-
 void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,
                      Duties duties, TimeMs node_timeout_ms, TimeMs now) {
   measure(disk, now);
   failing_since_ = health.ok() ? std::nullopt : std::optional(failing_since_.value_or(now));
   const bool is_hung = disk.waiting_ms >= node_timeout_ms;
   const bool is_slower = is_outpaced(membership, disk, node_timeout_ms, now);
-  const bool is_outvoted = lacks_majority(membership, duties.hands_over, node_timeout_ms, now);
+  const bool is_outvoted = quorum_check_.tick(membership, duties.hands_over, node_timeout_ms, now);
   const bool is_watching = probe_ || (is_slow(disk) && !membership.primary());
-  ticked_at_ = now;
   look_at_ = is_watching ? now + kDiskLookMs : UINT64_MAX;
-  if (leaseless_since_)
+  if (quorum_check_.is_counting())
     look_at_ = std::min(look_at_, now + 1 + node_timeout_ms / kLeaseLooksPerTimeout);
 
   if (membership.is_unfit()) {
@@ -187,7 +118,7 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
   if (!is_unfit || !(holds_up_members || can_be_replaced(membership))) return;
   unfit_at_ = now;
   if (is_slower && !is_hung) slow_at_ = now;
-  if (is_outvoted) outvoted_at_ = now;
+  quorum_check_.note_step_aside(is_outvoted, now);
   behind_ms_ = 0;
   membership.set_unfit(true, now);
 }

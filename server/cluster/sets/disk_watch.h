@@ -11,16 +11,12 @@
 //
 // To compare, the primary asks its replicas for a sync again and again, while it waits for a slow disk.
 //
-// The failure detector also sees nothing if a primary is cut off from most members, but a third node reaches
-// all. So a strict primary is unfit too when it has had no lease for two node timeouts (Raft's CheckQuorum).
-// It needs two leases to serve: that of its shard, and that of its observers in the whole cluster.
-// Over slow links a lease may last only for moments. So the time with a lease only pays back the time without.
+// A strict primary is unfit too when it lacks a working majority (quorum_check.h).
 //
 // Invariants
 //   1. A primary becomes unfit only while the other nodes could replace it without its vote, or while its
 //      hung disk would hold up the clients of other members for good.
-//   2. A disk that is merely slow makes a node unfit at most once in kHoldDownTimeouts node timeouts. So does
-//      a lease that comes and goes, because the links of the successor may be as slow.
+//   2. A disk that is merely slow makes a node unfit at most once in kHoldDownTimeouts node timeouts.
 //
 // Thread safety: the cluster's loop. No clock, no I/O.
 #pragma once
@@ -29,6 +25,7 @@
 
 #include "membership/membership.h"
 #include "server/cluster/replication/replication_driver.h"
+#include "server/cluster/sets/quorum_check.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 
@@ -39,10 +36,10 @@ class DiskWatch {
   /// A call to the disk is slow from this time on.
   static constexpr TimeMs kSlowMs = 250;
   static constexpr TimeMs kQuickerFactor = 4;
-  static constexpr TimeMs kHoldDownTimeouts = 30;
 
   /// `replication` is stopped before this goes.
-  explicit DiskWatch(ReplicationDriver& replication) : replication_(replication) {}
+  explicit DiskWatch(ReplicationDriver& replication)
+      : replication_(replication), quorum_check_(replication) {}
 
   struct Duties {
     bool hands_over = false;  // in a manual failover, for which the primary has given up its lease
@@ -63,25 +60,19 @@ class DiskWatch {
   };
 
   void measure(const DiskActivity& disk, TimeMs now);
-  bool lacks_majority(const Membership& membership, bool hands_over, TimeMs node_timeout_ms,
-                      TimeMs now);
-  void pay_back_leaseless_time(TimeMs limit_ms, TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
                    TimeMs now);
 
   ReplicationDriver& replication_;
+  QuorumCheck quorum_check_;
   TimeMs look_at_ = UINT64_MAX;
   uint64_t syncs_ = 0;        // DiskActivity::syncs at the last tick
   TimeMs counted_until_ = 0;  // in behind_ms_
   TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
   std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
-  /// So far before `ticked_at_` as there is time without a lease to pay back. Unset: there is none.
-  std::optional<TimeMs> leaseless_since_;
-  TimeMs ticked_at_ = 0;
   std::optional<TimeMs> unfit_at_;     // when the node became unfit last
   std::optional<TimeMs> slow_at_;      // when it did so last for a disk that was merely slow
-  std::optional<TimeMs> outvoted_at_;  // when it did so last for lack of a lease
 };
 
 }  // namespace syntropy

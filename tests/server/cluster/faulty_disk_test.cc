@@ -19,12 +19,12 @@ struct IdleFrontend final : SimNode::Frontend {
 class FaultyDisk : public QuorumScene {
  protected:
   // Node 0 becomes the primary, and node 1 is its first choice.
-  void form_set(SimNode::Frontend* frontend = nullptr) {
+  void form_set(SimNode::Frontend* frontend = nullptr, uint8_t members = 3) {
     settings_.strict = true;
     settings_.places[0].priority = 1;
     settings_.places[1].priority = 2;
-    settings_.declare({"shop", 1, 2}, 3);
-    for (size_t i = 0; i < 3; ++i) {
+    settings_.declare({"shop", 1, members - 1U}, members);
+    for (size_t i = 0; i < members; ++i) {
       nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, i + 1, watch_));
       node(i).set_frontend(frontend);
       node(i).disk().kill();
@@ -256,6 +256,26 @@ TEST_F(FaultyDisk, APrimaryWhoseSyncHangsIsReplaced) {
   write_for(2 * settings_.node_timeout);
   EXPECT_GT(write_for(100), 0U);
   EXPECT_NE(primary(), &node(0));
+}
+
+TEST_F(FaultyDisk, APrimaryIsReplacedIfItsMajorityNeedsAMemberWhoseSyncHangs) {
+  form_set(nullptr, 5);
+  cut(0, 3);
+  cut(0, 4);
+  run(2 * settings_.node_timeout);
+  ASSERT_TRUE(admits(node(0)));
+  node(2).hang_disk(DiskHang::kSyncs);
+  ASSERT_TRUE(put(node(0), "waits").ok());
+  ASSERT_TRUE(run_until([&] { return admits(node(1)); }, 5 * settings_.node_timeout));
+  EXPECT_GT(write_for(100), 0U);
+}
+
+TEST_F(FaultyDisk, ThePrimaryStaysIfTheSyncsOfAllReplicasHang) {
+  form_set();
+  for (const size_t index : {1, 2}) node(index).hang_disk(DiskHang::kSyncs);
+  ASSERT_TRUE(put(node(0), "waits").ok());
+  const auto steps_aside = [&] { return node(0).membership().is_unfit(); };
+  EXPECT_FALSE(run_until(steps_aside, 10 * settings_.node_timeout));
 }
 
 TEST_F(FaultyDisk, NoMemberPassesClientsToAHungPrimaryThatHasNoSuccessor) {

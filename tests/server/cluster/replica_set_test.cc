@@ -399,7 +399,7 @@ TEST_F(SlowLinks, EachMemberStepsAsideOnlyOnceIfAllLinksAreSlow) {
     }
     return false;
   };
-  run_until(count, DiskWatch::kHoldDownTimeouts * settings_.node_timeout);
+  run_until(count, kHoldDownTimeouts * settings_.node_timeout);
   EXPECT_EQ(std::ranges::max(times), 1);
 }
 
