@@ -57,6 +57,10 @@ class Joining {
   void on_unknown_sender(TimeMs now);
   /// Whether only a lost disk explains such a message, and the wait for the others isn't over.
   bool awaits_past(TimeMs now) const;
+  /// The node has stood still for `span_ms`, so awaits_past() holds that much longer.
+  void postpone(TimeMs span_ms) {
+    if (unknown_sender_at_) *unknown_sender_at_ += span_ms;
+  }
   /// A node has introduced itself (CLUSTER MEET).
   void on_meet(TimeMs now);
   /// Returns whether `message` is an answer that holds all that its sender knows and we didn't.

@@ -15,6 +15,7 @@ namespace {
 
 // How many versions are reserved at once: with an entry every second, a write to the disk an hour.
 constexpr EntryVersion kVersionBlock = 4096;
+constexpr TimeMs kMinStallMs = 250;  // a busy loop is late by less
 
 Joining::Disk what_disk_knows(const MembershipState& state) {
   if (!state.others.empty()) return Joining::Disk::kOtherMembers;
@@ -201,6 +202,7 @@ bool Membership::takes_from(const NodeId& from, TimeMs now) {
 
 void Membership::step(const NodeId& from, const Message& message, std::string_view from_host,
                       TimeMs now) {
+  notice_stall(now);
   if (const auto* meet = std::get_if<Meet>(&message)) {
     on_meet(from, *meet, from_host, now);
     return pump(now);
@@ -282,6 +284,7 @@ void Membership::ask_witness(TimeMs now) {
 }
 
 void Membership::tick(TimeMs now) {
+  notice_stall(now);
   joining_.tick(now);
   if (gossip_.next_deadline() <= now) {
     ask_witness(now);
@@ -311,8 +314,7 @@ TimeMs Membership::next_deadline() const {
                 joining_.listening() ? UINT64_MAX : election_.next_deadline()});
   if (has_log_ && !joining_.listening()) next = std::min(next, group_.next_deadline());
   for (const PendingMeet& meet : pending_meets_) next = std::min(next, meet.next_at);
-  if (doubted_since_ && !doubted_) next = std::min(next, *doubted_since_ + node_timeout_ms());
-  return next;
+  return std::min(next, doubt_.next_deadline(node_timeout_ms()));
 }
 
 void Membership::take_ready(MembershipReady& into) {
@@ -458,13 +460,16 @@ void Membership::notice_doubt(TimeMs now) {
       !joining_.listening() && !steps_aside() && !role_.primary && slots().owns_slots(self_);
   const bool lacks_leases = owner && !detector_.is_certain(now) && detector_.with_majority() &&
                             !detector_.is_failed(self_);
-  if (!lacks_leases) {
-    doubted_since_.reset();
-  } else if (!doubted_since_) {
-    doubted_since_ = now;
-  }
-  const bool doubted = doubted_since_.has_value() && now >= *doubted_since_ + node_timeout_ms();
-  if (std::exchange(doubted_, doubted) != doubted) election_due_ = true;
+  if (doubt_.update(lacks_leases, node_timeout_ms(), now)) election_due_ = true;
+}
+
+// A node that a slow disk keeps from its rounds of gossip can ask nobody. So that time doesn't count in
+// the waits for an answer.
+void Membership::notice_stall(TimeMs now) {
+  const TimeMs since = std::max(gossip_.next_deadline(), std::exchange(called_at_, now));
+  if (since >= now || now - since < kMinStallMs) return;
+  joining_.postpone(now - since);
+  note_mute(now);
 }
 
 // Others may have taken this node's slots while it was cut off.
@@ -707,8 +712,7 @@ bool Membership::pump_election(TimeMs now) {
     if (event.kind == ElectionEvent::kWon) on_won(event, now);
     if (event.kind == ElectionEvent::kKept) {
       ready_.kept_epoch = event.epoch;
-      doubted_ = false;  // until the others have had the time to hear of it
-      doubted_since_.reset();
+      doubt_ = {};  // until the others have had the time to hear of it
     }
     if (event.kind == ElectionEvent::kManualFailed) ready_.manual_failed = true;
   }

@@ -18,6 +18,7 @@
 //   Joining           how long it listens after a start, before it tells anything
 //   GivenSlots        when it gives slots away or takes them back by itself
 //   LostData          what it does if its disk is empty or older than what it had told
+//   LeaseDoubt        whether the others withhold its leases
 //   ForgottenMembers  which nodes CLUSTER FORGET has removed
 //   MemberAddresses   its own address, and the members that aren't at theirs
 //   ShardProgress     the offsets and clocks within its shard
@@ -42,6 +43,7 @@
 #include "membership/given_slots.h"
 #include "membership/gossip/gossip.h"
 #include "membership/joining.h"
+#include "membership/lease_doubt.h"
 #include "membership/lost_claims.h"
 #include "membership/lost_data.h"
 #include "membership/member_addresses.h"
@@ -277,7 +279,7 @@ class Membership final : private Roster, private ElectionView {
   NodeId primary_of(const NodeId& node) const override;
   bool failed(const NodeId& node) const override;
   bool is_member(const NodeId& node) const override { return members().find(node) != nullptr; }
-  bool doubted() const override { return doubted_; }
+  bool doubted() const override { return doubt_.is_doubted(); }
   bool shard_elects() const override { return group_.can_elect_alone(); }
   bool has_shard_majority() const override { return group_.has_majority_in_reach(); }
   bool shard_confirms() const override { return group_.is_strict(); }
@@ -329,6 +331,7 @@ class Membership final : private Roster, private ElectionView {
 
   void pump(TimeMs now);
   void notice_doubt(TimeMs now);
+  void notice_stall(TimeMs now);
   void notice_lapse(TimeMs now);
   bool pump_gossip(TimeMs now);
   bool pump_detector(TimeMs now);
@@ -364,6 +367,7 @@ class Membership final : private Roster, private ElectionView {
   Joining joining_;
   LostData lost_data_;
   LostClaims lost_claims_;
+  LeaseDoubt doubt_;
   ForgottenMembers forgotten_;
   MemberAddresses addresses_;
   ShardProgress progress_;
@@ -377,13 +381,12 @@ class Membership final : private Roster, private ElectionView {
   uint64_t seed_ = 0;         // PlaceFact::seed
   uint64_t joined_ = 0;  // Unix ms of the last introduction
   uint64_t wall_ms_ = 0;
+  TimeMs called_at_ = 0;  // of the last step() or tick()
   EntryVersion version_bound_ = 0;
   std::vector<PendingMeet> pending_meets_;
   bool twin_ = false;
   bool is_unfit_ = false;
-  bool behind_ = false;   // was cut off, and hasn't been told since what happened meanwhile
-  bool doubted_ = false;  // ElectionView::doubted
-  std::optional<TimeMs> doubted_since_;
+  bool behind_ = false;         // was cut off, and hasn't been told since what happened meanwhile
   bool election_due_ = false;   // something that ElectionView tells has changed
   bool has_log_ = false;        // set_progress() was called
   bool group_due_ = false;      // the group was told something, and tick() must follow

@@ -88,6 +88,19 @@ TEST_F(OneShardTest, EmptyDiskTakesNoAnswerToItsFormerLifeForItsPast) {
   EXPECT_EQ(cluster.node(1).primary(), cluster.id(0));
 }
 
+// A slow disk holds the node up for longer than it would wait for its past.
+TEST_F(OneShardTest, EmptyDiskDoesNotCountAStallAsTimeInWhichItHasAsked) {
+  cluster.kill(1);
+  cluster.restart_empty(1);
+  const MemberRecordPtr primary = *cluster.node(0).members().find(cluster.id(0));
+  GossipAck answer;
+  answer.deltas = {{primary->id, 0, primary->entries, nullptr}};
+  answer.deep = true;
+  for (const TimeMs stall_ms : {0, 600'000})
+    cluster.node(1).step(cluster.id(0), GossipMessage(answer), "", cluster.now() + stall_ms);
+  EXPECT_TRUE(cluster.node(1).is_listening());
+}
+
 // Node 0 has missed the election, so it tells node 1 an older past than node 2 knows.
 TEST_F(OneShardTest, WinnerThatLearnsAnOlderPastIsRemindedOfItsSlots) {
   cluster.cut(0, 1);

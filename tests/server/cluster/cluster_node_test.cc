@@ -165,6 +165,21 @@ TEST_F(ClusterNodeTest, SlotThatWasGivenUpLingersWhileTheNodeCannotAskWhoHasIt) 
   EXPECT_TRUE(run_until([&] { return !mute.membership().slots().owner(0); }, 3 * linger_ms));
 }
 
+TEST_F(ClusterNodeTest, SlotThatWasGivenUpLingersWhileASlowDiskHoldsTheNodeUp) {
+  form(3, 3);
+  SimNode& slow = node(1);
+  const TimeMs linger_ms = MembershipOptions().linger_ms;
+  ASSERT_TRUE(node(0).membership().del_slots({{0, 0}}, node(0).now()).ok());
+  node(0).cluster().obey_membership();
+  slow.set_sync_delay(2 * linger_ms);
+  ASSERT_TRUE(run_until([&] { return slow.process().is_blocked(); }, 1000));
+  slow.set_sync_delay(0);
+  run(2 * linger_ms + linger_ms / 4);
+  ASSERT_FALSE(slow.process().is_blocked() || slow.membership().slots().complete());
+  EXPECT_EQ(slow.membership().slots().owner(0), node(0).id());
+  EXPECT_TRUE(run_until([&] { return !slow.membership().slots().owner(0); }, 2 * linger_ms));
+}
+
 TEST_F(ClusterNodeTest, RowsThatWereToGoBeforeItFollowedGoAfterARestartToo) {
   form(2, 2);
   nodes_.push_back(std::make_unique<SimNode>(2, network_, settings_, 3, watch_));
