@@ -5,6 +5,7 @@ Without arguments: a fixed list of seeds for ctest. By hand:
   differential_test.py --seed 7 --count 5000       one sequence
   differential_test.py --minutes 10 --keep-going   new seeds, all mismatches
   differential_test.py --steps 1000000 --restarts  so many, with tiny caches and restarts
+  differential_test.py --replica-set --restarts    through a replica set, with failovers
   differential_test.py --reference redis-8.8       with the commands of 7.2 to 8.8 (tools/test --peers)
 SYNTROPY_E2E_SERVER names the server. Beside Debian's Redis 7.0, it runs with 'redis-compatibility 7.0'.
 """
@@ -96,16 +97,19 @@ def seeds_of(options, runner):
 
 @contextlib.contextmanager
 def running_subject(options):
+    """The server that the clients talk to, and its ReplicaSet or None."""
     args = () if options.reference else AS_REDIS_7_0
+    if options.restarts:
+        args += TINY_CACHES
     if options.set_port:
         with running_set(server_under_test(), server_with_set_port, args) as members:
-            yield members.replicas()[0].server.set_port
+            yield members.replicas()[0].server.set_port, members
     elif options.replica_set:
         with running_set(server_under_test(), options=args) as members:
-            yield members.replicas()[0].server
+            yield members.replicas()[0].server, members
     else:
-        with Server(server_under_test(), args + TINY_CACHES if options.restarts else args) as server:
-            yield server
+        with Server(server_under_test(), args) as server:
+            yield server, None
 
 
 def main():
@@ -115,7 +119,8 @@ def main():
     parser.add_argument("--minutes", type=float, help="run new seeds for so long")
     parser.add_argument("--steps", type=int, help="run seeds from 1 on, until so many steps are done")
     parser.add_argument("--restarts", action="store_true",
-                        help="give the server tiny caches, and kill or stop it now and then")
+                        help="give the server tiny caches, and kill or stop it now and then; "
+                             "in a replica set, the primary")
     parser.add_argument("--replica-set", action="store_true",
                         help="talk to a member of a replica set that isn't the primary")
     parser.add_argument("--set-port", action="store_true",
@@ -130,8 +135,8 @@ def main():
         return SKIP_EXIT_CODE
     begin, failed = time.monotonic(), 0
     with Peer(options.reference) if options.reference else Server(redis) as reference, \
-            running_subject(options) as subject:
-        runner = Runner(reference, subject,
+            running_subject(options) as (subject, members):
+        runner = Runner(reference, subject, members=members,
                         rule=compare_with_current if options.reference else rules.compare)
         for seed in seeds_of(options, runner):
             if not run_seed(runner, seed, options.count, options.restarts, options.reference):

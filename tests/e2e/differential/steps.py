@@ -9,7 +9,8 @@ A step is a tuple whose first element is its kind:
   ("reconnect", client)            a fresh connection
   ("state",)                       all keys of all databases must be equal, with their expiry
   ("evict",)                       the subject's rows leave its caches and the kernel's
-  ("restart",)                     the subject is killed or, each third time, stopped; then it starts
+  ("restart",)                     the subject is killed or, each third time, stopped; then it starts.
+                                   In a replica set that happens to the primary, and another member takes over
   ("listen",)                      both publish keyspace events from now on, until reset()
   ("events",)                      the events since the last such step must be equal
 Steps are plain data, so that a failing list can be replayed, shrunk and printed.
@@ -119,9 +120,11 @@ _EXEC_ABORTED = b"EXECABORT Transaction discarded because of previous errors."
 
 
 class Runner:
-    """Executes steps on two running servers, the reference and the subject."""
+    """Executes steps on two running servers, the reference and the subject. `members` is the
+    ReplicaSet of the subject, if it has one."""
 
-    def __init__(self, reference, subject, clients=2, rule=rules.compare):
+    def __init__(self, reference, subject, clients=2, rule=rules.compare, members=None):
+        self.members = members
         self.reference, self.subject, self.rule = reference, subject, rule
         self.clients = [self.new_client() for _ in range(clients)]
         self.listener = None
@@ -268,11 +271,11 @@ class Runner:
 
     def _step_restart(self, *_):
         self.restarts += 1
-        if self.restarts % 3 == 0:
-            self.subject.stop()
+        if self.members:
+            self.members.kill_primary_and_return(is_killed=self.restarts % 3 != 0)
         else:
-            self.subject.kill()
-        self.subject.start()
+            (self.subject.kill if self.restarts % 3 else self.subject.stop)()
+            self.subject.start()
         for client in self.clients:
             client.reconnect()
 

@@ -76,8 +76,11 @@ class ReplicaSet:
                    SETTLE_TIMEOUT_S, "it hands over")
         self.start()
 
-    def kill_primary_and_return(self):
-        self.primary().kill()
+    def kill_primary_and_return(self, is_killed=True):
+        """Unless `is_killed`, the primary gets SIGTERM."""
+        primary = self.primary()
+        primary.disconnect()
+        (primary.server.kill if is_killed else primary.server.stop)()
         self.primary()
         self.start()
 
