@@ -44,6 +44,8 @@ class TickRows {
   /// Whether the tick does what another node's log says. That one decides which rows there are.
   bool follows_log() const { return follows_log_; }
   void follow_log() { follows_log_ = true; }
+  /// Whether such a tick has taken a row for absent because its file is damaged.
+  bool has_skipped_damage() const { return has_skipped_damage_; }
 
   /// Finds a row. A command reads a key and then writes it, so the last place is remembered. The
   /// reference is valid until the next call.
@@ -163,6 +165,7 @@ class TickRows {
   const EngineSnapshot* snapshot_ = nullptr;
   FrozenReads frozen_reads_ = FrozenReads::kStored;
   bool follows_log_ = false;
+  bool has_skipped_damage_ = false;
   uint64_t epoch_ = 1;
   std::string scratch_;
 

@@ -74,4 +74,5 @@ syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc keyspace/page_read_ahe
 syntropy_test(in_place_tests SOURCES keyspace/in_place_model_test.cc keyspace/in_place_test.cc
                                      keyspace/partial_row_test.cc keyspace/row_prefetcher_test.cc
                                      keyspace/wide_rows_test.cc merge/element_patch_test.cc
+                                     merge/replica_costs_test.cc
               LINK memory_engine syntropy_types syntropy_merge)

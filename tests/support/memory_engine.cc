@@ -349,12 +349,18 @@ uint64_t MemoryEngine::syncs() const {
   return syncs_;
 }
 
+uint64_t MemoryEngine::changes() const {
+  const std::lock_guard lock(mutex_);
+  return changes_;
+}
+
 uint64_t MemoryEngine::writes() const {
   const std::lock_guard lock(mutex_);
   return writes_;
 }
 
 void MemoryEngine::apply(const Change& change) {
+  ++changes_;
   const auto at = live_.try_emplace(change.key).first;
   Versions& versions = at->second;
   if (!versions.empty() && versions.back().sequence == sequence_) versions.pop_back();

@@ -91,6 +91,8 @@ class MemoryEngine : public Engine {
 
   uint64_t syncs() const;
   uint64_t writes() const;
+  /// The puts and erasures in all those writes.
+  uint64_t changes() const;
 
  private:
   class Batch;
@@ -137,6 +139,7 @@ class MemoryEngine : public Engine {
   bool cold_ = false;
   uint64_t syncs_ = 0;
   uint64_t writes_ = 0;
+  uint64_t changes_ = 0;
 };
 
 }  // namespace syntropy

@@ -206,7 +206,8 @@ void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
   const uint64_t old_expiry = entry.base_expires_at_ms;
   // Where a file is damaged, a row may seem absent that is not (TickRows::load()).
   const auto absent_if = [&](bool seems_absent) {
-    const bool is_absent = seems_absent && !rows_.follows_log() && !ReadAroundDamage::active();
+    const bool is_absent =
+        seems_absent && !rows_.has_skipped_damage() && !ReadAroundDamage::active();
     return is_absent ? PriorValue::kAbsent : PriorValue::kUnknown;
   };
   const PriorValue prior = absent_if(!entry.base);
