@@ -89,7 +89,6 @@ syntropy_library(
     server/backup.cc
     server/backup_session.cc
     server/commit_record.cc
-    server/commit_undo.cc
     server/row_recorder.cc
     server/last_backup.cc
     server/store_dump.cc

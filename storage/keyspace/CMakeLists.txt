@@ -41,6 +41,7 @@ syntropy_library(
           commit/keyspace_lock.cc
           commit/row_changes.cc
           commit/row_logger.cc
+          commit/row_patcher.cc
           commit/size_changes.cc
           format_gate.cc
           keyspace.cc

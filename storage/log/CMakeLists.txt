@@ -2,6 +2,7 @@ syntropy_library(
   syntropy_log
   SOURCES backup_item.cc lineage.cc
           backup_older_rows.cc
+          backup_patched_row.cc
           log_record.cc
           replication_log.cc
           unit_table.cc

@@ -11,7 +11,8 @@ namespace {
 bool is_well_formed(const BackupItem& item) {
   switch (item.kind) {
     case BackupItem::Kind::kRow:
-    case BackupItem::Kind::kPatch:
+    case BackupItem::Kind::kRangePatch:
+    case BackupItem::Kind::kElementPatch:
       return item.key.size() > 2 * sizeof(uint16_t) &&
              load_be<uint16_t>(item.key.data()) < kSlotCount;
     case BackupItem::Kind::kFlush:

@@ -17,6 +17,8 @@ namespace syntropy {
 
 /// The format of a backup whose archive may have patches and spool records. Other backups have format 1.
 inline constexpr uint8_t kPatchingBackupFormat = 2;
+/// The format of a backup whose archive may have element patches too.
+inline constexpr uint8_t kElementBackupFormat = 4;
 
 /// Owns nothing. Fields that a kind doesn't name are 0 or empty.
 struct BackupItem {
@@ -29,13 +31,17 @@ struct BackupItem {
     kShard = 5,      // what follows is of the shard with the index `number`
     kSlots = 6,      // value: the encoded slots that the shard has from here on
     // From kPatchingBackupFormat on:
-    kPatch = 7,  // key, value: a patch of the row that has the backup_row_name() `number`
-    kSpool = 8,  // key, value: a header or a chunk of a spool. An empty value erases it
+    kRangePatch = 7,  // key, value: ranges of bytes of the row whose backup_row_name() is `number`
+    kSpool = 8,       // key, value: a header or a chunk of a spool. An empty value erases it
+    // From kElementBackupFormat on:
+    kElementPatch = 9,  // key, value: elements of the row whose backup_row_name() is `number`
   };
   Kind kind = Kind::kRow;
   uint64_t number = 0;
   std::string_view key = {};
   std::string_view value = {};
+
+  bool is_patch() const { return kind == Kind::kRangePatch || kind == Kind::kElementPatch; }
 };
 
 /// Appends the item to `out`.

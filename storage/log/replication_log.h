@@ -148,6 +148,8 @@ class ReplicationLog {
   /// kUnavailable: `change` is not for the role that this node has now; kInvalidArgument: the
   /// records don't begin where the log ends, or are too large.
   Status stage(LogChange* change, uint64_t generation, EngineBatch& batch);
+  /// What publish() is going to append.
+  std::string_view staged_records() const { return staged_.records; }
   void publish();
 
  private:

@@ -73,6 +73,16 @@ Status for_each_row(Tick& tick, std::string_view records, Apply&& apply) {
   });
 }
 
+// The first record if it has a patch, and otherwise all before the first one with a patch.
+size_t bytes_of_next_commit(std::string_view records) {
+  for (size_t bytes = 0;;) {
+    const Result<size_t> size = log_record_size(records.substr(bytes));
+    if (!size.ok() || *size == 0) return records.size();  // the commit refuses what is no record
+    if (has_patch(records.substr(bytes, *size))) return bytes == 0 ? *size : bytes;
+    bytes += *size;
+  }
+}
+
 // Returns when the commit that is under way has ended.
 void await_commit(Keyspace& keyspace) { const std::shared_lock lock(keyspace.shared().lock); }
 
@@ -514,6 +524,18 @@ Status LogApplier::follow(const History& history, uint64_t offset,
 }
 
 Status LogApplier::append(uint64_t offset, std::string_view records) {
+  do {
+    const size_t bytes =
+        keyspace_.interest().in_lone_patches != 0 ? bytes_of_next_commit(records) : records.size();
+    if (Status appended = append_in_one_commit(offset, records.substr(0, bytes)); !appended.ok())
+      return appended;
+    offset += bytes;
+    records.remove_prefix(bytes);
+  } while (!records.empty());
+  return {};
+}
+
+Status LogApplier::append_in_one_commit(uint64_t offset, std::string_view records) {
   LogChange change;
   change.kind = LogChange::Kind::kAppend;
   change.offset = offset;

@@ -1,5 +1,5 @@
-// LogApplier: what replication does to a store. Each call is one commit: the rows and the position
-// in the log change together, or not at all.
+// LogApplier: what replication does to a store. In each commit, the rows and the position in the log
+// change together, or not at all. A call is one commit, unless its comment names more.
 //
 //   a primary    begin_lineage()   when it starts, and when it is promoted
 //                take_over()       rows that a node hands over which others don't have
@@ -155,7 +155,8 @@ class LogApplier {
   /// Merges whole records, which begin at `offset` in the log and are appended to it. Errors:
   /// kInvalidArgument when the log ends elsewhere, kUnavailable when this node is the writer,
   /// kCorruption when they are no records, kNotFound when this node lacks the base of a patch;
-  /// nothing has changed then.
+  /// nothing has changed then. While KeyInterest::in_lone_patches is set, a record with a patch has a
+  /// commit of its own, and the commits before an error stay.
   Status append(uint64_t offset, std::string_view records);
   /// Merges whole records that are not the continuation of the log, and stores their spool records.
   /// The rows are owed until the log has come to `source`.
@@ -187,6 +188,7 @@ class LogApplier {
   /// Applies the pending spools outside of the log. If there is one, any row is owed. As drop().
   Status owe_spools();
   ReplicationLog& log() { return *keyspace_.replication_log(); }
+  Status append_in_one_commit(uint64_t offset, std::string_view records);
   Status finish_spools();
   SpoolApplier unlogged_spools();
   /// `make` gives the position to go on from, while nothing else is committed.

@@ -1,18 +1,14 @@
 #!/usr/bin/env python3
 """An archive holds what writes change: patches of long rows, and the spools of long writes."""
 
-import contextlib
-import itertools
 import os
 import signal
 import subprocess
-import threading
 
-from backup_test import BackupCase, at, moment, now_ms, run
+from backup_test import BackupCase, at, moment, run
 from harness.case import main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.refusing_relay import RefusingRelay
-from harness.resp import Connection, ConnectionClosed
 
 HASHES, FIELDS = 20, 100
 
@@ -78,44 +74,6 @@ class OneNode(BackupCase):
         self.await_archived()
         self.restore(self.target, at(within))
         self.assert_same(self.source, self.target)
-
-
-class Failover(BackupCase):
-    def test_patches_go_on_with_the_promoted_standby(self):
-        members, target = self.new_set().start(), self.start_server()
-        member = members.replicas()[0]
-        fill_hashes(self.connect(member.server))
-        self.archive(members.replicas()[1].server)
-        steps, answered, stop = itertools.count(), [], threading.Event()
-
-        def write():
-            while not stop.is_set():
-                with (contextlib.suppress(OSError, ConnectionClosed),
-                      Connection(member.port) as client):
-                    while not stop.is_set():
-                        if client.call(*change_of(next(steps)))[0] == ":":
-                            answered.append(now_ms())
-
-        writers = [threading.Thread(target=write) for _ in range(4)]
-        for writer in writers:
-            writer.start()
-        try:
-            wait_until(lambda: answered and answered[-1] > answered[0] + 150, SETTLE_TIMEOUT_S,
-                       "the writes span the moments that are restored below")
-            self.await_archived()
-            members.primary().kill()
-            killed, count = now_ms(), len(answered)
-            wait_until(lambda: len(answered) > count + 500, SETTLE_TIMEOUT_S, "writes go on")
-        finally:
-            stop.set()
-            for writer in writers:
-                writer.join()
-        self.await_archived()
-        self.assertEqual(len(self.listed()), 1)
-        for time_ms in (killed - 150, killed - 50, answered[count + 100]):
-            self.restore(target, at(time_ms), "--dry-run")
-        self.restore(target)
-        self.assert_same(members.primary().server, target)
 
 
 if __name__ == "__main__":

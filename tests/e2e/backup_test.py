@@ -95,8 +95,8 @@ class BackupCase(CompareCase):
     def listed(self):
         return json.loads(cli("backup", "list", self.folder, "--json")[1] or "[]")
 
-    def archive(self, source, *args, **options):
-        archiver = subprocess.Popen([CLI, "backup", "archive", self.folder, "-p", str(source.port),
+    def archive(self, source, *args, tool=CLI, **options):
+        archiver = subprocess.Popen([tool, "backup", "archive", self.folder, "-p", str(source.port),
                                      "--timeout", "60", *args], **options)
         self.addCleanup(archiver.wait)
         self.addCleanup(archiver.kill)

@@ -2,7 +2,8 @@
 // row and the kind of patch; then the patch.
 //
 // Properties: a refused patch leaves the cached row as it was. After an accepted one all rows are
-// well-formed, at most one key is counted, and the value can be read and written.
+// well-formed, at most one key is counted, and the value can be read and written. A restore from an archive
+// takes the patch too, or leaves the row as it was; elements leave it well-formed.
 
 #include <cstdint>
 #include <map>
@@ -13,6 +14,7 @@
 
 #include "storage/base/random.h"
 #include "storage/keyspace/tick.h"
+#include "storage/log/backup_patched_row.h"
 #include "storage/log/patch_base.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
@@ -96,6 +98,17 @@ void check_rows(Store& store) {
   SYNTROPY_CHECK(store.keyspace().key_count(0) <= 1);
 }
 
+void check_archived(const std::string& row_key, const std::string& base, bool has_elements,
+                    std::string_view patch) {
+  const BackupItem item{
+      has_elements ? BackupItem::Kind::kElementPatch : BackupItem::Kind::kRangePatch,
+      backup_row_name(row_key, base, base.size()), row_key, patch};
+  const bool is_well_formed = check_backup_patch(item).ok();
+  PatchedRow row(base);
+  SYNTROPY_CHECK(row.apply(item) ? is_well_formed : row.bytes() == base);
+  SYNTROPY_CHECK(!has_elements || check_layout(*decode_row(row.bytes())).ok());
+}
+
 // `is_long`: a collection gets an index, and changes in place.
 void check_patch(RowKind kind, bool is_long, bool has_elements, std::string_view patch) {
   Store store;
@@ -113,6 +126,7 @@ void check_patch(RowKind kind, bool is_long, bool has_elements, std::string_view
   const auto base_of = has_elements ? element_patch_base_of : range_patch_base_of;
   const uint64_t base = base_of(*store.keyspace().committed_row(row_key)->get());
   const auto before = store.rows();
+  check_archived(row_key, before.at(row_key), has_elements, patch);
   const Status patched = store.run([&](Tick& tick) {
     tick.store_to_write().take_foreign_rows();
     return has_elements ? RowMerger(tick).apply_element_patch(row_key, patch, base)

@@ -7,6 +7,7 @@
 #include "server/commands/server/last_backup.h"
 #include "server/execution/context.h"
 #include "server/services/health/health_board.h"
+#include "storage/log/backup_item.h"
 
 namespace syntropy {
 namespace {
@@ -84,11 +85,12 @@ void backup_open_command(Call& call) {
       BackupSession::open(call.server, call.client.id, *mode, *format);
   if (!start.ok()) return reply_backup_error(call, start.status());
   call.client.has_opened_backup = true;
-  call.reply.array(4);
+  call.reply.array(5);
   call.reply.integer(static_cast<int64_t>(start->time_ms));
   reply_slots(call, start->slots);
   call.reply.bulk(start->items);
   reply_log_point(call, start->point);
+  call.reply.integer(kElementBackupFormat);
 }
 
 void backup_rows_command(Call& call) {
@@ -134,7 +136,15 @@ void backup_keep_command(Call& call) {
   const std::shared_ptr<BackupSession> session = backup_session_of(call);
   const std::optional<uint64_t> offset = session ? unsigned_argument(call, 2) : std::nullopt;
   if (!offset) return;
-  const Result<BackupSession::Standing> standing = session->keep_from(*offset);
+  if (call.argc() > 4) return reply_syntax_error(call);
+  std::optional<SlotRanges> slots;
+  if (call.argc() == 4) {
+    ByteReader bytes(call.args[3]);
+    Result<SlotRanges> decoded = SlotRanges::decode(&bytes);
+    if (!decoded.ok()) return call.reply.error("ERR expected slots as BACKUP CHANGES gives them");
+    slots = *std::move(decoded);
+  }
+  const Result<BackupSession::Standing> standing = session->keep_from(*offset, slots);
   if (!standing.ok()) return reply_backup_error(call, standing.status());
   call.reply.array(2);
   call.reply.integer(static_cast<int64_t>(standing->offset));
@@ -176,8 +186,8 @@ constexpr CommandSpec kBackupSteps[] = {
     backup_step("copied", 2, kWorker, backup_copied_command, "Releases the frozen rows."),
     backup_step("help", 2, 0, help_command, "Lists the subcommands."),
     backup_step("hold", 2, 0, backup_hold_command, "Pauses writes for at most a second."),
-    backup_step("keep", 3, kWorker, backup_keep_command,
-                "Has a standby forget the commits up to an offset.", "offset"),
+    backup_step("keep", -3, kWorker, backup_keep_command,
+                "Has a standby forget the commits up to an offset.", "offset [slots]"),
     backup_step("note", 3, kWorker, backup_note_command,
                 "Tells the node of the newest moment that a backup holds.",
                 "unix-time-milliseconds"),

@@ -102,6 +102,7 @@ Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode
 
 BackupSession::~BackupSession() {
   if (needs_whole_commands_) --keyspace_.interest().in_whole_commands;
+  if (needs_lone_patches_) --keyspace_.interest().in_lone_patches;
 }
 
 // At the moment of the frozen rows, before any other thread knows the session.
@@ -124,7 +125,9 @@ Status BackupSession::begin(Mode mode, uint64_t format, Start* start) {
     ++keyspace_.interest().in_whole_commands;
   } else {
     keyspace_.spools().spoil_open();
-    mode == Mode::kStandby ? recorder_.begin_as_standby() : recorder_.begin_with_backup(*slots);
+    recorder_ = RowRecorder(format, mode == Mode::kStandby ? SlotRanges() : *slots);
+    needs_lone_patches_ = mode == Mode::kStandby && format >= kElementBackupFormat;
+    if (needs_lone_patches_) ++keyspace_.interest().in_lone_patches;
   }
   return {};
 }
@@ -251,7 +254,6 @@ void BackupSession::end_recording(std::string why) {
   is_demoted_ = false;
   record_.reset({}, 0);
   std::string().swap(staged_);
-  std::string().swap(staged_undo_);
   brake_.reset();
 }
 
@@ -262,6 +264,7 @@ Status BackupSession::why_ended() const {
 void BackupSession::check_routing(const Routing& routing) {
   const Result<SlotRanges> slots = slots_at_rest(routing);
   if (!slots.ok()) return end_recording(std::string(slots.status().message()));
+  if (*slots != slots_) is_abreast_ = false;
   // During a failover, the node that a replica takes for its primary has no slots for a moment.
   if (*slots == slots_ || (mode_ == Mode::kStandby && slots->empty())) return;
   if (mode_ == Mode::kRecord) return end_recording("this node's slots have changed");
@@ -314,7 +317,10 @@ void BackupSession::committing(const CommitView& commit) {
 void BackupSession::stage_rows(const CommitView& commit) {
   // Where a file is damaged, this commit may have read rows that were replaced long ago.
   if (ReadAroundDamage::active()) recorder_.keep_slots({});
-  recorder_.begin_commit(commit.latest_stamp());
+  std::optional<std::string_view> followed;
+  if (!is_log_writer(keyspace_)) followed = keyspace_.replication_log()->staged_records();
+  if (followed && !is_abreast_) recorder_.keep_slots({});
+  recorder_.begin_commit(commit.latest_stamp(), followed);
   commit.for_each_as_written([&](const Overlay::Entry& entry) {
     const std::string_view key = entry.current->key();
     if (entry.unchanged()) return;
@@ -322,14 +328,13 @@ void BackupSession::stage_rows(const CommitView& commit) {
     if (is_library ? !holds_code(key) : !slots_.contains(load_be<uint16_t>(key.data()))) return;
     const HlcStamp flushed = is_library ? 0 : commit.databases().flush_stamp(entry.db);
     if (has_room_for(key.size() + entry.current->value_bytes()))
-      recorder_.add(entry, flushed, &staged_, &staged_undo_);
+      recorder_.add(entry, flushed, &staged_);
   });
 }
 
 // False: the recording has ended, maybe for lack of room.
 bool BackupSession::has_room_for(size_t bytes) {
-  if (ended_.ok() &&
-      record_.bytes() + staged_.size() + staged_undo_.size() + bytes > kMostPendingBytes)
+  if (ended_.ok() && record_.bytes() + staged_.size() + bytes > kMostPendingBytes)
     end_recording("more than 256 MiB of changes were waiting for the archiver");
   return ended_.ok();
 }
@@ -349,7 +354,6 @@ void BackupSession::committed(const CommitView& commit, bool written) {
   if (!commit.has_writes()) return;
   const std::lock_guard lock(mutex_);
   std::string items = std::exchange(staged_, {});
-  std::string undo = std::exchange(staged_undo_, {});
   if (!ended_.ok()) brake_.reset();
   if (!written || !ended_.ok()) return;
   const ReplicationLog* const log = keyspace_.replication_log();
@@ -357,7 +361,9 @@ void BackupSession::committed(const CommitView& commit, bool written) {
   // Rows that a replica copies have no place in the log, so nobody can tell which the archiver has.
   if (mode_ == Mode::kStandby && !items.empty() && offset <= record_.offset())
     return end_recording("this node has taken rows from outside its primary's log");
-  record_.add(now_ms_, offset, std::move(items), std::move(undo));
+  if (mode_ == Mode::kStandby && offset < record_.offset())
+    return end_recording("this node has writes that its primary's log lacks");
+  record_.add(now_ms_, offset, std::move(items));
   update_brake();
 }
 
@@ -400,27 +406,22 @@ Result<BackupSession::Changes> BackupSession::take_changes() {
   return changes;
 }
 
-Result<BackupSession::Standing> BackupSession::keep_from(uint64_t offset) {
+Result<BackupSession::Standing> BackupSession::keep_from(uint64_t offset,
+                                                         const std::optional<SlotRanges>& slots) {
   const std::lock_guard lock(mutex_);
   if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
   if (!is_recording()) return why_ended();
   record_.discard_up_to(offset);
   whole_from_ = std::max(whole_from_, offset);
+  // A standby that is behind may yet get rows that the primary has not archived: rows from before the
+  // backup, or of slots that were not the primary's yet.
+  is_abreast_ = slots == slots_ && record_.offset() >= offset;
   const Result<SlotRanges> served = served_slots(server_, Mode::kRecord);
   return Standing{record_.offset(), served.ok() && is_log_writer(keyspace_)};
 }
 
-// The record and the store must be of one moment.
 Status BackupSession::resume(const LogPoint& from, const SlotRanges& slots) {
-  Status resumed;
-  keyspace_.between_commits([&] {
-    const std::lock_guard lock(mutex_);
-    resumed = resume_here(from, slots);
-  });
-  return resumed;
-}
-
-Status BackupSession::resume_here(const LogPoint& from, const SlotRanges& slots) {
+  const std::lock_guard lock(mutex_);
   if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
   if (!is_recording()) return why_ended();
   if (!is_log_writer(keyspace_)) return Status::unavailable("this node is not a primary");
@@ -430,12 +431,6 @@ Status BackupSession::resume_here(const LogPoint& from, const SlotRanges& slots)
     return Status::unavailable("this node's record does not reach back to the last archived write");
   record_.discard_up_to(from.offset);
   whole_from_ = from.offset;
-  const auto read = [this](std::string_view row_key, std::string* row) {
-    return keyspace_.engine().get(row_key, ReadTier::kDisk, row);
-  };
-  if (Status added = record_.add_patch_bases(read, kMostPendingBytes / 2); !added.ok())
-    return added;
-  recorder_.resume();
   mode_ = Mode::kFollow;
   return {};
 }

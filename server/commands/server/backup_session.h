@@ -4,8 +4,9 @@
 // A replica can stand by: it records too, and forgets what the archiver has from the primary. If it is
 // promoted, the archiver goes on with its record.
 //
-// For a client that reads kPatchingBackupFormat, the record has patches (row_recorder.h) and the records
-// of spools. For an older client it has whole rows, and no command of the node goes through a spool.
+// For a client that reads kElementBackupFormat, the record has patches (row_recorder.h) and the records
+// of spools. In kPatchingBackupFormat, collections are whole. For an older client all rows are whole, and
+// no command of the node goes through a spool.
 //
 // Format 1 holds rows up to FormatLevel::kAllTypes. A session that records nothing turns newer rows into
 // older ones (OlderRows). One that records can't, since a later commit would not fit a converted
@@ -103,8 +104,9 @@ class BackupSession final : public CommitListener {
   void close_rows();
   /// The oldest changes, about 8 MiB at most. The error says why the recording has ended.
   Result<Changes> take_changes();
-  /// Of a standby: forgets the commits up to `offset`. Errors as take_changes().
-  Result<Standing> keep_from(uint64_t offset);
+  /// Of a standby: the archive has the commits up to `offset`, so they are forgotten. `slots`: those of the
+  /// shard at that offset. Without them, the standby records whole rows. Errors as take_changes().
+  Result<Standing> keep_from(uint64_t offset, const std::optional<SlotRanges>& slots);
   /// Of a standby that was promoted: goes on behind `from`, where the shard had `slots`. kUnavailable:
   /// this node's record doesn't continue there.
   Status resume(const LogPoint& from, const SlotRanges& slots);
@@ -121,7 +123,6 @@ class BackupSession final : public CommitListener {
   void stage_rows(const CommitView& commit);
   bool has_room_for(size_t bytes);
   void update_brake();
-  Status resume_here(const LogPoint& from, const SlotRanges& slots);
   bool is_recording();
   void check_routing(const Routing& routing);
   void end_recording(std::string why);
@@ -135,6 +136,7 @@ class BackupSession final : public CommitListener {
   std::optional<OlderRows> older_rows_;  // set in kRows, if the client reads only format 1
   uint64_t started_ms_ = 0;
   bool needs_whole_commands_ = false;  // it records in format 1; counted in KeyInterest
+  bool needs_lone_patches_ = false;    // it began as a standby; counted in KeyInterest
 
   std::mutex mutex_;  // guards all below
   Mode mode_ = Mode::kRows;
@@ -143,11 +145,11 @@ class BackupSession final : public CommitListener {
   bool is_demoted_ = false;  // it has ended, and the record is still given out
   LogPosition position_;     // as last seen while this node wrote the log
   uint64_t whole_from_ = 0;  // of a standby: the offset behind which its record lacks nothing
+  bool is_abreast_ = false;  // of a standby: the archive has the rows that the log brings next
   std::optional<uint64_t> checked_;  // serial of the last Routing in which the node had slots_
   uint64_t now_ms_ = 0;              // Unix time that never goes back
   uint64_t taken_ms_ = 0;            // now_ms_ when the client last took changes
   std::string staged_;               // the items of the commit that is under way
-  std::string staged_undo_;          // its undo, on a standby
   RowRecorder recorder_;
   CommitRecord record_;
   std::optional<SpoolTable::Brake> brake_;

@@ -1,7 +1,6 @@
 #include "server/commands/server/commit_record.h"
 
 #include <utility>
-#include <vector>
 
 #include "storage/log/backup_item.h"
 
@@ -26,9 +25,9 @@ void CommitRecord::pop() {
   commits_.pop_front();
 }
 
-void CommitRecord::add(uint64_t time_ms, uint64_t offset, std::string items, std::string undo) {
+void CommitRecord::add(uint64_t time_ms, uint64_t offset, std::string items) {
   offset_ = offset;
-  if (!items.empty()) push({time_ms, offset, std::move(items), {}, std::move(undo)});
+  if (!items.empty()) push({time_ms, offset, std::move(items)});
 }
 
 void CommitRecord::change_slots(uint64_t time_ms, const SlotRanges& slots) {
@@ -41,22 +40,6 @@ void CommitRecord::change_slots(uint64_t time_ms, const SlotRanges& slots) {
 
 void CommitRecord::discard_up_to(uint64_t offset) {
   while (!commits_.empty() && commits_.front().offset <= offset) pop();
-}
-
-Status CommitRecord::add_patch_bases(const StoredRowReader& read, size_t max_bytes) {
-  std::vector<std::string_view> undos;
-  undos.reserve(commits_.size());
-  for (const Commit& commit : commits_) undos.push_back(commit.undo);
-  Result<std::vector<std::string>> bases = find_patch_bases(undos, read, max_bytes);
-  if (!bases.ok()) return bases.status();
-  auto base = bases->begin();
-  for (Commit& commit : commits_) {
-    bytes_ -= commit.bytes();
-    commit.items = std::move(*base++) + commit.items;
-    std::string().swap(commit.undo);
-    bytes_ += commit.bytes();
-  }
-  return {};
 }
 
 CommitRecord::Chunk CommitRecord::take() {

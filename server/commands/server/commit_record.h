@@ -11,7 +11,6 @@
 #include <optional>
 #include <string>
 
-#include "server/commands/server/commit_undo.h"
 #include "storage/base/slot_ranges.h"
 
 namespace syntropy {
@@ -27,16 +26,12 @@ class CommitRecord {
 
   /// Begins anew, at that offset of the replication log.
   void reset(SlotRanges slots, uint64_t offset);
-  /// Notes a commit at that Unix time, after which the log is at `offset`. `items` may be empty. Only a
-  /// standby has an `undo`.
-  void add(uint64_t time_ms, uint64_t offset, std::string items, std::string undo = {});
+  /// Notes a commit at that Unix time, after which the log is at `offset`. `items` may be empty.
+  void add(uint64_t time_ms, uint64_t offset, std::string items);
   /// Later commits are of these slots.
   void change_slots(uint64_t time_ms, const SlotRanges& slots);
   /// Forgets the commits that end at or before `offset`.
   void discard_up_to(uint64_t offset);
-  /// Of a standby: puts a base before the first patch of each row, and forgets the undos. Arguments and
-  /// errors as of find_patch_bases(); nothing has changed after an error.
-  Status add_patch_bases(const StoredRowReader& read, size_t max_bytes);
   /// The oldest commits, about 8 MiB at most.
   Chunk take();
 
@@ -51,9 +46,8 @@ class CommitRecord {
     uint64_t offset = 0;
     std::string items;
     std::optional<SlotRanges> new_slots = {};
-    std::string undo = {};
 
-    size_t bytes() const { return sizeof(Commit) + items.size() + undo.size(); }
+    size_t bytes() const { return sizeof(Commit) + items.size(); }
   };
 
   void push(Commit commit);

@@ -4,9 +4,8 @@
 #include <cassert>
 #include <utility>
 
-#include "server/commands/server/commit_undo.h"
 #include "storage/log/backup_item.h"
-#include "storage/log/row_patch.h"
+#include "storage/log/log_record.h"
 #include "storage/row/library_row.h"
 
 namespace syntropy {
@@ -20,30 +19,46 @@ HlcStamp removed_up_to(const Overlay::Entry& entry) {
   return is_tombstone ? std::max<HlcStamp>(row->version.stamp, 1) : 0;
 }
 
+// Appends none unless `records` are one record.
+void list_patched_rows(std::string_view records, std::vector<std::string_view>* row_keys) {
+  if (!has_patch(records) || *log_record_size(records) != records.size()) return;
+  LogRecordReader reader(records);
+  LogItem item;
+  for (Result<bool> more = reader.next(&item); more.ok() && *more; more = reader.next(&item)) {
+    if (item.is_patch()) row_keys->push_back(item.row_key);
+  }
+  std::ranges::sort(*row_keys);
+}
+
 }  // namespace
 
-void RowRecorder::begin_with_backup(SlotRanges slots) {
-  role_ = Role::kPrimary;
-  saved_slots_ = std::move(slots);
-}
-
-void RowRecorder::resume() {
-  if (role_ != Role::kStandby) return;
-  role_ = Role::kPrimary;
-  keep_slots({});
-}
+RowRecorder::RowRecorder(uint64_t format, SlotRanges saved_slots)
+    : format_(format), saved_slots_(std::move(saved_slots)) {}
 
 void RowRecorder::keep_slots(const SlotRanges& slots) {
   saved_slots_ = saved_slots_.intersection(slots);
   recorded_above_.reset();
 }
 
-void RowRecorder::begin_commit(HlcStamp latest) {
+void RowRecorder::begin_commit(HlcStamp latest, std::optional<std::string_view> followed) {
+  // A promoted standby can't tell which of its rows the former primary had in the same form.
+  if (follows_log_ != followed.has_value()) keep_slots({});
+  follows_log_ = followed.has_value();
   if (!recorded_above_) recorded_above_ = latest;
+  patched_in_log_.clear();
+  if (followed) list_patched_rows(*followed, &patched_in_log_);
+}
+
+bool RowRecorder::may_patch(const Overlay::Entry& entry) const {
+  const RowBlock& row = *entry.current.get();
+  if (!entry.base || entry.base->is_ghost() || is_library_row(row.key())) return false;
+  if (std::min(entry.base->value_bytes(), row.value_bytes()) < kMinPatchedBytes) return false;
+  if (format_ < (takes_element_patch(row) ? kElementBackupFormat : kPatchingBackupFormat))
+    return false;
+  return !follows_log_ || std::ranges::binary_search(patched_in_log_, row.key());
 }
 
 bool RowRecorder::has_base(const RowBlock& base, HlcStamp flushed) const {
-  if (role_ != Role::kPrimary) return role_ == Role::kStandby;
   assert(recorded_above_.has_value());
   const Result<RowView> row = decode_row(base.value());
   if (!row.ok()) return false;
@@ -54,37 +69,24 @@ bool RowRecorder::has_base(const RowBlock& base, HlcStamp flushed) const {
          (row->expires_at_ms == 0 || row->expires_at_ms > drained_ms_);
 }
 
-// Empty: a patch would save less than half of the row.
-std::string_view RowRecorder::make_patch(const RowBlock& base, const RowBlock& row) {
-  if (room_.size() < max_row_patch_bytes(row)) room_.resize(max_row_patch_bytes(row));
-  const std::optional<size_t> bytes = write_row_patch(base, row, room_.data());
-  if (!bytes || *bytes > row.value_bytes() / 2) return {};
-  return std::string_view(room_).substr(0, *bytes);
-}
-
-void RowRecorder::add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items,
-                      std::string* undo) {
-  constexpr size_t kMaxKeptRoom = size_t{1} << 20;
+void RowRecorder::add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items) {
   const RowBlock& row = *entry.current.get();
   const RowBlock* const base = entry.base.get();
-  const bool was_long = base != nullptr && base->value_bytes() >= kMinPatchedBytes &&
-                        !base->is_ghost() && !is_library_row(row.key());
-  const bool may_patch =
-      was_long && row.value_bytes() >= kMinPatchedBytes && has_base(*base, flushed);
-  const std::string_view patch = may_patch ? make_patch(*base, row) : std::string_view();
-  if (may_patch && !patch.empty()) {
-    put_backup_item(items, {BackupItem::Kind::kPatch, backup_row_name(*base), row.key(), patch});
+  if (may_patch(entry) && has_base(*base, flushed) &&
+      patcher_.add(*base, row, row.value_bytes() / 2)) {
+    const BackupItem::Kind kind =
+        takes_element_patch(row) ? BackupItem::Kind::kElementPatch : BackupItem::Kind::kRangePatch;
+    put_backup_item(items, {kind, backup_row_name(*base), row.key(), patcher_.patches()});
   } else if (row.is_partial()) {
     put_backup_row(items, row.key(), row.make_whole()->value());
   } else if (const HlcStamp removed = removed_up_to(entry); removed != 0) {
     // A restore must know whether the removal is newer than a pending spool.
-    const bool has_stamp = role_ != Role::kWholeRows && has_subkey(row.key());
+    const bool has_stamp = format_ >= kPatchingBackupFormat && has_subkey(row.key());
     put_backup_item(items, {BackupItem::Kind::kRow, has_stamp ? removed : 0, row.key()});
   } else {
     put_backup_row(items, row.key(), row.value());
   }
-  if (was_long && role_ == Role::kStandby) put_undo_item(undo, *base, row, patch);
-  if (room_.size() > kMaxKeptRoom) std::string().swap(room_);
+  patcher_.clear();
 }
 
 }  // namespace syntropy

@@ -1,12 +1,14 @@
 // RowRecorder: turns the rows of commits into backup items (docs/backup-format.md). A long row that has
-// changed in a few places becomes a patch, if the archive will have the patch's base.
+// changed in a few places becomes a patch (storage/keyspace/commit/row_patcher.h), if the archive will have
+// the patch's base.
 //
 // A primary knows that of two kinds of rows:
 //   1. A row that was in the backup, if the node has had its slot ever since.
-//   2. A row that this node has recorded since its slots last changed. Such a row has a stamp above the
-//      clock's at that change.
-// A standby doesn't know where the archive will go on. It makes patches of all long rows, and notes how
-// to undo each change. From that, it finds the bases when it is promoted (commit_undo.h).
+//   2. A row that this node has recorded since its slots or its role last changed. Such a row has a stamp
+//      above the clock's at that change.
+// A standby knows only the second kind. The archive has such a row from the standby or from the primary,
+// and may pass from one to the other behind any record of the log. So a standby patches a row only in a
+// commit of one record, and only if that record has a patch of the row: then the primary had the same base.
 //
 // Thread safety: none.
 #pragma once
@@ -15,8 +17,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "storage/base/slot_ranges.h"
+#include "storage/keyspace/commit/row_patcher.h"
 #include "storage/keyspace/overlay.h"
 
 namespace syntropy {
@@ -26,37 +30,36 @@ class RowRecorder {
   /// A shorter row is always recorded whole.
   static constexpr size_t kMinPatchedBytes = 256;
 
-  // At first it makes no patches. Each of these three says from then on where their bases are.
-
-  /// The backup has the rows of these slots, as they are now.
-  void begin_with_backup(SlotRanges slots);
-  void begin_as_standby() { role_ = Role::kStandby; }
-  /// A standby has been promoted. Does nothing if it makes no patches.
-  void resume();
+  RowRecorder() = default;
+  /// `format`: the newest one that the archiver reads. The backup has the rows of `saved_slots` as they are
+  /// now. A standby has no such slots.
+  RowRecorder(uint64_t format, SlotRanges saved_slots);
 
   /// The backup may lack the rows that expire up to this Unix time. Until this call, it may lack all
   /// rows that expire.
   void set_drained_ms(uint64_t drained_ms) { drained_ms_ = drained_ms; }
-  /// Outside these slots, rows may have changed without being recorded.
+  /// Outside these slots, rows may have changed without being archived.
   void keep_slots(const SlotRanges& slots);
 
   /// Before the rows of each commit. `latest`: no row of the store or of the commit has a greater stamp.
-  void begin_commit(HlcStamp latest);
-  /// Appends an item for the row to `items`, and on a standby maybe one to `undo`. `flushed`: the flush
-  /// stamp of the row's database. The entry's row may be partial.
-  void add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items, std::string* undo);
+  /// `followed`: the records that the commit takes from its primary's log, which must stay valid for its
+  /// rows; nullopt: this node is the writer.
+  void begin_commit(HlcStamp latest, std::optional<std::string_view> followed);
+  /// Appends an item for the row to `items`. `flushed`: the flush stamp of the row's database. The entry's
+  /// row may be partial.
+  void add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items);
 
  private:
-  enum class Role : uint8_t { kWholeRows, kPrimary, kStandby };
-
+  bool may_patch(const Overlay::Entry& entry) const;
   bool has_base(const RowBlock& base, HlcStamp flushed) const;
-  std::string_view make_patch(const RowBlock& base, const RowBlock& row);
 
-  Role role_ = Role::kWholeRows;
+  uint64_t format_ = 1;
   SlotRanges saved_slots_;
   uint64_t drained_ms_ = UINT64_MAX;
-  std::optional<HlcStamp> recorded_above_;  // nullopt: the next commit says
-  std::string room_;                        // for a patch
+  std::optional<HlcStamp> recorded_above_;        // nullopt: the next commit says
+  bool follows_log_ = false;                      // in the commit at hand
+  std::vector<std::string_view> patched_in_log_;  // row keys of that commit, ascending
+  RowPatcher patcher_;
 };
 
 }  // namespace syntropy

@@ -1,4 +1,4 @@
-// An element patch: what a commit has made of a collection in one row, for a node that has the row as it
+// An element patch: what a commit has made of a collection in one row, for a reader that has the row as it
 // was before, the *base*.
 //
 //   patch  := head change*                                        ascending by name

@@ -1,5 +1,5 @@
 // What a node records for an archiver leads to the node's rows: at any moment, with patches and spools,
-// and from any commit of a standby on.
+// and over a failover to a standby.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -12,6 +12,7 @@
 #include "server/services/clients/key_watch.h"
 #include "server/services/replica_feed.h"
 #include "storage/keyspace/spool/spool_writer.h"
+#include "storage/merge/log_applier.h"
 #include "storage/types/types.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
@@ -32,13 +33,18 @@ size_t count_items(std::string_view items, BackupItem::Kind kind) {
       std::ranges::count(*parse_backup_items(items), kind, &BackupItem::kind));
 }
 
+size_t count_patches(std::string_view items) {
+  return count_items(items, BackupItem::Kind::kRangePatch) +
+         count_items(items, BackupItem::Kind::kElementPatch);
+}
+
 // The rows of a backup after the archived items. A removed row is empty.
 RowMap restored_rows(const RowMap& saved, std::string_view items) {
   ArchivedRows archived(std::make_unique<MemoryEngine>());
   const std::vector<BackupItem> parsed = *parse_backup_items(items);
   for (const BackupItem& item : parsed) {
     using Kind = BackupItem::Kind;
-    if (item.kind == Kind::kRow || item.kind == Kind::kPatch || item.kind == Kind::kSpool) {
+    if (item.kind == Kind::kRow || item.is_patch() || item.kind == Kind::kSpool) {
       EXPECT_TRUE(archived.add(0, item).ok());
     }
   }
@@ -70,7 +76,7 @@ class ArchivedNode : public SpoolingNode {
     limits.elements = limits.ordered_elements = 20;
   }
 
-  BackupSession& open(uint64_t format = kPatchingBackupFormat) {
+  BackupSession& open(uint64_t format = kElementBackupFormat) {
     const auto client = std::make_shared<Client>();
     client->id = ++last_client_;
     clients.add(client);
@@ -105,6 +111,9 @@ class ArchivedNode : public SpoolingNode {
     ASSERT_TRUE(expire_due(*keyspace, clock.wall_ms(), 1000).ok());
     ASSERT_TRUE(PartSweeper(*keyspace).step().ok());
   }
+
+  LogApplier applier() { return LogApplier(*keyspace); }
+  ReplicationLog& log() { return *keyspace->replication_log(); }
 
   RowMap stored_rows() {
     RowMap rows;
@@ -179,7 +188,8 @@ std::string all_changes(BackupSession& session) {
 }
 
 TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
-  size_t patches = 0;
+  size_t range_patches = 0;
+  size_t element_patches = 0;
   size_t pending = 0;
   for (uint32_t seed = 1; seed <= quick_share(soak_rounds(12)) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
@@ -204,75 +214,153 @@ TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
       SCOPED_TRACE(i);
       expect_same_rows(node.living(restored), node.living(node.stored_rows()));
     }
-    patches += count_items(items, BackupItem::Kind::kPatch);
+    range_patches += count_items(items, BackupItem::Kind::kRangePatch);
+    element_patches += count_items(items, BackupItem::Kind::kElementPatch);
   }
-  EXPECT_GT(patches, 500U);
+  EXPECT_GT(range_patches, 200U);
+  EXPECT_GT(element_patches, 200U);
   EXPECT_GT(pending, 5U);
 }
 
-// Records as the session of a standby does. The offset is the number of commits.
-struct StandbyRecord final : CommitListener {
-  StandbyRecord() { recorder.begin_as_standby(); }
+// Records as the session of a standby does, which needs a cluster.
+struct CommitRecorder final : CommitListener {
+  explicit CommitRecorder(Keyspace& recorded) : keyspace(recorded) {
+    keyspace.listeners().add(this);
+  }
+  ~CommitRecorder() override { keyspace.listeners().remove(this); }
 
   void committing(const CommitView& commit) override {
-    std::string items;
-    std::string undo;
-    recorder.begin_commit(commit.latest_stamp());
-    commit.for_each_as_written([&](const Overlay::Entry& entry) {
-      if (!entry.unchanged()) recorder.add(entry, 0, &items, &undo);
+    const ReplicationLog* const log = keyspace.replication_log();
+    const bool follows = log != nullptr && !log->writer();
+    recorder.begin_commit(commit.latest_stamp(),
+                          follows ? std::optional(log->staged_records()) : std::nullopt);
+    commit.for_each_spool_record([&](std::string_view key, std::string_view value) {
+      put_backup_item(&items, {BackupItem::Kind::kSpool, 0, key, value});
     });
-    ++commits;
-    record.add(commits, commits, std::move(items), std::move(undo));
+    commit.for_each_as_written([&](const Overlay::Entry& entry) {
+      if (!entry.unchanged()) recorder.add(entry, commit.databases().flush_stamp(entry.db), &items);
+    });
   }
-  Status resume(Engine& engine, size_t max_bytes = SIZE_MAX) {
-    const auto read = [&](std::string_view key, std::string* row) {
-      return engine.get(key, ReadTier::kDisk, row);
-    };
-    recorder.resume();
-    return record.add_patch_bases(read, max_bytes);
+  void committed(const CommitView& commit, bool /*written*/) override {
+    const ReplicationLog* const log = keyspace.replication_log();
+    if (commit.has_writes())
+      record.add(1, log == nullptr ? 0 : log->offset(), std::exchange(items, {}));
   }
 
-  RowRecorder recorder;
+  Keyspace& keyspace;
+  RowRecorder recorder{kElementBackupFormat, {}};
   CommitRecord record;
-  uint64_t commits = 0;
+  std::string items;
 };
 
-// The items of the commits up to that time.
-std::string_view items_until(std::string_view items, uint64_t time_ms) {
-  std::string next;
-  for (const std::vector<BackupItem> all = *parse_backup_items(items);
-       const BackupItem& item : all) {
-    if (item.kind == BackupItem::Kind::kTime && item.number > time_ms) break;
-    put_backup_item(&next, item);
+// A primary and its replica, which takes several records at once.
+struct ArchivedPair {
+  explicit ArchivedPair(uint32_t seed) : primary(seed), replica(seed + 1000), lineages(seed) {
+    const LineageId first = LineageId::random(lineages);
+    const ReplicationLogOptions options{.min_patch_saving = seed % 2 == 0 ? 256U : 1U};
+    EXPECT_TRUE(primary.keyspace->start_replication(options, first).ok());
+    EXPECT_TRUE(replica.keyspace->start_replication(options, first).ok());
+    EXPECT_TRUE(replica.applier().stop_writing().ok());
+    EXPECT_TRUE(replica.applier().follow(primary.log().position().history, 0, {}).ok());
   }
-  return items.substr(0, next.size());
+
+  void catch_up() {
+    replica.clock.advance_ms(primary.clock.wall_ms() - replica.clock.wall_ms());
+    while (replica.log().offset() < primary.log().offset()) {
+      const uint64_t offset = replica.log().offset();
+      const Status appended =
+          replica.applier().append(offset, *primary.log().read(offset, SIZE_MAX));
+      ASSERT_TRUE(appended.ok()) << appended.message();
+    }
+  }
+  void write(size_t commands, uint32_t catches_up_one_in) {
+    for (size_t i = 0; i < commands; ++i) {
+      primary.write_randomly();
+      if (catches_up_one_in != 0 && primary.random() % catches_up_one_in == 0) catch_up();
+    }
+  }
+
+  ArchivedNode primary;
+  ArchivedNode replica;
+  SeededRandom lineages;
+};
+
+TEST(ArchiveModel, StandbyGoesOnBehindAnyCommitOfItsPrimary) {
+  size_t followed_patches = 0;
+  size_t own_patches = 0;
+  const size_t seeds = quick_share(soak_rounds(24));
+  for (uint32_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    ArchivedPair pair(seed);
+    ArchivedNode& replica = pair.replica;
+    // Without it, the record is larger, and just as right.
+    if (seed % 4 != 0) ++replica.keyspace->interest().in_lone_patches;
+    pair.write(300, 10);
+    BackupSession& session = pair.primary.open();
+    const RowMap saved = saved_rows(session);
+    pair.write(pair.primary.random() % 50, 10);
+    pair.catch_up();
+    CommitRecorder standby(*replica.keyspace);
+    pair.write(pair.primary.random() % 300, 10);
+    // The archive ends among the records that the replica takes next.
+    pair.write(40, 0);
+    std::string items = all_changes(session);
+    const uint64_t archived = pair.primary.log().offset();
+    pair.write(40, 0);
+    for (int i = 0; i < 8 && !HasFailure(); ++i) {
+      const bool is_promoted = i >= 4;
+      if (i == 4) {
+        ASSERT_TRUE(replica.applier().begin_lineage(LineageId::random(pair.lineages)).ok());
+      }
+      if (is_promoted) {
+        for (int k = 0; k < 50; ++k) replica.write_randomly();
+      } else {
+        pair.write(30, 10);
+      }
+      while ((is_promoted ? replica : pair.primary).step()) {
+      }
+      if (!is_promoted) pair.catch_up();
+      standby.record.discard_up_to(archived);
+      const std::string taken = standby.record.take().items;
+      (is_promoted ? own_patches : followed_patches) += count_patches(taken);
+      items += taken;
+      SCOPED_TRACE(i);
+      expect_same_rows(replica.living(restored_rows(saved, items)),
+                       replica.living(replica.stored_rows()));
+    }
+  }
+  EXPECT_GT(followed_patches, 5 * seeds);
+  EXPECT_GT(own_patches, 5 * seeds);
 }
 
-TEST(ArchiveModel, PromotedStandbyNeedsNoRowOfTheArchive) {
-  size_t patches = 0;
-  for (uint32_t seed = 1; seed <= quick_share(soak_rounds(24)) && !HasFailure(); ++seed) {
-    SCOPED_TRACE(seed);
-    StandbyRecord standby;
-    ArchivedNode node(seed);
-    node.keyspace->listeners().add(&standby);
-    for (int i = 0; i < 300; ++i) node.write_randomly();
-    standby.record.discard_up_to(standby.commits);
-    std::map<uint64_t, RowMap> moments;
-    for (int i = 0; i < 300; ++i) {
-      if (i == 200) {
-        ASSERT_TRUE(standby.resume(node.engine).ok());
-      }
-      node.write_randomly();
-      if (i % 30 == 0) moments[standby.commits] = node.stored_rows();
-    }
-    const std::string items = standby.record.take().items;
-    for (auto& [commit, stored] : moments) {
-      for (const auto& [key, row] : restored_rows({}, items_until(items, commit)))
-        ASSERT_EQ(row, stored[key]) << "commit " << commit;
-    }
-    patches += count_items(items, BackupItem::Kind::kPatch);
+// Each node removes flushed rows when it likes, and a log has no patch of such a row.
+TEST(ArchiveModel, StandbyPatchesOnlyWhatTheLogPatches) {
+  ArchivedPair pair(1);
+  CommitRecorder standby(*pair.replica.keyspace);
+  const std::vector<Words> commands = {{"SET", "first", "commit"},
+                                       {"SET", "long", std::string(5000, 'x')},
+                                       {"SETRANGE", "long", "7", "y"},
+                                       {"FLUSHDB"},
+                                       {"SET", "long", std::string(5000, 'x')}};
+  for (const Words& command : commands) {
+    pair.primary.ask(command);
+    pair.catch_up();
+    EXPECT_EQ(count_patches(standby.record.take().items), command[0] == "SETRANGE" ? 1U : 0U);
   }
-  EXPECT_GT(patches, 200U);
+}
+
+TEST(ArchiveModel, PromotedStandbyRecordsTheFirstChangeOfARowWhole) {
+  ArchivedPair pair(1);
+  CommitRecorder standby(*pair.replica.keyspace);
+  for (const char* const key : {"first", "long"}) {
+    pair.primary.ask({"SET", key, std::string(5000, 'x')});
+    pair.catch_up();
+  }
+  ASSERT_TRUE(pair.replica.applier().begin_lineage(LineageId::random(pair.lineages)).ok());
+  for (const size_t patches : {0, 1}) {
+    pair.replica.ask({"SETRANGE", "long", "7", std::to_string(patches)});
+    EXPECT_EQ(count_patches(standby.record.take().items), patches);
+  }
 }
 
 class ArchiveTest : public ::testing::Test {
@@ -282,7 +370,6 @@ class ArchiveTest : public ::testing::Test {
     node_.fill({"ZADD", "ranking"}, 0, 40, 2);
   }
 
-  StandbyRecord standby_;
   ArchivedNode node_;
 };
 
@@ -299,7 +386,21 @@ TEST_F(ArchiveTest, OlderArchiverGetsWholeRowsAndWholeCommands) {
   EXPECT_EQ(node_.pending(), 0U);
   const std::string items = all_changes(session);
   EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 42U);
-  EXPECT_EQ(count_items(items, BackupItem::Kind::kPatch), 0U);
+  EXPECT_EQ(count_patches(items), 0U);
+}
+
+TEST_F(ArchiveTest, OnlyAnArchiverThatReadsElementsGetsThem) {
+  node_.ask({"HSET", "hash", "long", std::string(5000, 'x')});
+  for (const uint64_t format : {kPatchingBackupFormat, kElementBackupFormat}) {
+    BackupSession& session = node_.open(format);
+    node_.ask({"HSET", "hash", "short", std::to_string(format)});
+    node_.ask({"SETRANGE", "long", "7", std::to_string(format)});
+    const std::string items = all_changes(session);
+    const size_t whole = format == kPatchingBackupFormat ? 1 : 0;
+    EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), whole);
+    EXPECT_EQ(count_items(items, BackupItem::Kind::kElementPatch), 1 - whole);
+    EXPECT_EQ(count_items(items, BackupItem::Kind::kRangePatch), 1U);
+  }
 }
 
 TEST_F(ArchiveTest, RowThatTheBackupLeavesOutIsNoBase) {
@@ -317,22 +418,13 @@ TEST_F(ArchiveTest, RowThatTheBackupLeavesOutIsNoBase) {
 }
 
 TEST_F(ArchiveTest, RowOfAGainedSlotIsWholeAtItsFirstChange) {
-  node_.keyspace->listeners().add(&standby_);
-  standby_.recorder.begin_with_backup(SlotRanges::all());
-  standby_.recorder.keep_slots({});
+  CommitRecorder node(*node_.keyspace);
+  node.recorder = RowRecorder(kElementBackupFormat, SlotRanges::all());
+  node.recorder.keep_slots({});
   for (const char* const key : {"other", "long", "long"}) node_.ask({"SETRANGE", key, "7", key});
-  const std::string items = standby_.record.take().items;
+  const std::string items = node.record.take().items;
   EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 2U);
-  EXPECT_EQ(count_items(items, BackupItem::Kind::kPatch), 1U);
-}
-
-TEST_F(ArchiveTest, StandbyDoesNotGoOnIfARowHasChangedOutsideItsRecord) {
-  node_.keyspace->listeners().add(&standby_);
-  node_.ask({"SETRANGE", "long", "7", "y"});
-  node_.keyspace->listeners().remove(&standby_);
-  EXPECT_TRUE(standby_.resume(node_.engine, 4000).is(StatusCode::kUnavailable));
-  node_.ask({"SETRANGE", "long", "900", "z"});
-  EXPECT_TRUE(standby_.resume(node_.engine).is(StatusCode::kUnavailable));
+  EXPECT_EQ(count_patches(items), 1U);
 }
 
 TEST_F(ArchiveTest, SpoolWhoseFirstChunksAreNotRecordedIsMadeAgain) {

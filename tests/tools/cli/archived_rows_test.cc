@@ -6,8 +6,10 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "storage/engine/logged/value_patch.h"
+#include "storage/row/changes/element_patch.h"
 #include "tests/support/memory_engine.h"
 
 namespace syntropy {
@@ -22,7 +24,7 @@ class ArchivedRowsTest : public ::testing::Test {
     const Splice splice{before.size(), 0, added};
     std::string patch(max_patch_bytes({&splice, 1}), '\0');
     patch.resize(write_patch(before, {&splice, 1}, patch.data()).bytes);
-    add({BackupItem::Kind::kPatch, backup_row_name(key, before, before.size()), key, patch});
+    add({BackupItem::Kind::kRangePatch, backup_row_name(key, before, before.size()), key, patch});
   }
   void add_chunk(size_t shard, uint32_t number, std::string_view name,
                  ElementChange::What what = ElementChange::What::kPut) {
@@ -74,6 +76,57 @@ TEST_F(ArchivedRowsTest, PatchOfAnotherRowNamesItsKey) {
   const Status finished = finish();
   EXPECT_TRUE(finished.is(StatusCode::kCorruption));
   EXPECT_NE(finished.message().find("cart"), std::string_view::npos);
+}
+
+// The encoded set of these ascending members. Each has the stamp of its place.
+std::string set_of(const std::vector<std::string_view>& members) {
+  CollectionBuilder builder;
+  Version version{0, 1};
+  for (const std::string_view name : members) {
+    ++version.stamp;
+    const RowView member{RowKind::kString, version, 0, {}};
+    std::string encoded;
+    encode_row(member, &encoded);
+    builder.add(name, encoded, member);
+  }
+  std::string row;
+  builder.finish(RowKind::kSet, version, {}, &row);
+  return row;
+}
+
+std::string element_patch(std::string_view before, std::string_view after) {
+  const std::string_view elements = encoded_elements(*decode_row(after));
+  std::vector<ElementPair> changed;
+  append_differing_elements(encoded_elements(*decode_row(before)), elements, &changed);
+  const ElementPatch patch{after.substr(0, after.size() - elements.size()), changed};
+  std::string bytes(patch.bytes(), '\0');
+  patch.write(bytes.data());
+  return bytes;
+}
+
+// So it is when an archive passes from an older node to a newer one, and back.
+TEST_F(ArchivedRowsTest, ElementsAndRangesOfOneRowFollowEachOther) {
+  const std::string key = row_key("set");
+  const std::vector<std::string> rows = {set_of({"a"}), set_of({"a", "b"}), set_of({"a", "c", "d"}),
+                                         set_of({"a", "c", "d", "e"})};
+  saved_[key] = rows[0];
+  const auto name = [&](size_t i) { return backup_row_name(key, rows[i], rows[i].size()); };
+  const Splice splice{0, rows[1].size(), rows[2]};
+  std::string ranges(max_patch_bytes({&splice, 1}), '\0');
+  ranges.resize(write_patch(rows[1], {&splice, 1}, ranges.data()).bytes);
+  add({BackupItem::Kind::kElementPatch, name(0), key, element_patch(rows[0], rows[1])});
+  add({BackupItem::Kind::kRangePatch, name(1), key, ranges});
+  add({BackupItem::Kind::kElementPatch, name(2), key, element_patch(rows[2], rows[3])});
+  ASSERT_TRUE(finish().ok());
+  EXPECT_EQ(found_[key], rows[3]);
+}
+
+TEST_F(ArchivedRowsTest, ElementsOfADamagedRowAreRefused) {
+  const std::string key = row_key("set");
+  const std::string& damaged = saved_[key] = set_of({"b", "a"});
+  add({BackupItem::Kind::kElementPatch, backup_row_name(key, damaged, damaged.size()), key,
+       element_patch(set_of({"a", "b"}), set_of({"a", "b", "c"}))});
+  EXPECT_TRUE(finish().is(StatusCode::kCorruption));
 }
 
 TEST_F(ArchivedRowsTest, PendingSpoolOutlivesOnlyOlderRemovals) {

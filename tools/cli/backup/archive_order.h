@@ -59,6 +59,8 @@ class ArchiveOrder {
 
   /// Behind the shard's last released commit.
   const LogPoint& point(size_t shard) const { return shards_[shard].point; }
+  /// The slots that the shard had there.
+  const SlotRanges& slots(size_t shard) const { return shards_[shard].slots; }
   /// The last slots that the shard had there, before it lost all of them.
   const SlotRanges& last_slots(size_t shard) const { return shards_[shard].last_slots; }
   /// Whether the shard has no slots, and nothing of it waits.

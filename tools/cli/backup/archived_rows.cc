@@ -2,7 +2,7 @@
 //
 //   key                                  value
 //   row_key                              number:u64 row                  a removal with a stamp is a tombstone
-//   F0 escaped_row_key 00 00 number:u64  base:u64 patch
+//   F0 escaped_row_key 00 00 number:u64  base:u64 kind:u8 patch
 //   F1 shard:u32 spool_key               number:u64 record          (keys big-endian)
 //
 // In an escaped row key, FF follows each 00. So patches are sorted as their rows are.
@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "server/protocol/resp/quoting.h"
-#include "storage/engine/logged/value_patch.h"
+#include "storage/log/backup_patched_row.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -101,8 +101,10 @@ Status ArchivedRows::add_row(const BackupItem& item) {
 Status ArchivedRows::add(size_t shard, const BackupItem& item) {
   ++items_;
   if (item.kind == BackupItem::Kind::kRow) return add_row(item);
-  if (item.kind == BackupItem::Kind::kPatch)
-    return put(patch_record_key(item.key, items_), item.number, item.value);
+  if (item.is_patch()) {
+    return put(patch_record_key(item.key, items_), item.number,
+               std::string(1, static_cast<char>(item.kind)).append(item.value));
+  }
   assert(item.kind == BackupItem::Kind::kSpool);
   if (!item.value.empty()) return put(spool_record_key(shard, item.key), items_, item.value);
   batch_->erase(spool_record_key(shard, item.key));
@@ -139,22 +141,19 @@ Status ArchivedRows::apply_patches_of_row(EngineIterator& patches, const SavedRo
     if (!base.ok()) return base.status();
     *archived = Numbered{0, std::string(*base)};
   }
-  Numbered& row = **archived;
-  std::vector<Splice> splices;
+  uint64_t last_number = (*archived)->number;
+  PatchedRow row(std::move((*archived)->bytes));
   for (; patches.valid() && patches.key().starts_with(prefix); patches.next()) {
     const auto number = load_be<uint64_t>(patches.key().data() + prefix.size());
-    if (number < row.number) continue;
-    ByteReader patch(patches.value());
-    uint64_t base = 0;
-    splices.clear();
-    if (!patch.read_fixed64_le(&base) || !read_patch(&patch, &splices) ||
-        base != backup_row_name(row_key, row.bytes, row.bytes.size()) ||
-        !fits_value(splices, row.bytes.size()))
-      return missing_base(row_key);
-    splice_string(splices, &row.bytes);
-    row.number = number;
+    if (number < last_number) continue;
+    const std::string_view record = patches.value();
+    const BackupItem patch{static_cast<BackupItem::Kind>(record[kNumberBytes]),
+                           load_le<uint64_t>(record.data()), row_key,
+                           record.substr(kNumberBytes + 1)};
+    if (!row.apply(patch)) return missing_base(row_key);
+    last_number = number;
   }
-  return put(row_key, row.number, row.bytes);
+  return put(row_key, last_number, row.bytes());
 }
 
 // A header comes before the chunks of its spool. Chunks without a header are of a write that failed.

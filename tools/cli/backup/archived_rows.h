@@ -37,7 +37,7 @@ class ArchivedRows {
   explicit ArchivedRows(std::unique_ptr<Engine> store)
       : store_(std::move(store)), batch_(store_->new_batch()) {}
 
-  /// Takes a kRow, a kPatch or a kSpool of the shard with that index. Items come in the archive's order.
+  /// Takes a kRow, a patch or a kSpool of the shard with that index. Items come in the archive's order.
   Status add(size_t shard, const BackupItem& item);
   /// Call it once, after the last item. kCorruption names the key of a patch that has no base.
   Status finish(const SavedRow& saved, const BackupPulse& pulse);

@@ -95,8 +95,9 @@ void Archiver::ask_standbys(size_t index) {
   Shard& shard = shards_[index];
   std::optional<uint64_t> lowest;
   for (std::shared_ptr<BackupLink>& standby : std::exchange(shard.standbys, {})) {
-    const Result<RespReply> standing =
-        standby->ask({"BACKUP", "KEEP", std::to_string(order_.point(index).offset)}, 2);
+    RespCommand keep = {"BACKUP", "KEEP", std::to_string(order_.point(index).offset)};
+    if (standby->knows_elements()) order_.slots(index).encode(&keep.emplace_back());
+    const Result<RespReply> standing = standby->ask(keep, 2);
     if (!standing.ok()) continue;
     if (standing->elements[1].integer == 0) {
       lowest = std::min(lowest.value_or(UINT64_MAX),

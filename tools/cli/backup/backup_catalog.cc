@@ -125,7 +125,7 @@ Result<Backup> decode_manifest(std::string_view bytes) {
   ByteReader in(bytes);
   Backup backup;
   if (in.read_u8(&backup.format) &&
-      (backup.format == 0 || backup.format > kUniqueNamesBackupFormat))
+      (backup.format == 0 || backup.format > kUniqueNamesElementBackupFormat))
     return Status::invalid_argument(
         fmt::format("format {} needs a newer version of syntropy", backup.format));
   for (const auto field : kManifestNumbers) in.read_fixed64_le(&(backup.*field));

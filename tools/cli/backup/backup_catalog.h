@@ -20,6 +20,13 @@ namespace syntropy {
 /// The format of a backup whose files, except its manifest, have its id in their names. Its contents are
 /// as in kPatchingBackupFormat.
 inline constexpr uint8_t kUniqueNamesBackupFormat = 3;
+/// The format of a backup with such names, whose contents are as in kElementBackupFormat. It is the newest.
+inline constexpr uint8_t kUniqueNamesElementBackupFormat = 5;
+
+/// Whether the files of a backup in that format have its id in their names.
+constexpr bool has_unique_names(uint8_t format) {
+  return format == kUniqueNamesBackupFormat || format == kUniqueNamesElementBackupFormat;
+}
 
 struct BackupShard {
   std::string address;  // of its primary
@@ -57,7 +64,7 @@ struct Backup {
   Status archive_cut;
   bool has_changes_file = false;
   std::vector<ArchiveEvent> events;
-  uint8_t format = 1;  // or kPatchingBackupFormat, or kUniqueNamesBackupFormat
+  uint8_t format = 1;  // up to kUniqueNamesElementBackupFormat
 
   /// Without the primaries that had no slots.
   size_t shard_count() const;

@@ -37,8 +37,7 @@ std::string prefix_of_number(uint64_t number) {
 // What the names of the backup's files begin with, except that of its manifest.
 std::string prefix_of_backup(const Backup& backup) {
   const std::string prefix = prefix_of_number(backup.number);
-  return backup.format < kUniqueNamesBackupFormat ? prefix
-                                                  : fmt::format("{}{:016x}.", prefix, backup.id);
+  return has_unique_names(backup.format) ? fmt::format("{}{:016x}.", prefix, backup.id) : prefix;
 }
 
 // Whether a backup has a file of that name beside its manifest. A user's own files are none.

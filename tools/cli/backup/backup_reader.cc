@@ -2,20 +2,12 @@
 
 #include <algorithm>
 
-#include "storage/engine/logged/value_patch.h"
+#include "storage/log/backup_patched_row.h"
 #include "storage/row/part.h"
 #include "storage/row/spool_records.h"
 
 namespace syntropy {
 namespace {
-
-Status check_archived_patch(const BackupItem& item) {
-  ByteReader patch(item.value);
-  std::vector<Splice> splices;
-  if (!read_patch(&patch, &splices) || !patch.at_end())
-    return Status::corruption("a patch of the archive is malformed");
-  return decode_row_key(item.key).status();
-}
 
 Status check_archived_spool(const BackupItem& item) {
   if (item.value.empty()) return {};
@@ -28,8 +20,9 @@ Status check_archived(const BackupItem& item) {
   switch (item.kind) {
     case BackupItem::Kind::kRow:
       return check_backup_row(item.key, item.value);
-    case BackupItem::Kind::kPatch:
-      return check_archived_patch(item);
+    case BackupItem::Kind::kRangePatch:
+    case BackupItem::Kind::kElementPatch:
+      return check_backup_patch(item);
     case BackupItem::Kind::kSpool:
       return check_archived_spool(item);
     case BackupItem::Kind::kFlush:

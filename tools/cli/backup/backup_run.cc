@@ -146,7 +146,8 @@ class BackupRun {
     backup.shards = frozen->shards;
     std::unique_ptr<Archiver> next;
     if (options_.archives) {
-      backup.format = std::max(backup.format, kPatchingBackupFormat);
+      backup.format =
+          has_unique_names(backup.format) ? kUniqueNamesElementBackupFormat : kElementBackupFormat;
       Result<BlockWriter> changes = BlockWriter::create(folder_.changes_file(backup));
       if (!changes.ok()) return changes.status();
       next =

@@ -175,8 +175,10 @@ Result<RespReply> BackupLink::open_session(std::string_view mode) {
   RespCommand open = {"BACKUP", "OPEN"};
   if (!mode.empty()) open.emplace_back(mode);
   RespCommand with_format = open;
-  with_format.insert(with_format.end(), {"FORMAT", std::to_string(kPatchingBackupFormat)});
+  with_format.insert(with_format.end(), {"FORMAT", std::to_string(kElementBackupFormat)});
   Result<RespReply> reply = ask(with_format, kElements);
+  knows_elements_ = reply.ok() && reply->elements.size() > 4 &&
+                    reply->elements[4].integer >= kElementBackupFormat;
   // An older node refuses the option. Any other refusal comes again.
   if (!reply.status().is(StatusCode::kInvalidArgument)) return reply;
   return ask(open, kElements);

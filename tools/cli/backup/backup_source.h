@@ -33,6 +33,8 @@ class BackupLink {
   /// Sends BACKUP OPEN, and returns its reply of three elements at least. `mode`: its first argument, or
   /// empty. It tells the node which format this tool reads.
   Result<RespReply> open_session(std::string_view mode);
+  /// After open_session(): whether the node knows kElementBackupFormat.
+  bool knows_elements() const { return knows_elements_; }
   void set_timeout_s(double timeout_s) { connection_.set_timeout_s(timeout_s); }
   const std::string& address() const { return address_; }
 
@@ -40,6 +42,7 @@ class BackupLink {
   std::string address_;
   NodeConnection connection_;
   Status broken_;
+  bool knows_elements_ = false;
 };
 
 struct FrozenShards {

@@ -102,8 +102,7 @@ Status RestoreState::apply(size_t index, const BackupItem& item) {
     shard.libraries[std::string(item.key)] = item.value;
     return check_backup_row(item.key, item.value);
   }
-  const bool changes_row =
-      item.kind == BackupItem::Kind::kRow || item.kind == BackupItem::Kind::kPatch;
+  const bool changes_row = item.kind == BackupItem::Kind::kRow || item.is_patch();
   if (!changes_row || !selection_.has_slot(slot_of_row(item.key))) return {};
   return changes_->add(index, item);
 }

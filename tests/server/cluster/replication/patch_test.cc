@@ -1,8 +1,8 @@
 // Patches in the log: who gets them, who gets whole rows, and what a replica does that lacks a base.
 #include <string>
 
+#include "storage/engine/logged/value_patch.h"
 #include "storage/log/patch_base.h"
-#include "storage/log/row_patch.h"
 #include "storage/types/hash.h"
 #include "tests/server/cluster/replication/session_pair.h"
 
@@ -264,8 +264,9 @@ TEST_F(Patches, RangesOfACollectionFromAnOlderPrimaryAreApplied) {
   const RowRef base = *replica_.keyspace->committed_row(key);
   put_field(primary_, "short", "v");
   const RowRef row = *primary_.keyspace->committed_row(key);
-  std::string patch(max_row_patch_bytes(*row.get()), '\0');
-  patch.resize(*write_row_patch(*base.get(), *row.get(), patch.data()));
+  std::string patch(row->value_bytes(), '\0');
+  patch.resize(
+      write_patch(base->value(), row->value(), PatchSearch::kThorough, patch.data())->bytes);
   LogRecordBuilder builder;
   builder.add_range_patch(key, patch, base->digest().low);
   ASSERT_TRUE(replica_.applier->append(replica_.log().offset(), *builder.take()).ok());

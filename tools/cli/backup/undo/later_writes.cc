@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "storage/base/slot.h"
-#include "storage/engine/logged/value_patch.h"
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"
@@ -51,17 +50,9 @@ void note_first_row(KeyHistory& history, std::string_view encoded) {
 
 // Only a hash has elements whose later changes matter.
 void note_patch(KeyHistory& history, const BackupItem& item) {
-  std::string& row = history.hash_row;
   if (history.kind != RowKind::kHash) return;
-  ByteReader patch(item.value);
-  std::vector<Splice> splices;
-  if (!read_patch(&patch, &splices) || item.number != backup_row_name(item.key, row, row.size()) ||
-      !fits_value(splices, row.size())) {
-    history.doubt = KeyHistory::Doubt::kUnreadable;
-    return;
-  }
-  splice_string(splices, &row);
-  note_first_row(history, row);
+  if (history.hash_row.apply(item)) return note_first_row(history, history.hash_row.bytes());
+  history.doubt = KeyHistory::Doubt::kUnreadable;
 }
 
 void note_change(KeyHistory& history, const RowKeyView& key, const BackupItem& item) {
@@ -73,14 +64,14 @@ void note_change(KeyHistory& history, const RowKeyView& key, const BackupItem& i
     if (item.kind != BackupItem::Kind::kRow) return;
     note_element(history, owner_of(key).kind, name_of(key),
                  row.ok() ? std::optional(*row) : std::nullopt);
-  } else if (item.kind == BackupItem::Kind::kPatch) {
+  } else if (item.is_patch()) {
     note_patch(history, item);
   } else if (removes_row(item)) {
     history.counter.note_removal();
     for (auto& [name, field] : history.fields) field.note_removal();
   } else {
     note_first_row(history, item.value);
-    history.hash_row = history.kind == RowKind::kHash ? item.value : std::string_view();
+    history.hash_row = PatchedRow(history.kind == RowKind::kHash ? std::string(item.value) : "");
   }
 }
 
@@ -155,7 +146,8 @@ void LaterWrites::note(Shard& shard, const BackupItem& item) {
         note_flush(*db, shard.slots, item.number);
       break;
     case BackupItem::Kind::kRow:
-    case BackupItem::Kind::kPatch: {
+    case BackupItem::Kind::kRangePatch:
+    case BackupItem::Kind::kElementPatch: {
       if (!is_later) break;
       const Result<RowKeyView> key = decode_row_key(item.key);
       const std::optional<uint16_t> db = key.ok() ? database_of(key->db) : std::nullopt;
@@ -195,8 +187,7 @@ void LaterWrites::note_row(uint16_t db, uint64_t time_ms, const RowKeyView& key,
     if (was_restoring(db, time_ms)) history.doubt = KeyHistory::Doubt::kMayBeRestored;
   } else if (is_deletion) {
     history.is_lost = true;
-  } else if (key.subkey.empty() &&
-             (item.kind == BackupItem::Kind::kPatch || is_collection(peek_kind(item.value)))) {
+  } else if (key.subkey.empty() && (item.is_patch() || is_collection(peek_kind(item.value)))) {
     // The last pop of a queue looks like a deletion. Only a collection can vanish in that way.
     history.doubt = KeyHistory::Doubt::kChangedBeforeDeletion;
   }
@@ -207,8 +198,8 @@ void LaterWrites::note_ledger(uint16_t db, uint64_t time_ms, const BackupItem& i
     Ledger& ledger = ledgers_.try_emplace(db, Ledger{time_ms}).first->second;
     // Its first field only makes it exist.
     const Result<RowView> row = decode_row(item.value);
-    ledger.names_keys = ledger.names_keys || item.kind == BackupItem::Kind::kPatch ||
-                        is_spread(*row) || living_count(*row) > 1;
+    ledger.names_keys =
+        ledger.names_keys || item.is_patch() || is_spread(*row) || living_count(*row) > 1;
   } else if (auto ended = ledgers_.extract(db); ended && ended.mapped().names_keys) {
     ended.mapped().ended_ms = time_ms;
     ended_ledgers_[db].push_back(ended.mapped());

@@ -18,6 +18,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "storage/log/backup_patched_row.h"
 #include "storage/row/list_place.h"
 #include "storage/row/row.h"
 #include "tools/cli/backup/backup_reader.h"
@@ -50,7 +51,7 @@ struct KeyHistory {
   CounterHistory counter;
   std::map<std::string, CounterHistory, std::less<>> fields;  // of a hash
   std::optional<ListEnd> first_push;                          // of a list
-  std::string hash_row;  // the newest first row of a hash, for its patches
+  PatchedRow hash_row;  // the newest first row of a hash, for its patches
 };
 
 class LaterWrites {

@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+"""An archive of long rows goes on over failovers, also with the nodes or the tool of 0ee27506.
+SYNTROPY_E2E_0EE27506 names the server of that release, and its tool lies beside it."""
+
+import contextlib
+import os
+import random
+import signal
+import subprocess
+import threading
+
+from backup_test import BackupCase, at, moment, now_ms, run
+from harness.case import main, wait_until
+from harness.cli import CLI, FAR
+from harness.cluster import SETTLE_TIMEOUT_S
+from harness.replica_set import ReplicaSet
+from harness.resp import Connection, ConnectionClosed
+from harness.server import server_under_test
+
+
+def random_change(draw):
+    """Few keys, so that elements come and go within one commit of a replica."""
+    key, name = draw.randrange(3), draw.randrange(40)
+    text = draw.randbytes(draw.randrange(60))
+    if draw.randrange(300) == 0:
+        return ["DEL", f"{draw.choice('hlzxsp')}{key}"]
+    return draw.choice([
+        ["HSET", f"h{key}", name, text], ["HSET", f"h{key}", name, text], ["HDEL", f"h{key}", name],
+        ["HINCRBY", f"h{key}", "count", 1], ["HPEXPIREAT", "h0", FAR, "FIELDS", 1, name],
+        ["RPUSH", f"l{key}", text, text], ["LPOP", f"l{key}"], ["LTRIM", f"l{key}", -50, -1],
+        ["ZINCRBY", f"z{key}", 1, name], ["ZREM", f"z{key}", name],
+        ["XADD", f"x{key}", "MAXLEN", 30, "*", "a", text], ["PFADD", f"p{key}", text],
+        ["SETRANGE", f"s{key}", 100 * name, text], ["PEXPIREAT", f"z{key}", FAR + name]])
+
+
+class ArchiveFailover(BackupCase):
+    def release(self, program):
+        server = os.environ.get("SYNTROPY_E2E_0EE27506")
+        if not server:
+            self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
+        return os.path.join(os.path.dirname(server), program)
+
+    def begin(self, server=None, tool=CLI):
+        self.members = ReplicaSet(lambda *options: self.new_server(*options, binary=server))
+        self.addCleanup(self.members.disconnect)
+        self.members.start()
+        self.target, self.answered = self.start_server(), 0
+        self.archiver = self.archive(self.members.primary().server, tool=tool)
+
+    def write(self, port, stop):
+        draw = random.Random()
+        while not stop.is_set():
+            with contextlib.suppress(OSError, ConnectionClosed), Connection(port) as client:
+                while not stop.is_set():
+                    self.answered += client.call(*random_change(draw))[0] != "-"
+
+    def await_writes(self):
+        goal = self.answered + 1000
+        wait_until(lambda: self.answered > goal, SETTLE_TIMEOUT_S, "writes go on")
+
+    def await_standbys(self):
+        wait_until(lambda: all("cmd=backup|keep" in one.text("CLIENT", "LIST")
+                               for one in self.members.replicas()),
+                   SETTLE_TIMEOUT_S, "the replicas stand by")
+
+    def fail_over(self, returns_as=None):
+        """Kills the primary under load, while the archiver stands still. Then compares."""
+        self.await_standbys()
+        old, stop = self.members.primary(), threading.Event()
+        writers = [threading.Thread(target=self.write, args=(one.port, stop))
+                   for one in 3 * self.members.replicas()]
+        for writer in writers:
+            writer.start()
+        try:
+            self.await_writes()
+            self.await_archived()
+            self.archiver.send_signal(signal.SIGSTOP)
+            moments = [now_ms() - 50]
+            self.await_writes()
+            moments.append(now_ms())
+            old.kill()
+            self.await_writes()
+            moments.append(now_ms())
+        finally:
+            self.archiver.send_signal(signal.SIGCONT)
+            stop.set()
+            for writer in writers:
+                writer.join()
+        self.await_archived()
+        self.assertEqual(len(self.listed()), 1)
+        for time_ms in moments:
+            self.restore(self.target, at(time_ms), "--dry-run", "--replace")
+        run(self.connect(self.target), "FLUSHALL")
+        self.restore(self.target)
+        self.assert_same(self.members.primary().server, self.target)
+        old.server.binary = returns_as or old.server.binary
+        self.members.start()
+
+    def test_random_changes_over_three_failovers(self):
+        self.begin()
+        for _ in range(3):
+            self.fail_over()
+
+    def test_the_nodes_are_upgraded_under_the_archiver(self):
+        self.begin(server=self.release("syntropyd"))
+        self.fail_over(returns_as=server_under_test())
+        for one in self.members.replicas():
+            one.disconnect()
+            one.server.binary = server_under_test()
+            one.server.restart()
+            self.members.start()
+        for _ in range(2):
+            self.fail_over(returns_as=server_under_test())
+        older = subprocess.run([self.release("syntropy"), "backup", "verify", self.folder],
+                               capture_output=True, text=True)
+        self.assertIn("needs a newer version", older.stdout + older.stderr)
+
+    def test_an_older_tool_archives_these_nodes(self):
+        self.archive_with_older_tool(server=None)
+
+    def test_an_archive_of_the_release_is_restored(self):
+        self.archive_with_older_tool(server=self.release("syntropyd"))
+
+    def archive_with_older_tool(self, server):
+        tool = self.release("syntropy")
+        self.begin(server, tool)
+        self.fail_over()
+        run(self.connect(self.target), "FLUSHALL")
+        subprocess.run([tool, "restore", self.folder, "-p", str(self.target.port)], check=True,
+                       capture_output=True)
+        self.assert_same(self.members.primary().server, self.target)
+
+
+class Standby(BackupCase):
+    def test_it_patches_only_while_the_archive_is_known_to_have_the_bases(self):
+        members = self.new_set().start()
+        primary, replicas = members.primary(), members.replicas()
+        client = self.connect(primary.server)
+
+        def change(count):
+            run(client, *(["HSET", "hash", "short", moment()] for _ in range(count)), "WAIT 2 0")
+
+        run(client, ["HSET", "hash", "long", os.urandom(3000)], "WAIT 2 0")
+        slots = client.call("BACKUP", "OPEN", "FOLLOW", "FORMAT", 4)[1][1][1]
+        no_slots = bytes(1)
+        # What KEEP is told: how far the archive is ahead of the standby, and its slots.
+        cases = [(0, slots), (50, slots), (0, no_slots), (0,)]
+        sessions = {one: [self.connect(one.server) for _ in cases] for one in replicas}
+        for links in sessions.values():
+            for link, (ahead, *told) in zip(links, cases):
+                run(link, "BACKUP OPEN STANDBY FORMAT 4")
+                offset = link.call("BACKUP", "KEEP", 0)[1][0][1]
+                run(link, ["BACKUP", "KEEP", offset + ahead, *told])
+        change(3)
+        point = client.call("BACKUP", "CHANGES")[1][3][1]
+        change(10)
+        members.demote(primary)
+        sizes = []
+        for link in sessions[members.primary()]:
+            run(link, ["BACKUP", "RESUME", point, slots])
+            sizes.append(len(link.call("BACKUP", "CHANGES")[1][0][1]))
+        self.assertEqual([size < 3000 for size in sizes], [True, False, False, False], sizes)
+        self.assert_error(client, ["BACKUP", "KEEP", 0, b"\xff"], "ERR expected slots")
+        self.assert_error(client, ["BACKUP", "KEEP", 0, slots, slots], "ERR syntax")
+
+
+if __name__ == "__main__":
+    main()
