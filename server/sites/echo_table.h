@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "storage/row/sites/site_list.h"
+#include "storage/row/version.h"
 
 namespace syntropy {
 
@@ -24,12 +25,14 @@ class EchoTable {
   struct Entry {
     uint64_t offset = 0;  // where the record begins
     SiteId origin = 0;
+    WriterId origin_writer = 0;      // of the primary that has sent the rows
     bool is_sent_by_origin = false;  // to all core sites
     std::vector<uint64_t> hashes;    // hash_of_row(); ascending
 
-    /// Whether the record's rows with those hashes are of no use to the peer.
-    bool spares(const Site& peer) const {
-      return peer.id == origin || (is_sent_by_origin && !peer.is_edge());
+    /// Whether the record's rows with those hashes are of no use to that primary of the peer. It may
+    /// lack what another primary of its site has sent, and would then have no base for later deltas.
+    bool spares(const Site& peer, WriterId primary) const {
+      return peer.id == origin ? primary == origin_writer : is_sent_by_origin && !peer.is_edge();
     }
     bool has(uint64_t hash) const { return std::ranges::binary_search(hashes, hash); }
   };

@@ -38,7 +38,7 @@ auto fields(Is<LinkRows> auto& m) {
 auto fields(Is<LinkMark> auto& m) { return std::tie(m.round, m.mark); }
 auto fields(Is<LinkAck> auto& m) { return std::tie(m.round, m.merged, m.held, m.offset); }
 auto fields(Is<LinkRestart> auto& m) { return std::tie(m.round); }
-auto fields(Is<LinkPing> auto& m) { return std::tie(m.wall_ms, m.poll); }
+auto fields(Is<LinkPing> auto& m) { return std::tie(m.wall_ms, m.poll, m.level); }
 
 template <class T>
 concept HasFields = requires(T& value) {
@@ -51,6 +51,7 @@ class FieldWriter {
 
   void put(uint64_t number) { put_varint64(out_, number); }
   void put(RefusalKind kind) { put(static_cast<uint64_t>(kind)); }
+  void put(FormatLevel level) { put(static_cast<uint64_t>(level)); }
   void put(const std::string& text) { put_text(out_, text); }
   void put(const SlotRanges& slots) { slots.encode(out_); }
   void put(const SlotStamps& stamps) { stamps.encode(out_); }
@@ -79,6 +80,9 @@ class FieldReader {
   bool read(uint64_t& number) { return reader_.read_varint64(&number); }
   bool read(bool& flag) { return read_small(flag, true); }
   bool read(RefusalKind& kind) { return read_small(kind, RefusalKind::kOutdated); }
+  bool read(FormatLevel& level) {
+    return reader_.at_end() || read_small(level, FormatLevel{UINT32_MAX});
+  }
   bool read(std::string& text) { return read_text(&reader_, &text); }
   bool read(SlotStamps& stamps) { return stamps.decode(&reader_); }
   bool read(LogPoint& point) { return read_log_point(&reader_, &point); }

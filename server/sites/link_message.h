@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "server/sites/site_mark.h"
+#include "storage/base/format_level.h"
 #include "storage/base/log_point.h"
 #include "storage/merge/site_merger.h"
 #include "storage/row/sites/site_list.h"
@@ -90,8 +91,8 @@ struct LinkStart {
   uint64_t round = 0;
   LogPoint point = {};  // where LinkRows begin
   bool compares = false;
-  HlcStamp clock = 0;    // of the sender, at that point if it compares
-  SiteMarks marks = {};  // the same
+  HlcStamp clock = 0;    // the sender's at that point; 0 unless it compares
+  SiteMarks marks = {};  // the sender's at that point; empty unless it compares
 };
 
 /// Requests of merkle/reconcile_message.h.
@@ -111,7 +112,7 @@ struct LinkCompared {
   uint64_t differences = 0;  // rows that the receiver lacked
 };
 
-/// The rows of whole commits, each row in its last state. The receiver merges them in one commit.
+/// The rows of whole commits, as the LogShipper makes them. The receiver merges them in one commit.
 struct LinkRows {
   uint64_t round = 0;
   uint64_t offset = 0;  // of the sender's log, behind those commits
@@ -143,6 +144,8 @@ struct LinkRestart {
 struct LinkPing {
   uint64_t wall_ms = 0;
   uint64_t poll = 0;  // not 0: send LinkRows with it, also without rows
+  /// What all nodes of the sender's shard read. Versions below level 7 end the message before this field.
+  FormatLevel level = FormatLevel::kSites;
 };
 
 using LinkMessage = std::variant<LinkHello, LinkRefusal, LinkFollow, LinkStart, LinkAsk, LinkAnswer,

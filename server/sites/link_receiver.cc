@@ -222,7 +222,6 @@ void LinkReceiver::pump(TimeMs now) {
       continue;
     }
     context_.marks.receive(terms_.peer.id, mark->mark.only(terms_.slots));
-    peer_has_ = std::max(peer_has_, mark->mark.has.least(terms_.slots));
     queued_bytes_ -= queue_.front().second;
     queue_.pop_front();
   }

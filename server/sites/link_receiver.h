@@ -51,8 +51,6 @@ class LinkReceiver {
   }
   /// The last LinkRows::poll whose rows are merged.
   uint64_t polled() const { return polled_; }
-  /// The least `has` in the peer's last mark.
-  HlcStamp peer_has() const { return peer_has_; }
 
  private:
   enum class State : uint8_t {
@@ -78,7 +76,6 @@ class LinkReceiver {
   LoopCalls calls_{context_};
   Status status_;
   uint64_t polled_ = 0;
-  HlcStamp peer_has_ = 0;
   TimeMs compare_at_ = UINT64_MAX;
 
   // Of the round.

@@ -38,13 +38,10 @@ void LinkSender::begin_round(TimeMs now) {
   ReplicationLog& log = context_.log();
   // An edge needs little of the log, so it is better off with a comparison.
   const bool resumes = follow_.from && log.position().contains(*follow_.from) &&
-                       !log.has_patch_from(follow_.from->offset) &&
                        (terms_.peer.is_edge() ? log.covers(follow_.from->offset)
                                               : context_.spill.covers(follow_.from->offset));
   if (!resumes && !terms_.outgoing.slots.empty()) return freeze();
-  LinkStart resumed{follow_.round, {terms_.lineage, resumes ? follow_.from->offset : log.offset()}};
-  context_.keyspace().between_commits([&] { resumed.clock = context_.keyspace().clock_stamp(); });
-  start(resumed);
+  start({follow_.round, {terms_.lineage, resumes ? follow_.from->offset : log.offset()}});
 }
 
 // In the lane of changes, so that no merge of a link that has ended comes after it.
@@ -89,11 +86,10 @@ void LinkSender::prepare(const std::shared_ptr<Snapshot>& snapshot) {
 void LinkSender::start(const LinkStart& start) {
   state_ = start.compares ? State::kAnswering : State::kShipping;
   shipper_ = std::make_unique<LogShipper>(context_.log(), start.point.offset,
-                                          context_.store.echoes(), terms_);
+                                          context_.store.echoes(), terms_, follow_.clock);
   note_need(start.point.offset);
   told_offset_ = start.point.offset;
-  known_.shipped = {context_.keyspace().stats().writer_id, start.clock, start.clock};
-  known_.of_peer = {follow_.writer, follow_.clock, UINT64_MAX};
+  writer_ = context_.keyspace().stats().writer_id;
   channel_.push(start);
 }
 
@@ -202,6 +198,9 @@ LinkSender::Cycle LinkSender::begin_cycle(TimeMs now) {
   // What a node logs as a replica is not its to ship.
   if (context_.store.reign().lineage != terms_.lineage)
     status_ = Status::unavailable("this node is no longer the primary");
+  // From a retirement on, patches may count on rows that only the retired site would have sent.
+  if (terms_.has_third_core && !keyspace.site().has_third_core())
+    status_ = Status::unavailable("the list of sites has changed");
   return cycle;
 }
 
@@ -226,16 +225,15 @@ void LinkSender::read_from_disk() {
 
 void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
   const uint64_t begin = shipper_->offset();
-  Result<LogShipper::Batch> batch = shipper_->next(cycle.end, context_.options.batch_bytes, known_);
+  Result<LogShipper::Batch> batch = shipper_->next(cycle.end, context_.options.batch_bytes);
   if (batch.status().is(StatusCode::kNotFound)) return read_from_disk();
   if (!batch.ok() || batch->bytes > context_.options.max_batch_bytes) return restart();
   const uint64_t offset = shipper_->offset();
   assert(offset <= cycle.end);
   const bool is_last = offset == cycle.end;
-  const auto rows = std::make_shared<LinkMessage>(
-      LinkRows{follow_.round, offset, is_last ? cycle.clock : 0, is_last ? cycle.poll : 0,
-               context_.keyspace().clock().wall_ms(), std::move(batch->rows), cycle.epoch,
-               known_.shipped.writer});
+  const auto rows = std::make_shared<LinkMessage>(LinkRows{
+      follow_.round, offset, is_last ? cycle.clock : 0, is_last ? cycle.poll : 0,
+      context_.keyspace().clock().wall_ms(), std::move(batch->rows), cycle.epoch, writer_});
   const size_t count = std::get<LinkRows>(*rows).rows.size();
   const std::optional<SiteMark> mark = is_last ? cycle.mark : std::nullopt;
   // The peer's position must stay within the backlog, though no row is for it.
@@ -246,10 +244,7 @@ void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
     unmerged_bytes_ += batch->bytes;
     peer_.sent_rows += count;
   }
-  if (is_last) {
-    known_.shipped.until = std::max(known_.shipped.until, cycle.clock);
-    cycle_.reset();
-  }
+  if (is_last) cycle_.reset();
   if (count == 0 && !must_send) return;
   told_offset_ = offset;
   const auto send = [this, rows, mark] {

@@ -35,8 +35,6 @@ class LinkSender {
   void receive(const LinkAck& ack);
   /// The peer wants LinkRows with this number.
   void poll(uint64_t number);
-  /// The peer holds all sites' writes to the link's slots up to this stamp.
-  void set_peer_has(HlcStamp stamp) { known_.all_up_to = stamp; }
 
   /// Sends what is due.
   void pump(TimeMs now);
@@ -110,7 +108,7 @@ class LinkSender {
   std::shared_ptr<Snapshot> snapshot_;
   std::deque<LinkAsk> asks_;
   std::unique_ptr<LogShipper> shipper_;
-  KnownWrites known_;
+  WriterId writer_ = 0;  // this node's
   std::optional<Cycle> cycle_;
   std::deque<Sent> unheld_;
   uint64_t held_ = 0;    // so many were before the first of `unheld_`

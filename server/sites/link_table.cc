@@ -205,6 +205,7 @@ void LinkTable::admit(Connection& connection) {
     return refuse(connection,
                   {RefusalKind::kElsewhere, "no node that leads the slots has answered"});
   LinkTerms terms = make_link_terms(next.own(), site, hello, slots, reign_.lineage);
+  terms.has_third_core = !terms.has_edge() && next.has_third_core();
   if (!terms.has_edge())
     context_.marks.note_unloaded(site.id, terms.peer_marks.unloaded().intersection(slots));
   std::optional<LinkRefusal> refusal =

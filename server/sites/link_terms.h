@@ -33,6 +33,8 @@ struct LinkTerms {
   SiteMarks peer_marks;  // as in its hello
   RowFilter outgoing;
   RowFilter incoming;
+  bool has_third_core = false;  // SiteList::has_third_core(), if the peer is a core site
+  WriterId peer_writer = 0;  // as in its LinkFollow, which comes before its rows; 0: none has come
 
   bool has_edge() const { return own.is_edge() || peer.is_edge(); }
 };

@@ -10,24 +10,62 @@
 namespace syntropy {
 namespace {
 
-SiteRow row_to_send(std::string_view row_key, std::string_view value, const KnownWrites& known) {
-  constexpr size_t kMinDeltaBytes = 256;
-  const RowView row = *decode_row(value);
-  // A row that has forgotten a deletion which the peer may lack tells of it only by what is missing.
-  const bool may_be_delta = value.size() >= kMinDeltaBytes && is_collection(row.kind) &&
-                            !is_spread(row) &&
-                            parse_collection(row)->head.purged <= known.all_up_to;
-  std::optional<std::string> delta;
-  if (may_be_delta) delta = make_delta(row, [&known](Version write) { return known.has(write); });
-  if (!delta) return {std::string(row_key), std::string(value)};
-  return {std::string(row_key), std::move(*delta), hash_of_row(row_key, value)};
-}
+// The rows of one batch, in the order of the log. It points into the records.
+class BatchRows {
+ public:
+  explicit BatchRows(size_t log_bytes) {
+    constexpr size_t kUsualRowBytes = 128;
+    places_.reserve(log_bytes / kUsualRowBytes);
+  }
+
+  /// The item is a row, or a patch with its hash. If it can, it takes the place of the key's last one.
+  void add(const LogItem& item) {
+    const auto [place, is_new] = places_.try_emplace(item.row_key, rows_.size());
+    if (is_new) rows_.emplace_back();
+    Row* row = &rows_[place->second];
+    if (!item.is_patch()) {
+      *row = {item.row_key, item.row_value};
+      return;
+    }
+    if (!row->whole.empty() || !row->delta.add(item.row_value)) {
+      place->second = rows_.size();
+      row = &rows_.emplace_back();
+      row->delta.add(item.row_value);
+    }
+    row->key = item.row_key;
+    row->whole_hash = item.whole_hash;
+  }
+  /// The row has changed by an item that is not sent. A delta across that item would have outdated elements.
+  void skip(const LogItem& item) { places_.erase(item.row_key); }
+
+  LogShipper::Batch finish(const IsKnownWrite& is_known) const {
+    LogShipper::Batch batch;
+    batch.rows.reserve(rows_.size());
+    for (const Row& row : rows_) {
+      std::string value = row.delta.empty() ? std::string(row.whole) : row.delta.finish(is_known);
+      batch.bytes += row.key.size() + value.size();
+      batch.rows.push_back({std::string(row.key), std::move(value), row.whole_hash});
+    }
+    return batch;
+  }
+
+ private:
+  struct Row {
+    std::string_view key;
+    std::string_view whole;  // empty: it is a delta
+    DeltaBuilder delta = {};
+    uint64_t whole_hash = 0;  // as in SiteRow
+  };
+
+  std::vector<Row> rows_;
+  std::unordered_map<std::string_view, size_t> places_;  // of each key's last row
+};
 
 }  // namespace
 
 LogShipper::LogShipper(ReplicationLog& log, uint64_t offset, const EchoTable& echoes,
-                       const LinkTerms& terms)
-    : log_(log), offset_(offset), echoes_(echoes), terms_(terms) {
+                       const LinkTerms& terms, HlcStamp peer_clock)
+    : log_(log), offset_(offset), echoes_(echoes), terms_(terms), peer_clock_(peer_clock) {
   if (log.covers(offset)) reader_.emplace(log, offset, LogReader::For::kOtherSite);
 }
 
@@ -62,40 +100,35 @@ Result<size_t> LogShipper::read_records(uint64_t end, size_t bytes) {
   return size_t{0};
 }
 
-Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes, const KnownWrites& known) {
+Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes) {
   const Result<size_t> whole = read_records(end, bytes);
   if (!whole.ok()) return whole.status();
-  std::vector<std::pair<std::string_view, std::string_view>> rows;
-  constexpr size_t kUsualRowBytes = 128;
-  std::unordered_map<std::string_view, size_t> places;  // in `rows`
-  places.reserve(std::min(*whole, bytes) / kUsualRowBytes);
+  BatchRows rows(std::min(*whole, bytes));
   for (std::string_view rest(unread_.data(), *whole); !rest.empty();) {
     const size_t size = *log_record_size(rest);
     std::shared_ptr<const EchoTable::Entry> echo =
         (offset_ < fed_end_ ? *fed_echoes_ : echoes_).find(offset_);
-    if (echo && !echo->spares(terms_.peer)) echo.reset();
+    if (echo && !echo->spares(terms_.peer, terms_.peer_writer)) echo.reset();
     LogRecordReader reader(rest.substr(0, size));
     LogItem item;
     Result<bool> more = reader.next(&item);
     for (; more.ok() && *more; more = reader.next(&item)) {
-      if (item.is_patch())
+      const bool is_row = item.kind == LogItem::Kind::kRow;
+      if ((!is_row && !item.is_patch()) || !terms_.outgoing.admits(item.row_key)) continue;
+      if (!is_row && item.whole_hash == 0)
         return Status::unavailable("the log has a patch from before this site was linked");
-      if (item.kind != LogItem::Kind::kRow || !terms_.outgoing.admits(item.row_key)) continue;
-      if (echo && echo->has(hash_of_row(item.row_key, item.row_value))) continue;
-      const auto [place, is_new] = places.try_emplace(item.row_key, rows.size());
-      if (is_new) rows.emplace_back();
-      rows[place->second] = {item.row_key, item.row_value};
+      const bool is_echo =
+          echo && echo->has(is_row ? hash_of_row(item.row_key, item.row_value) : item.whole_hash);
+      is_echo ? rows.skip(item) : rows.add(item);
     }
     if (!more.ok()) return more.status();
     rest.remove_prefix(size);
     offset_ += size;
   }
-  Batch batch;
-  batch.rows.reserve(rows.size());
-  for (const auto& [row_key, value] : rows) {
-    const SiteRow& row = batch.rows.emplace_back(row_to_send(row_key, value, known));
-    batch.bytes += row.key.size() + row.value.size();
-  }
+  // The patch of a merge has the peer's own writes. The peer may have lost those from before this round.
+  Batch batch = rows.finish([this](Version write) {
+    return write.writer == terms_.peer_writer && write.stamp > peer_clock_;
+  });
   unread_ = unread_.substr(*whole);
   return batch;
 }

@@ -19,6 +19,7 @@ Result<std::string> encode_segment(const std::string& records, const EchoTable::
   for (const auto& echo : echoes) {
     put_varint64(&plain, echo->offset);
     put_fixed64_le(&plain, echo->origin);
+    put_fixed64_le(&plain, echo->origin_writer);
     plain.push_back(echo->is_sent_by_origin ? 1 : 0);
     put_varint64(&plain, echo->hashes.size());
     for (const uint64_t hash : echo->hashes) put_fixed64_le(&plain, hash);
@@ -38,7 +39,8 @@ bool read_echo(ByteReader* reader, EchoTable::Entry* echo) {
   uint8_t flag = 0;
   uint64_t count = 0;
   bool is_sound = reader->read_varint64(&echo->offset) && reader->read_fixed64_le(&echo->origin) &&
-                  reader->read_u8(&flag) && reader->read_varint64(&count);
+                  reader->read_fixed64_le(&echo->origin_writer) && reader->read_u8(&flag) &&
+                  reader->read_varint64(&count);
   echo->is_sent_by_origin = flag != 0;
   while (is_sound && echo->hashes.size() < count)
     is_sound = reader->read_fixed64_le(&echo->hashes.emplace_back());

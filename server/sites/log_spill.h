@@ -3,7 +3,7 @@
 // transactions stay whole.
 //
 //   file := one Zstandard frame, with its checksum, of:  records:text n:varint echo*n
-//   echo := offset:varint origin:u64 is_sent_by_origin:u8 n:varint hash:u64*n         (echo_table.h)
+//   echo := offset:varint origin:u64 origin_writer:u64 is_sent_by_origin:u8 n:varint hash:u64*n   (echo_table.h)
 //
 // The files are never synced. They are removed at a start, when the log begins another lineage, and at
 // any error of the disk. A peer that needs them then compares.

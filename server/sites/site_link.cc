@@ -27,9 +27,10 @@ void SiteLink::check_clock(uint64_t peer_ms) {
 
 void SiteLink::receive(LinkMessage message) {
   if (const auto* const rows = std::get_if<LinkRows>(&message)) check_clock(rows->wall_ms);
-  if (const auto* const follow = std::get_if<LinkFollow>(&message);
-      follow != nullptr && follow->is_check)
-    receiver_.compare(/*is_check=*/false);
+  if (const auto* const follow = std::get_if<LinkFollow>(&message)) {
+    terms_.peer_writer = follow->writer;
+    if (follow->is_check) receiver_.compare(/*is_check=*/false);
+  }
   if (const auto* const compared = std::get_if<LinkCompared>(&message))
     peer_differences_ = compared->differences;
   if (refusal_) return;
@@ -41,6 +42,7 @@ void SiteLink::receive(LinkMessage message) {
           receiver_.receive(std::move(known));
         } else if constexpr (std::is_same_v<Message, LinkPing>) {
           check_clock(known.wall_ms);
+          peer_level_ = known.level;
           if (known.poll != 0) sender_.poll(known.poll);
         } else {
           refusal_ = LinkRefusal{RefusalKind::kInvalid, "a hello has come out of turn"};
@@ -69,13 +71,14 @@ std::optional<LinkRefusal> SiteLink::refusal() const {
 
 void SiteLink::pump(TimeMs now) {
   receiver_.pump(now);
-  sender_.set_peer_has(receiver_.peer_has());
   sender_.pump(now);
   const bool polls = std::exchange(sent_poll_, peer_.poll) != peer_.poll;
   if (now < ping_at_ && !polls) return;
   ping_at_ = now + heartbeat_ms(context_.options, terms_.has_edge());
-  if (polls || channel_.has_room())
-    channel_.push(LinkPing{context_.keyspace().clock().wall_ms(), polls ? peer_.poll : 0});
+  if (!polls && !channel_.has_room()) return;
+  Keyspace& keyspace = context_.keyspace();
+  channel_.push(
+      LinkPing{keyspace.clock().wall_ms(), polls ? peer_.poll : 0, keyspace.formats().limit()});
 }
 
 TimeMs SiteLink::next_deadline() const {

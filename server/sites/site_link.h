@@ -18,6 +18,9 @@ class SiteLink {
   const LinkTerms& terms() const { return terms_; }
   const LinkSender& sender() const { return sender_; }
   const LinkReceiver& receiver() const { return receiver_; }
+  /// What all nodes of the peer's shard read, as of its last LinkPing. It falls if an older node joins
+  /// that shard. Before the first ping, it is the level that every site reads.
+  FormatLevel peer_level() const { return peer_level_; }
   bool is_following() const { return sender_.is_shipping() && receiver_.is_following(); }
   /// Whether it follows, and only a frame, a commit or the time can bring it new work.
   bool is_idle() const { return sender_.is_idle() && receiver_.is_idle(); }
@@ -42,12 +45,13 @@ class SiteLink {
   void check_clock(uint64_t peer_ms);
 
   const LinkContext& context_;
-  const LinkTerms terms_;
+  LinkTerms terms_;
   PeerState& peer_;
   LinkChannel& channel_;
   LinkSender sender_{context_, terms_, peer_, channel_};
   LinkReceiver receiver_{context_, terms_, peer_, channel_};
   std::optional<LinkRefusal> refusal_;
+  FormatLevel peer_level_ = FormatLevel::kSites;
   TimeMs ping_at_ = 0;
   uint64_t sent_poll_ = 0;
   bool is_checked_ = false;

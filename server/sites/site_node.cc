@@ -297,6 +297,8 @@ PeerReport SiteNode::report_on(const Site& site, TimeMs now) {
     report.condition = follows ? PeerCondition::kFollowing : PeerCondition::kComparing;
     if (follows) peer.followed_at = now;
     report.error.clear();
+    const SiteLink* const oldest = std::ranges::min(links, {}, &SiteLink::peer_level);
+    report.format_level = static_cast<uint32_t>(oldest->peer_level());
   }
   report.lag_ms = now - std::max(peer.followed_at, started_at_);
   for (const SiteLink* const link : links)

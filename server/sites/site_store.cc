@@ -208,7 +208,8 @@ Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const
     return Status(StatusCode::kNoSpace,
                   "this node's disk is nearly full: delete keys, or give its volume more space");
   }
-  EchoTable::Entry echo{0, terms.peer.id, !terms.peer.is_edge() && !merging.passes_on, {}};
+  const bool is_sent_by_origin = !terms.peer.is_edge() && !merging.passes_on;
+  EchoTable::Entry echo{0, terms.peer.id, terms.peer_writer, is_sent_by_origin, {}};
   std::vector<std::string> row_keys;
   for (const SiteRow& row : rows) {
     echo.hashes.push_back(row.whole_hash != 0 ? row.whole_hash : hash_of_row(row.key, row.value));

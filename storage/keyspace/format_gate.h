@@ -38,6 +38,7 @@ class FormatGate {
   /// `reader` names a node that reads no more than `level`, for the error of check().
   void set_limit(FormatLevel level, std::string reader);
 
+  FormatLevel limit() const { return limit_.load(); }
   FormatLevel held() const { return held_.load(); }
   /// The level that a node needs for the store's rows. Spools are only in the log.
   FormatLevel held_by_rows() const {

@@ -92,7 +92,7 @@ struct PartLimits {
   /// A sorted set or list sooner: a read of a range sorts a sorted set, and a queue is changed often.
   size_t ordered_elements = 128;
   size_t ordered_bytes = size_t{8} << 10;
-  /// Sooner still in a store that sends the whole row with each change: SharedState::sends_whole_rows().
+  /// Sooner still if another node merges the whole row for each change: an older member, or another site.
   size_t replicated_elements = 128;
   size_t replicated_ordered_elements = 32;
   size_t replicated_ordered_bytes = size_t{2} << 10;
@@ -159,9 +159,9 @@ struct SharedState {
   }
   /// Whether a string's expiry gets a version of its own, so that it undoes no write of another node.
   bool has_expiry_versions() const { return has_log() && formats.allows(FormatLevel::kTerms); }
-  /// Whether the log can have no patches, because an older node or another site reads it.
+  /// Whether the log can have no patches, because an older node reads it.
   bool sends_whole_rows() const {
-    return has_log() && (site.is_linked() || !formats.allows(FormatLevel::kElementPatches));
+    return has_log() && !formats.allows(FormatLevel::kElementPatches);
   }
   /// Keyspace::unheard_up_to(), but another site may always have rows that never came here.
   HlcStamp unheard_up_to() const {

@@ -276,8 +276,10 @@ void TickStore::splice_row(RowPlace& at, Splices splices, const NewMemo& memo) {
 
 bool TickStore::may_log_patch_of(const RowBlock& base, uint16_t physical_db) const {
   // A replica may have handed foreign rows over, and then it lacks their bases.
-  if (shared_.sends_whole_rows() || takes_foreign_rows_) return false;
+  if (shared_.sends_whole_rows() || source_ == RowSource::kOtherNode) return false;
   if (base.is_ghost() || physical_db == kLibraryDb) return false;
+  // Another site may have replaced the base, and ranges of bytes can't be merged.
+  if (shared_.site.is_linked() && !is_collection(peek_kind(base.leading_bytes()))) return false;
   // A replica changes the rows that survive a flush before it reads the patches of that record. And
   // each node removes flushed rows when it likes.
   if (!databases_.changes().flush_stamp.empty()) return false;
@@ -318,7 +320,7 @@ void TickStore::write_head(RowPlace& at, std::string_view row) {
 
 void TickStore::set_row(RowPlace& at, RowRef block) {
   admit_format(shared_, rows_, at, block->leading_bytes());
-  if (shared_.site.is_edge() && !takes_foreign_rows_) {
+  if (shared_.site.is_edge() && source_ == RowSource::kClients) {
     if (Status allowed = shared_.site.check_write(at.row_key); !allowed.ok())
       rows_.fail(std::move(allowed));
   }

@@ -116,8 +116,9 @@ class TickStore {
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
   void remove_row(RowPlace& at, HlcStamp up_to);
 
-  /// The tick writes what other nodes have decided, so an edge refuses none of its keys.
-  void take_foreign_rows() { takes_foreign_rows_ = true; }
+  /// Who has decided what the tick writes. An edge refuses keys only to its clients.
+  enum class RowSource : uint8_t { kClients, kOtherNode, kOtherSite };
+  void take_foreign_rows(RowSource source = RowSource::kOtherNode) { source_ = source; }
   /// Whether the commit may log a patch of that committed row. The store is replicated.
   bool may_log_patch_of(const RowBlock& base, uint16_t physical_db) const;
 
@@ -142,7 +143,7 @@ class TickStore {
   TickExpiry expiry_;
   RowPrefetcher prefetcher_;
   KeyChanges changes_;
-  bool takes_foreign_rows_ = false;
+  RowSource source_ = RowSource::kClients;
   bool shares_date_ = false;
   uint64_t date_ms_ = 0;  // of the last stamp; 0: the next stamp reads the clock
   // A command asks for one summary several times.

@@ -31,8 +31,8 @@ class PatchedRow {
   bool apply_elements(std::string_view patch);
 
   std::string row_;
-  bool is_checked_ =
-      false;  // the row is a well-formed collection; so few patches must read all of it
+  /// The row is a well-formed collection. So only the first element patch must read all of it.
+  bool is_checked_ = false;
 };
 
 }  // namespace syntropy

@@ -14,6 +14,7 @@ constexpr uint8_t kSpoolRecordItem = 5;
 constexpr uint8_t kUnitRecordItem = 6;
 constexpr uint8_t kRangePatchItem = 7;
 constexpr uint8_t kElementPatchItem = 8;
+constexpr uint8_t kSitePatchItem = 9;
 
 uint8_t format_of(std::string_view record) {
   return static_cast<uint8_t>(record[kLogRecordHeaderBytes]);
@@ -68,8 +69,9 @@ void LogRecordBuilder::add_range_patch(std::string_view row_key, std::string_vie
 }
 
 void LogRecordBuilder::add_element_patch(std::string_view row_key, std::string_view patch,
-                                         uint64_t base) {
-  add_patch(kElementPatchItem, row_key, patch, base);
+                                         uint64_t base, uint64_t whole_hash) {
+  add_patch(whole_hash == 0 ? kElementPatchItem : kSitePatchItem, row_key, patch, base);
+  if (whole_hash != 0) put_fixed64_le(&record_, whole_hash);
 }
 
 void LogRecordBuilder::add_spool_record(std::string_view key, std::string_view value) {
@@ -169,8 +171,10 @@ Result<bool> LogRecordReader::next(LogItem* item) {
     case kUnitRecordItem:
     case kRangePatchItem:
     case kElementPatchItem:
+    case kSitePatchItem:
       if (kind == kRangePatchItem) item->kind = LogItem::Kind::kRangePatch;
-      if (kind == kElementPatchItem) item->kind = LogItem::Kind::kElementPatch;
+      if (kind == kElementPatchItem || kind == kSitePatchItem)
+        item->kind = LogItem::Kind::kElementPatch;
       if (kind == kSpoolRecordItem) item->kind = LogItem::Kind::kSpoolRecord;
       if (kind == kUnitRecordItem) item->kind = LogItem::Kind::kUnitRecord;
       body_.read_varint32(&bytes);
@@ -180,6 +184,10 @@ Result<bool> LogRecordReader::next(LogItem* item) {
       if (!item->is_patch()) break;
       has_patch_ = true;
       body_.read_fixed64_le(&item->base);
+      if (kind == kSitePatchItem && body_.read_fixed64_le(&item->whole_hash) &&
+          item->whole_hash == 0) {
+        return ill_formed("a patch for other sites has no hash");
+      }
       break;
     case kFlushItem:
       item->kind = LogItem::Kind::kFlush;

@@ -10,12 +10,14 @@
 //           | 06 key_bytes:varint32 key value_bytes:varint32 value           a unit record
 //           | 07 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64    ranges of bytes
 //           | 08 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64    elements
+//           | 09 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64 whole_hash:u64
 //
 // A patch stands for the row that it makes of its *base*: of the row that the writer had before. `base`
 // names that row (patch_base.h). Only a node that has the base can read a patch. Item 07 has ranges of a
 // string, a piece or a HyperLogLog (storage/engine/logged/value_patch.h). Item 08 has elements of a
 // collection (storage/row/changes/element_patch.h). Both are written from format level 7 on. A primary of level 6
-// writes item 07 for rows of all kinds.
+// writes item 07 for rows of all kinds. A linked site writes item 09 in place of 08: its links can make a
+// delta of that patch (storage/row/sites/collection_delta.h). `whole_hash` is never 0.
 //
 // A spool record (storage/row/spool_records.h) is stored as it is, or erased if its value is empty. Only
 // a node that follows the log takes it. It needs format level 3. So it is with a unit record
@@ -65,7 +67,9 @@ class LogRecordBuilder {
   /// add_row() of the value `before` after the splices.
   void add_spliced_row(std::string_view row_key, std::string_view before, Splices splices);
   void add_range_patch(std::string_view row_key, std::string_view patch, uint64_t base);
-  void add_element_patch(std::string_view row_key, std::string_view patch, uint64_t base);
+  /// `whole_hash` as in LogItem.
+  void add_element_patch(std::string_view row_key, std::string_view patch, uint64_t base,
+                         uint64_t whole_hash = 0);
   void add_flush(uint16_t physical_db, HlcStamp stamp);
   void add_purge_watermark(HlcStamp stamp);
   void add_purge(HlcStamp stamp, std::string_view row_key);
@@ -95,6 +99,7 @@ struct LogItem {
   uint16_t db = 0;             // of a flush; physical
   HlcStamp stamp = 0;          // of a flush, a purge watermark or a purge
   uint64_t base = 0;           // of a patch
+  uint64_t whole_hash = 0;     // hash_of_row() after an element patch; 0: no other site can read it
 
   bool is_patch() const { return kind == Kind::kRangePatch || kind == Kind::kElementPatch; }
 };

@@ -1,27 +1,19 @@
 #include "storage/merge/site_merger.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 
 #include "storage/keyspace/checked_row.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/row/life.h"
-#include "storage/row/sites/collection_delta.h"
 
 namespace syntropy {
-
-uint64_t hash_of_row(std::string_view row_key, std::string_view row_value) {
-  const uint64_t seed = XXH3_64bits(row_key.data(), row_key.size());
-  return XXH3_64bits_withSeed(row_value.data(), row_value.size(), seed) | 1;
-}
 
 SiteMerger::SiteMerger(Tick& tick, HlcStamp received, bool takes_back)
     : tick_(tick),
       late_(tick, std::max<HlcStamp>(received, 1), LateWrites::Sender::kOtherSite),
       takes_back_(takes_back) {
-  store_.take_foreign_rows();
+  store_.take_foreign_rows(TickStore::RowSource::kOtherSite);
 }
 
 Result<std::string> SiteMerger::expand(const SiteRow& delta) {

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "storage/merge/late_writes.h"
+#include "storage/row/sites/collection_delta.h"
 
 namespace syntropy {
 
@@ -26,9 +27,6 @@ struct SiteRow {
 
   bool operator==(const SiteRow&) const = default;
 };
-
-/// Never 0.
-uint64_t hash_of_row(std::string_view row_key, std::string_view row_value);
 
 struct SiteMergeCounts {
   uint64_t changed = 0;    // rows that were news

@@ -20,7 +20,7 @@ syntropy_library(
           sites/site_list.cc
           counter.cc
           element_index.cc
-  LINK syntropy_storage_base
+  LINK syntropy_storage_base syntropy::xxhash
   PRECOMPILED precompiled_hot)
 # With all files in one lump, GCC 12 wrongly warns of an array's bounds in encode_delivery().
 syntropy_lump(syntropy_row 16)

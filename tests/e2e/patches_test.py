@@ -102,7 +102,7 @@ class StrictShard(WaitingCase):
 
 
 class LinkedSites(E2ETest):
-    def test_their_logs_have_whole_rows(self):
+    def test_their_logs_have_patches_of_collections(self):
         eu, us = Site(self.new_server, "eu", nodes=3), Site(self.new_server, "us")
         for site in (eu, us):
             self.addCleanup(site.disconnect)
@@ -115,10 +115,16 @@ class LinkedSites(E2ETest):
         eu.create()
         us.join(eu)
         await_links(eu, us)
-        self.assertGreater(logged(primary, "HSET", "hash", "f2", "after the link"), 5000)
+        self.assertLess(logged(primary, "HSET", "hash", "f2", "after the link"), 1000)
         await_writes(eu, us)
         self.assertEqual(us.text("HGET", "hash", "f1"), "before the link")
         self.assertEqual(us.text("HGET", "hash", "f2"), "after the link")
+        before = offset(primary)
+        us.text("HSET", "hash", "f3", "of the peer")
+        await_writes(eu, us)
+        self.assertLess(offset(primary) - before, 2500)  # with some marks; the row has 6,000
+        self.assertEqual(eu.text("HGET", "hash", "f3"), "of the peer")
+        self.assertEqual((eu.total("us", "format_level"), us.total("eu", "format_level")), (7, 7))
 
 
 if __name__ == "__main__":

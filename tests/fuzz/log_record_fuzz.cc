@@ -21,7 +21,7 @@ void add(LogRecordBuilder& builder, const LogItem& item) {
     case LogItem::Kind::kRow:
       return builder.add_row(item.row_key, item.row_value);
     case LogItem::Kind::kElementPatch:
-      return builder.add_element_patch(item.row_key, item.row_value, item.base);
+      return builder.add_element_patch(item.row_key, item.row_value, item.base, item.whole_hash);
     case LogItem::Kind::kRangePatch:
       return builder.add_range_patch(item.row_key, item.row_value, item.base);
     case LogItem::Kind::kFlush:

@@ -68,6 +68,16 @@ TEST(LinkChannelTest, TheRateHoldsFramesBack) {
   EXPECT_NEAR(static_cast<double>(bytes), 5.0 * kRate, 0.5 * kRate);
 }
 
+TEST(LinkMessageTest, APingOfAnOlderVersionSaysThatItReadsSites) {
+  const auto level_in = [](std::string_view bytes) {
+    return std::get<LinkPing>(*decode_link_message(bytes)).level;
+  };
+  EXPECT_EQ(level_in("\x0B\x07\x01"), FormatLevel::kSites);
+  const std::string of_newer = encode_link_message(LinkPing{7, 1, FormatLevel{99}});
+  EXPECT_EQ(of_newer, "\x0B\x07\x01\x63");
+  EXPECT_EQ(level_in(of_newer), FormatLevel{99});
+}
+
 TEST(InvitationTest, AnEdgeGetsNeitherTheSecretNorTheOtherSites) {
   SeededRandom random(1);
   SiteList list = group_of(random);

@@ -8,113 +8,20 @@
 #include <set>
 
 #include "server/sites/group/invitation.h"
-#include "server/sites/log_shipper.h"
 #include "server/sites/lost_deletions.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/site_rows.h"
 #include "storage/row/local_keys.h"
-#include "storage/row/sites/collection_delta.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/streams/stream.h"
 #include "storage/upkeep/part_sweeper.h"
+#include "tests/sites/lone_store.h"
 #include "tests/support/manual_clock.h"
-#include "tests/support/memory_engine.h"
 #include "tests/support/temp_dir.h"
 
 namespace syntropy::testing {
 namespace {
-
-// A standalone store that has all slots.
-struct LoneStore {
-  LoneStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
-      : clock(time), random(writer) {
-    KeyspaceOptions options;
-    options.databases = 1;
-    options.new_writer_id = writer;
-    options.replicated = true;
-    options.part_limits.elements = max_row_elements;
-    keyspace = std::move(*Keyspace::open(engine, clock, purge, options));
-    EXPECT_TRUE(LogApplier(*keyspace).begin_lineage(LineageId::random(random)).ok());
-    store.emplace(*keyspace, home, [this] { return is_disk_spent; });
-  }
-
-  void run(const std::function<void(Tick&)>& command) {
-    Tick tick(*keyspace);
-    tick.begin_command(clock.wall_ms(), ReadTier::kDisk);
-    tick.begin_write();
-    command(tick);
-    ASSERT_TRUE(tick.commit().ok());
-  }
-  void change(RowKind kind, ElementChange element) {
-    run([&](Tick& tick) { tick.change_elements(0, "key", kind, {&element, 1}); });
-  }
-  std::set<std::string> names(RowKind kind) {
-    std::set<std::string> found;
-    run([&](Tick& tick) {
-      CollectionReader(tick, 0, "key", kind).for_each([&](auto name, const auto&) {
-        found.emplace(name);
-      });
-    });
-    return found;
-  }
-  void set_marks(HlcStamp has, HlcStamp watermark) {
-    run([&](Tick& tick) {
-      (void)write_site_marks(tick, {SlotStamps(has), SlotStamps(watermark)});
-    });
-  }
-  // Says that all sites have all writes so far, and removes the dead rows.
-  void purge_all() {
-    const HlcStamp now = hlc_stamp(clock.wall_ms(), 0);
-    set_marks(now, now);
-    run([](Tick& tick) { tick.drain_expired(100); });
-    for (int pass = 0; pass < 2; ++pass)
-      ASSERT_TRUE(LogApplier(*keyspace)
-                      .purge(now, scan_purgeable(*keyspace, 0, kSlotCount - 1, now, {}, 100)->rows)
-                      .ok());
-  }
-  std::vector<SiteRow> rows() {
-    std::vector<SiteRow> all;
-    const auto at = engine.iterate({}, kRowKeysEnd, nullptr);
-    for (at->seek({}); at->valid(); at->next()) {
-      if (database_of_row(at->key()) == 0)
-        all.push_back({std::string(at->key()), std::string(at->value())});
-    }
-    return all;
-  }
-  Status merge(const std::vector<SiteRow>& sent, const Site& peer = {.id = 2, .databases = 1}) {
-    const Site& own = keyspace->site().list()->own();
-    const LinkTerms terms =
-        make_link_terms(own, peer, {}, SlotRanges::all(), store->reign().lineage);
-    return store->merge(terms, sent, {}).status();
-  }
-  // The record of a primary's log that stores those marks.
-  std::string marks_record(HlcStamp stamp) {
-    std::string row;
-    const std::string marks = encode_site_marks({SlotStamps(stamp), SlotStamps(stamp)});
-    encode_row({RowKind::kString, {hlc_stamp(clock.wall_ms() + 1, 0), 7}, 0, marks}, &row);
-    LogRecordBuilder record;
-    record.add_row(site_marks_row_key(), row);
-    return *record.take();
-  }
-
-  Clock& clock;
-  SeededRandom random;
-  PurgePolicy purge{PurgePolicy::Mode::kNever};
-  MemoryEngine engine{&purge};
-  std::unique_ptr<Keyspace> keyspace;
-  LoneHome home;
-  bool is_disk_spent = false;
-  std::optional<SiteStore> store;
-};
-
-// The founder of a group.
-struct LinkedStore : LoneStore {
-  LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
-      : LoneStore(time, writer, max_row_elements) {
-    EXPECT_TRUE(store->create(*found_group("site", "secret", {}, random)).ok());
-  }
-};
 
 class SiteStoreTest : public ::testing::Test {
  protected:
@@ -163,36 +70,6 @@ TEST_F(SiteStoreTest, ANearlyFullSiteTakesOnlyDeletions) {
   eu_.run([](Tick& tick) { tick.erase(0, "key"); });
   EXPECT_TRUE(us_.merge(eu_.rows()).ok());
   EXPECT_EQ(us_.rows(), eu_.rows());
-}
-
-TEST_F(SiteStoreTest, ALinkShipsNothingPastAPatchFromBeforeTheGroup) {
-  LoneStore lone(clock_, 5);
-  std::string value(1000, 'v');
-  const auto change = [&] {
-    ++value[500];
-    lone.run([&](Tick& tick) { tick.put(0, "key", RowKind::kString, value, 0); });
-  };
-  ReplicationLog& log = *lone.keyspace->shared().log.load();
-  change();
-  const uint64_t before_patch = log.offset();
-  change();
-  ASSERT_TRUE(log.has_patch_from(before_patch));
-  ASSERT_TRUE(lone.store->create(*found_group("site", "secret", {}, lone.random)).ok());
-  const uint64_t linked = log.offset();
-  change();
-
-  const EchoTable echoes;
-  const LinkTerms terms =
-      make_link_terms(lone.keyspace->site().list()->own(), {.id = 2, .databases = 1}, {},
-                      SlotRanges::all(), lone.store->reign().lineage);
-  const auto ship_from = [&](uint64_t offset) {
-    return LogShipper(log, offset, echoes, terms).next(log.offset(), SIZE_MAX, {});
-  };
-  EXPECT_TRUE(ship_from(before_patch).status().is(StatusCode::kUnavailable));
-  const Result<LogShipper::Batch> batch = ship_from(linked);
-  ASSERT_TRUE(batch.ok());
-  ASSERT_EQ(batch->rows.size(), 1U);
-  EXPECT_TRUE(batch->rows[0].value.ends_with(value));
 }
 
 TEST_F(SiteStoreTest, AnEmptyShardOfTheFounderLoadsFromAPeerIfThereIsOne) {
@@ -286,23 +163,6 @@ TEST_F(SiteStoreTest, MembersOfAnExpiredSetDoNotPassToItsSuccessor) {
     quick.change(RowKind::kSet, {name, ElementChange::What::kAdd, {}});
   ASSERT_TRUE(slow.merge(quick.rows()).ok());
   EXPECT_EQ(slow.names(RowKind::kSet), (std::set<std::string>{"new", "newer"}));
-}
-
-TEST_F(SiteStoreTest, ADeltaKeepsAFieldThatWasIncrementedAfterADeletion) {
-  LinkedStore deleter(clock_, 5);
-  deleter.run([](Tick& tick) { tick.erase(0, "key"); });
-  pass_time();
-  eu_.change(RowKind::kHash, {"n", ElementChange::What::kCount, {}, 0, 1});
-  eu_.change(RowKind::kHash, {"long", ElementChange::What::kPut, std::string(500, 'v')});
-  ASSERT_TRUE(us_.merge(eu_.rows()).ok());
-  ASSERT_TRUE(us_.merge(deleter.rows()).ok());
-  const SiteRow whole = us_.rows().at(0);
-  const auto is_known = [](Version write) { return write.writer == 1 || write.stamp == 0; };
-  const std::optional<std::string> delta = make_delta(*decode_row(whole.value), is_known);
-  ASSERT_TRUE(delta);
-  EXPECT_LT(delta->size(), 200U);
-  ASSERT_TRUE(eu_.merge({{whole.key, *delta, hash_of_row(whole.key, whole.value)}}).ok());
-  EXPECT_EQ(eu_.names(RowKind::kHash), (std::set<std::string>{"long", "n"}));
 }
 
 TEST_F(SiteStoreTest, ASiteThatLoadsDeliversNoEntryAgainThatWasAcknowledgedAndPurged) {

@@ -176,6 +176,7 @@ SimSite& SiteWorld::add_site(const std::string& name, size_t shards, size_t copi
   // In two runs of three, collections are spread: at once, or when they have some elements.
   if (options_.seed % 3 != 0) settings.part_limits.elements = options_.seed / 3 % 7;
   settings.part_limits.string_bytes = settings.part_limits.changed_string_bytes;
+  if (options_.seed % 4 != 0) settings.min_patch_saving = 1;  // most rows here are short
   settings.spool_step_ms = 50;
   for (size_t i = 0; i < shards * copies; ++i)
     site.nodes.push_back(

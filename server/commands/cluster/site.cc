@@ -267,16 +267,17 @@ constexpr std::array kSiteCommands = {container_spec(
 
 void info_peer(size_t index, const PeerReport& peer, InfoSection& out) {
   const LinkTraffic& traffic = peer.traffic;
-  out.field(
-      fmt::format("site{}", index),
-      fmt::format("name={},kind={},state={},lag_ms={},mark_age_ms={},clock_ahead_ms={},"
-                  "sent_bytes={},sent_wire_bytes={},received_bytes={},received_wire_bytes={},"
-                  "sent_rows={},merged_rows={},comparisons={},conflicts={},round_trips={}",
-                  peer.name, peer.is_edge ? "edge" : "core", condition_name(peer.condition),
-                  peer.lag_ms, peer.mark_age_ms, peer.clock_ahead_ms, traffic.sent_bytes,
-                  traffic.sent_wire_bytes, traffic.received_bytes, traffic.received_wire_bytes,
-                  peer.sent_rows, peer.merged.changed, peer.comparisons,
-                  peer.merged.conflicts + peer.merged.refused, peer.round_trips));
+  out.field(fmt::format("site{}", index),
+            fmt::format("name={},kind={},state={},lag_ms={},mark_age_ms={},clock_ahead_ms={},"
+                        "sent_bytes={},sent_wire_bytes={},received_bytes={},received_wire_bytes={},"
+                        "sent_rows={},merged_rows={},comparisons={},conflicts={},round_trips={},"
+                        "format_level={}",
+                        peer.name, peer.is_edge ? "edge" : "core", condition_name(peer.condition),
+                        peer.lag_ms, peer.mark_age_ms, peer.clock_ahead_ms, traffic.sent_bytes,
+                        traffic.sent_wire_bytes, traffic.received_bytes,
+                        traffic.received_wire_bytes, peer.sent_rows, peer.merged.changed,
+                        peer.comparisons, peer.merged.conflicts + peer.merged.refused,
+                        peer.round_trips, peer.format_level));
   if (!peer.error.empty()) out.text(fmt::format("site{}_error", index), peer.error);
 }
 

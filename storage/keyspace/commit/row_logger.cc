@@ -2,6 +2,7 @@
 
 #include "storage/log/patch_base.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/sites/collection_delta.h"
 
 namespace syntropy {
 namespace {
@@ -13,11 +14,23 @@ void add_whole_row(const RowBlock& row, LogRecordBuilder& record) {
   record.add_spliced_row(row.key(), row.spliced_block()->value(), row.splices());
 }
 
-void add_patch(const Overlay::Entry& entry, std::string_view patch, LogRecordBuilder& record) {
+void add_patch(const Overlay::Entry& entry, std::string_view patch, uint64_t whole_hash,
+               LogRecordBuilder& record) {
   const RowBlock& base = *entry.base.get();
   if (takes_element_patch(*entry.current.get()))
-    return record.add_element_patch(base.key(), patch, element_patch_base_of(base));
+    return record.add_element_patch(base.key(), patch, element_patch_base_of(base), whole_hash);
   record.add_range_patch(base.key(), patch, range_patch_base_of(base));
+}
+
+// The writes that every other site has before a patch of this row arrives there. Empty: all writes.
+// A link leaves out the rows of a third site, and the patch may overtake them. The list of sites can grow at
+// any time, but a new site begins with a comparison.
+IsKnownWrite writes_known_to_sites(const SharedState& shared, const RowBlock& row) {
+  if (!shared.site.has_third_core()) return {};
+  return [own = shared.versions.writer(),
+          settled = shared.site.watermark(load_be<uint16_t>(row.key().data()))](Version write) {
+    return write.writer == own || write.stamp <= settled;
+  };
 }
 
 }  // namespace
@@ -30,7 +43,7 @@ void RowLogger::add_rows(const SortedRows& rows, LogRecordBuilder& record) {
   for (size_t i = 0; i < rows.size(); ++i) {
     const Overlay::Entry& entry = *rows[i].second;
     if (patch != patches_.end() && patch->row == i) {
-      add_patch(entry, patch_bytes.substr(0, patch->bytes), record);
+      add_patch(entry, patch_bytes.substr(0, patch->bytes), patch->whole_hash, record);
       patch_bytes.remove_prefix(patch++->bytes);
     } else if (entry.removed()) {
       record.add_purge(entry.removed_up_to, entry.current->key());
@@ -49,10 +62,10 @@ size_t RowLogger::write_patches(const SortedRows& rows) {
   for (size_t i = 0; i < rows.size(); ++i) {
     const Overlay::Entry& entry = *rows[i].second;
     const RowBlock& row = *entry.current.get();
-    std::optional<size_t> patch;
-    if (may_patch(entry))
-      patch = patcher_.add(*entry.base.get(), row, row.value_bytes() - min_saving_);
-    if (patch) patches_.push_back({i, *patch});
+    uint64_t whole_hash = 0;
+    const std::optional<size_t> patch =
+        may_patch(entry) ? write_patch_of(entry, &whole_hash) : std::nullopt;
+    if (patch) patches_.push_back({i, *patch, whole_hash});
     bytes += kItemOverhead + row.key().size() + patch.value_or(row.value_bytes());
   }
   return bytes;
@@ -67,6 +80,23 @@ bool RowLogger::may_patch(const Overlay::Entry& entry) const {
   const bool is_element =
       has_subkey(row.key()) && peek_kind(row.leading_bytes()) != RowKind::kPiece;
   return !is_element && store_.may_log_patch_of(*entry.base.get(), entry.db);
+}
+
+// Returns the size of the patch. nullopt: the row is to be logged whole.
+std::optional<size_t> RowLogger::write_patch_of(const Overlay::Entry& entry, uint64_t* whole_hash) {
+  const RowBlock& base = *entry.base.get();
+  const RowBlock& row = *entry.current.get();
+  const size_t max_bytes = row.value_bytes() - min_saving_;
+  if (!store_.shared().site.is_linked()) return patcher_.add(base, row, max_bytes);
+  // Another site can't merge ranges of bytes.
+  if (!takes_element_patch(row)) return std::nullopt;
+  const RowRef made_whole = row.is_partial() ? row.make_whole() : RowRef();
+  const std::string_view value = made_whole ? made_whole->value() : row.value();
+  *whole_hash = hash_of_row(row.key(), value);
+  return patcher_.add(base, row, max_bytes, [&](std::vector<ElementPair>* changes) {
+    return extend_for_delta(*decode_row(value), writes_known_to_sites(store_.shared(), row),
+                            changes);
+  });
 }
 
 }  // namespace syntropy

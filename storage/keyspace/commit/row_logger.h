@@ -1,11 +1,14 @@
 // RowLogger: puts the rows of a commit into a record of the replication log. A row that has changed in
 // a few places becomes a patch (row_patcher.h), if the replicas have its base. An element that is a part is
-// always logged whole, so it needs no base.
+// always logged whole, so it needs no base. At a linked site, the patch of a collection also has what a link
+// needs to make a delta of it (storage/row/sites/collection_delta.h).
 //
 // Thread safety: as the commit.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "storage/keyspace/commit/change_report.h"
@@ -27,10 +30,12 @@ class RowLogger {
   struct Patch {
     size_t row = 0;  // its place among the rows
     size_t bytes = 0;
+    uint64_t whole_hash = 0;  // as in LogItem
   };
 
   size_t write_patches(const SortedRows& rows);
   bool may_patch(const Overlay::Entry& entry) const;
+  std::optional<size_t> write_patch_of(const Overlay::Entry& entry, uint64_t* whole_hash);
 
   TickStore& store_;
   size_t min_saving_ = 0;

@@ -9,10 +9,12 @@
 
 namespace syntropy {
 
-std::optional<size_t> RowPatcher::add(const RowBlock& base, const RowBlock& row, size_t max_bytes) {
+std::optional<size_t> RowPatcher::add(const RowBlock& base, const RowBlock& row, size_t max_bytes,
+                                      const ExtendChanges& extend) {
   assert(!row.is_partial() || row.spliced_block() == &base);
-  const std::optional<size_t> bytes =
-      takes_element_patch(row) ? write_elements(base, row, max_bytes) : write_ranges(base, row);
+  const std::optional<size_t> bytes = takes_element_patch(row)
+                                          ? write_elements(base, row, max_bytes, extend)
+                                          : write_ranges(base, row);
   if (!bytes || *bytes > max_bytes) return std::nullopt;
   used_ += *bytes;
   return bytes;
@@ -32,7 +34,7 @@ char* RowPatcher::room_for(size_t bytes) {
 // These two write a patch behind the used room, and return its size. nullopt: they have written none.
 
 std::optional<size_t> RowPatcher::write_elements(const RowBlock& base, const RowBlock& row,
-                                                 size_t max_bytes) {
+                                                 size_t max_bytes, const ExtendChanges& extend) {
   const std::string_view beginning = beginning_of(row);
   const Result<RowView> before = decode_row(base.value());
   const RowView after = *decode_row(beginning);
@@ -40,6 +42,7 @@ std::optional<size_t> RowPatcher::write_elements(const RowBlock& base, const Row
     return std::nullopt;
   elements_.clear();
   list_changed_elements(base, row, &elements_);
+  if (extend && !extend(&elements_)) return std::nullopt;
   const ElementPatch patch{beginning.substr(0, beginning.size() - encoded_elements(after).size()),
                            elements_};
   const size_t bytes = patch.bytes();

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,15 +28,20 @@ inline bool takes_element_patch(const RowBlock& row) {
 
 class RowPatcher {
  public:
+  /// May add to the changed elements of a collection, which ascend by name. False: there is to be no patch.
+  using ExtendChanges = std::function<bool(std::vector<ElementPair>* changes)>;
+
   /// Appends the patch from `base` to `row` to patches(), and returns its size. nullopt: there is no patch
   /// of at most `max_bytes`. `base` is neither partial nor a ghost. If `row` is partial, it splices `base`.
-  std::optional<size_t> add(const RowBlock& base, const RowBlock& row, size_t max_bytes);
+  std::optional<size_t> add(const RowBlock& base, const RowBlock& row, size_t max_bytes,
+                            const ExtendChanges& extend = {});
   /// All patches since clear(), one after the other. Valid until the next change.
   std::string_view patches() const { return std::string_view(room_).substr(0, used_); }
   void clear();
 
  private:
-  std::optional<size_t> write_elements(const RowBlock& base, const RowBlock& row, size_t max_bytes);
+  std::optional<size_t> write_elements(const RowBlock& base, const RowBlock& row, size_t max_bytes,
+                                       const ExtendChanges& extend);
   std::optional<size_t> write_ranges(const RowBlock& base, const RowBlock& row);
   char* room_for(size_t bytes);
 

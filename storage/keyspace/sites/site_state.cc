@@ -48,6 +48,7 @@ void SiteState::note_row(std::string_view row_key, std::string_view row) {
   }
   list_ = payload ? std::make_shared<SiteList>(*decode_site_list(*payload)) : nullptr;
   is_edge_ = list_ && list_->own().is_edge();
+  has_third_core_ = list_ && list_->has_third_core();
   number_ = list_ ? list_->own().number : 0;
   floor_ = list_ ? list_->flushed : 0;
   is_linked_.store(list_ != nullptr, std::memory_order_release);

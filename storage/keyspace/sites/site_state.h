@@ -26,6 +26,8 @@ class SiteState {
 
   bool is_linked() const { return is_linked_.load(std::memory_order_acquire); }
   bool is_edge() const { return is_edge_.load(std::memory_order_relaxed); }
+  /// SiteList::has_third_core().
+  bool has_third_core() const { return has_third_core_.load(); }
   /// Site::number of this site.
   uint32_t number() const { return number_.load(std::memory_order_relaxed); }
   /// SiteList::flushed. All writes have greater versions, or the founder would take them for flushed.
@@ -55,6 +57,7 @@ class SiteState {
 
   std::atomic<bool> is_linked_{false};
   std::atomic<bool> is_edge_{false};
+  std::atomic<bool> has_third_core_{false};
   std::atomic<bool> has_unloaded_{true};
   std::atomic<uint32_t> number_{0};
   std::atomic<HlcStamp> floor_{0};

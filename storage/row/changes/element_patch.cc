@@ -82,6 +82,13 @@ void ElementPatch::write(char* room) const {
   for (const ElementPair& element : elements) write_element(&writer, element.name, element.after);
 }
 
+std::vector<ElementView> changes_of(std::string_view patch) {
+  std::vector<ElementView> changes;
+  ByteReader reader(encoded_elements(*decode_row(patch)));
+  for (ElementView change; read_change(&reader, &change);) changes.push_back(change);
+  return changes;
+}
+
 Result<EditedCollection> patch_collection(const RowView& base, std::string_view patch,
                                           const RowTaker& take, const ElementIndex& index) {
   const Result<RowView> row = decode_row(patch);

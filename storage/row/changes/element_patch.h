@@ -19,6 +19,7 @@
 #include <cstddef>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "storage/base/status.h"
 #include "storage/row/collection.h"
@@ -40,6 +41,9 @@ struct ElementPatch {
   /// `room` has bytes().
   void write(char* room) const;
 };
+
+/// The changes of a well-formed patch. They point into it.
+std::vector<ElementView> changes_of(std::string_view patch);
 
 /// Applies a patch, which may be any bytes, to a checked row. `take` and `index` are as in
 /// edit_collection(), but there is a new row even if no element has changed. `take` gets only a row that

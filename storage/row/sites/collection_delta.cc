@@ -1,8 +1,12 @@
 #include "storage/row/sites/collection_delta.h"
 
-#include <algorithm>
+#include <xxhash.h>
 
-#include "storage/row/collection.h"
+#include <algorithm>
+#include <cassert>
+#include <iterator>
+
+#include "storage/row/changes/element_patch.h"
 #include "storage/row/counter.h"
 
 namespace syntropy {
@@ -12,7 +16,7 @@ bool may_be_left_out(const RowView& element) {
   return element.kind != RowKind::kTombstone && element.expires_at_ms == 0;
 }
 
-bool is_known_element(const RowView& element, const std::function<bool(Version)>& is_known) {
+bool is_known_element(const RowView& element, const IsKnownWrite& is_known) {
   if (!is_counter(element.kind))
     return is_known(element.version) && is_known(expiry_version_of(element));
   const Counter counter = *parse_counter(element);
@@ -25,21 +29,61 @@ bool is_known_element(const RowView& element, const std::function<bool(Version)>
 
 }  // namespace
 
-std::optional<std::string> make_delta(const RowView& row,
-                                      const std::function<bool(Version)>& is_known) {
-  const CollectionView view = *parse_collection(row);
-  CollectionBuilder builder;
-  size_t bytes = 0;
-  ElementReader reader(view.elements);
+uint64_t hash_of_row(std::string_view row_key, std::string_view row_value) {
+  const uint64_t seed = XXH3_64bits(row_key.data(), row_key.size());
+  return XXH3_64bits_withSeed(row_value.data(), row_value.size(), seed) | 1;
+}
+
+bool extend_for_delta(const RowView& row, const IsKnownWrite& is_known,
+                      std::vector<ElementPair>* changes) {
+  const auto would_come_back = [](const ElementPair& change) {
+    return change.after.empty() && may_be_left_out(*decode_row(change.before));
+  };
+  if (std::ranges::any_of(*changes, would_come_back)) return false;
+  if (!is_known && living_count(row) == element_count(row) && !has_expiring_elements(row))
+    return true;
+  std::vector<ElementPair> needed;
+  ElementReader reader(encoded_elements(row));
   for (ElementView element; reader.next(&element);) {
     const RowView value = element.row();
-    if (may_be_left_out(value) && is_known_element(value, is_known)) continue;
-    builder.add(element.name, element.value, value);
-    bytes += element_bytes(element.name, element.value);
+    if (!may_be_left_out(value) || (is_known && !is_known_element(value, is_known)))
+      needed.push_back({element.name, element.value, element.value});
   }
-  if (2 * bytes >= view.elements.size()) return std::nullopt;
+  std::vector<ElementPair> all;
+  std::ranges::set_union(*changes, needed, std::back_inserter(all), {}, &ElementPair::name,
+                         &ElementPair::name);
+  *changes = std::move(all);
+  return true;
+}
+
+bool DeltaBuilder::add(std::string_view patch) {
+  std::vector<ElementView> changes = changes_of(patch);
+  // The receiver must learn that the element has died before the row forgets it.
+  const auto forgets_news = [this](const ElementView& change) {
+    return change.value.empty() &&
+           std::ranges::binary_search(elements_, change.name, {}, &ElementView::name);
+  };
+  if (std::ranges::any_of(changes, forgets_news)) return false;
+  std::erase_if(changes, [](const ElementView& change) { return change.value.empty(); });
+  std::vector<ElementView> all;
+  std::ranges::set_union(changes, elements_, std::back_inserter(all), {}, &ElementView::name,
+                         &ElementView::name);
+  elements_ = std::move(all);
+  last_patch_ = patch;
+  return true;
+}
+
+std::string DeltaBuilder::finish(const IsKnownWrite& is_known) const {
+  assert(!empty());
+  CollectionBuilder builder;
+  for (const ElementView& element : elements_) {
+    const RowView value = element.row();
+    if (!may_be_left_out(value) || !is_known_element(value, is_known))
+      builder.add(element.name, element.value, value);
+  }
+  const RowView row = *decode_row(last_patch_);
   std::string delta;
-  builder.finish(row.kind, row.version, view.head, &delta);
+  builder.finish(row.kind, row.version, parse_collection(row)->head, &delta);
   return delta;
 }
 

@@ -152,6 +152,10 @@ std::vector<const Site*> SiteList::peers() const {
   return found;
 }
 
+bool SiteList::has_third_core() const {
+  return std::ranges::count(peers(), false, &Site::is_edge) > 1;
+}
+
 // A retired site counts too: it may have been active at a site that this one never heard that from.
 uint64_t SiteList::digest() const {
   constexpr uint64_t kOddMultiplier = 0x9E3779B97F4A7C15;

@@ -108,6 +108,9 @@ struct SiteList {
   /// The active sites that this one links with. A retired site keeps only its edges.
   std::vector<const Site*> peers() const;
   bool is_peer(const Site& site) const;
+  /// Whether this site has two core peers or more. It then holds rows that it doesn't send to one of
+  /// them, because the other one does.
+  bool has_third_core() const;
   /// A hash of which core sites are active, and at an edge of its scope. Marks count only while it stays
   /// equal, and only between core sites at which it is.
   uint64_t digest() const;

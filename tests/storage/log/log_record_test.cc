@@ -103,6 +103,19 @@ TEST(LogRecord, RefusesAnItemThatItDoesNotKnow) {
   EXPECT_TRUE(LogRecordReader(record).next(&item).status().is(StatusCode::kCorruption));
 }
 
+TEST(LogRecord, PatchForSitesHasAHash) {
+  LogRecordBuilder builder;
+  builder.add_element_patch("\xff", "abc", 9, 5);
+  std::string record = *builder.take();
+  LogItem item;
+  ASSERT_TRUE(*LogRecordReader(record).next(&item));
+  EXPECT_EQ(item.kind, LogItem::Kind::kElementPatch);
+  EXPECT_EQ(item.base, 9U);
+  EXPECT_EQ(item.whole_hash, 5U);
+  record[record.size() - sizeof(uint64_t)] = 0;
+  EXPECT_EQ(LogRecordReader(record).next(&item).status().code(), StatusCode::kCorruption);
+}
+
 TEST(LogRecord, ElementPatchIsAPatch) {
   LogRecordBuilder builder;
   builder.add_element_patch("\xff", "abc", 9);

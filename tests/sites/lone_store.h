@@ -1,0 +1,117 @@
+// Stores in memory, for scenes of sites without a network.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "server/sites/group/invitation.h"
+#include "server/sites/site_store.h"
+#include "storage/merge/log_applier.h"
+#include "storage/merge/site_rows.h"
+#include "storage/row/local_keys.h"
+#include "storage/types/collection_reader.h"
+#include "tests/support/memory_engine.h"
+
+namespace syntropy::testing {
+
+// A standalone store that has all slots.
+struct LoneStore {
+  LoneStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
+      : clock(time), random(writer) {
+    KeyspaceOptions options;
+    options.databases = 1;
+    options.new_writer_id = writer;
+    options.replicated = true;
+    options.part_limits.elements = max_row_elements;
+    options.log.min_patch_saving = 1;
+    keyspace = std::move(*Keyspace::open(engine, clock, purge, options));
+    EXPECT_TRUE(LogApplier(*keyspace).begin_lineage(LineageId::random(random)).ok());
+    store.emplace(*keyspace, home, [this] { return is_disk_spent; });
+  }
+
+  void run(const std::function<void(Tick&)>& command) {
+    Tick tick(*keyspace);
+    tick.begin_command(clock.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    command(tick);
+    ASSERT_TRUE(tick.commit().ok());
+  }
+  void change(RowKind kind, ElementChange element) {
+    run([&](Tick& tick) { tick.change_elements(0, "key", kind, {&element, 1}); });
+  }
+  std::set<std::string> names(RowKind kind) {
+    std::set<std::string> found;
+    run([&](Tick& tick) {
+      CollectionReader(tick, 0, "key", kind).for_each([&](auto name, const auto&) {
+        found.emplace(name);
+      });
+    });
+    return found;
+  }
+  void set_marks(HlcStamp has, HlcStamp watermark) {
+    run([&](Tick& tick) {
+      (void)write_site_marks(tick, {SlotStamps(has), SlotStamps(watermark)});
+    });
+  }
+  // Says that all sites have all writes so far, and removes the dead rows.
+  void purge_all() {
+    const HlcStamp now = hlc_stamp(clock.wall_ms(), 0);
+    set_marks(now, now);
+    run([](Tick& tick) { tick.drain_expired(100); });
+    for (int pass = 0; pass < 2; ++pass)
+      ASSERT_TRUE(LogApplier(*keyspace)
+                      .purge(now, scan_purgeable(*keyspace, 0, kSlotCount - 1, now, {}, 100)->rows)
+                      .ok());
+  }
+  std::vector<SiteRow> rows() {
+    std::vector<SiteRow> all;
+    const auto at = engine.iterate({}, kRowKeysEnd, nullptr);
+    for (at->seek({}); at->valid(); at->next()) {
+      if (database_of_row(at->key()) == 0)
+        all.push_back({std::string(at->key()), std::string(at->value())});
+    }
+    return all;
+  }
+  LinkTerms terms_with(const Site& peer = {.id = 2, .databases = 1}) const {
+    const Site& own = keyspace->site().list()->own();
+    return make_link_terms(own, peer, {}, SlotRanges::all(), store->reign().lineage);
+  }
+  Status merge(const std::vector<SiteRow>& sent, const Site& peer = {.id = 2, .databases = 1}) {
+    return store->merge(terms_with(peer), sent, {}).status();
+  }
+  ReplicationLog& log() const { return *keyspace->replication_log(); }
+  // The record of a primary's log that stores those marks.
+  std::string marks_record(HlcStamp stamp) {
+    std::string row;
+    const std::string marks = encode_site_marks({SlotStamps(stamp), SlotStamps(stamp)});
+    encode_row({RowKind::kString, {hlc_stamp(clock.wall_ms() + 1, 0), 7}, 0, marks}, &row);
+    LogRecordBuilder record;
+    record.add_row(site_marks_row_key(), row);
+    return *record.take();
+  }
+
+  Clock& clock;
+  SeededRandom random;
+  PurgePolicy purge{PurgePolicy::Mode::kNever};
+  MemoryEngine engine{&purge};
+  std::unique_ptr<Keyspace> keyspace;
+  LoneHome home;
+  bool is_disk_spent = false;
+  std::optional<SiteStore> store;
+};
+
+// The founder of a group.
+struct LinkedStore : LoneStore {
+  LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
+      : LoneStore(time, writer, max_row_elements) {
+    EXPECT_TRUE(store->create(*found_group("site", "secret", {}, random)).ok());
+  }
+};
+
+}  // namespace syntropy::testing
