@@ -290,11 +290,13 @@ bool Ledger::superseded(const Write& write, const ReadRow& read) const {
          });
 }
 
-bool Ledger::is_removed_without_trace(const Write& write, const ReadRow& read) const {
+// Whether the store has the write, or a later removal that has left no trace.
+bool Ledger::holds(Engine& engine, const Write& write) const {
+  if (has_write(engine, write)) return true;
   const auto at = erased_.find(write.row_key);
   return at != erased_.end() && std::ranges::any_of(at->second.numbers, [&](const Number number) {
            const Write& erased = writes_[number];
-           return erased.is_traceless && deletes(erased, write) && has_write(read, erased);
+           return erased.is_traceless && deletes(erased, write) && has_write(engine, erased);
          });
 }
 
@@ -359,8 +361,7 @@ bool Ledger::has(MemoryDisk& disk, Number number, bool durable) const {
 std::vector<Ledger::Number> Ledger::held(Engine& engine) const {
   std::vector<Number> numbers;
   for (Number i = 0; i < writes_.size(); ++i) {
-    const Write& write = writes_[i];
-    if (required(write) && has_write(engine, write)) numbers.push_back(i);
+    if (required(writes_[i]) && holds(engine, writes_[i])) numbers.push_back(i);
   }
   return numbers;
 }
@@ -383,10 +384,8 @@ size_t Ledger::give_up(const std::vector<Number>& held, const std::vector<Engine
   size_t lost = 0;
   for (const Number number : held) {
     Write& write = writes_[number];
-    // A write that was removed without a trace is held again while a later write of its element is.
-    const bool kept = std::ranges::any_of(others, [&](Engine* other) {
-      return has_write(*other, write) || is_removed_without_trace(write, reader_of(*other));
-    });
+    const bool kept =
+        std::ranges::any_of(others, [&](Engine* other) { return holds(*other, write); });
     if (write.gone || kept) continue;
     lose(write);
     lost += !write.is_unsynced;

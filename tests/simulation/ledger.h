@@ -149,7 +149,7 @@ class Ledger {
 
   void lose(Write& write);
   bool superseded(const Write& write, const ReadRow& read) const;
-  bool is_removed_without_trace(const Write& write, const ReadRow& read) const;
+  bool holds(Engine& engine, const Write& write) const;
   std::string check_row(const std::string& row_key, Engine& engine,
                         const std::vector<Number>& numbers, bool is_set_aside) const;
   bool is_shielded(const RowView& row, const std::vector<Number>& numbers) const;

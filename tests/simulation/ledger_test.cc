@@ -139,6 +139,16 @@ TEST_F(LedgerOfElements, APowerCutThatTakesTheLastWriteLosesNoRemovedOne) {
   EXPECT_TRUE(ledger_.write(last).lost);
 }
 
+TEST_F(LedgerOfElements, ARemovedWriteIsLostWithTheLastDiskThatHasItsRemoval) {
+  const Ledger::Number first = write(Write::Kind::kPut, 10);
+  write(Write::Kind::kErase, 20);
+  const std::vector<Ledger::Number> held = ledger_.held(disk_.engine());
+  MemoryEngine empty;
+  EXPECT_EQ(ledger_.lose_since(held, empty, {&disk_.engine()}), 0U);
+  EXPECT_EQ(ledger_.lose_since(held, empty, {}), 2U);
+  EXPECT_TRUE(ledger_.write(first).lost);
+}
+
 Write of_outsider() {
   Write write;
   write.as_outsider = true;
