@@ -61,7 +61,7 @@ struct PeerReport {
   LinkTraffic traffic = {};  // this and the counts below are since the start
   uint64_t sent_rows = 0;
   uint64_t comparisons = 0;
-  uint64_t round_trips = 0;  // that this node has waited for, to compare or to resume
+  uint64_t round_trips = 0;   // that this node has waited for, to compare or to resume
   uint32_t format_level = 0;  // the least SiteLink::peer_level(); 0: a slot has no link
   SiteMergeCounts merged = {};
   std::string error = {};  // why the last link has ended or was refused; printable

@@ -149,7 +149,7 @@ class Standby(BackupCase):
         for links in sessions.values():
             for link, (ahead, *told) in zip(links, cases):
                 run(link, "BACKUP OPEN STANDBY FORMAT 4")
-                offset = link.call("BACKUP", "KEEP", 0)[1][0][1]
+                offset = int(link.call("BACKUP", "KEEP", 0)[1][0][1])
                 run(link, ["BACKUP", "KEEP", offset + ahead, *told])
         change(3)
         point = client.call("BACKUP", "CHANGES")[1][3][1]

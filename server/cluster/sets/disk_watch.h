@@ -71,8 +71,8 @@ class DiskWatch {
   TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
   std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
-  std::optional<TimeMs> unfit_at_;     // when the node became unfit last
-  std::optional<TimeMs> slow_at_;      // when it did so last for a disk that was merely slow
+  std::optional<TimeMs> unfit_at_;  // when the node became unfit last
+  std::optional<TimeMs> slow_at_;   // when it became unfit last for a disk that was merely slow
 };
 
 }  // namespace syntropy

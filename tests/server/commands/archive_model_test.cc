@@ -357,6 +357,7 @@ TEST(ArchiveModel, PromotedStandbyRecordsTheFirstChangeOfARowWhole) {
     pair.catch_up();
   }
   ASSERT_TRUE(pair.replica.applier().begin_lineage(LineageId::random(pair.lineages)).ok());
+  pair.replica.ask({"SET", "first", "as the primary"});
   for (const size_t patches : {0, 1}) {
     pair.replica.ask({"SETRANGE", "long", "7", std::to_string(patches)});
     EXPECT_EQ(count_patches(standby.record.take().items), patches);
