@@ -95,7 +95,10 @@ uint32_t Candidate::failed_before() const {
 TimeMs Candidate::turn() const {
   const TimeMs from = all_told() ? began_ : began_ + options_.standing_wait_ms;
   const uint32_t rank = better_siblings();
-  const TimeMs behind = TimeMs{rank} * options_.rank_delay_ms + (rank > 0 ? jitter_ : 0);
+  TimeMs behind = TimeMs{rank} * options_.rank_delay_ms + (rank > 0 ? jitter_ : 0);
+  // A better sibling may learn of the failure later than one rank_delay. A replica that owes rows must not
+  // overtake that sibling: it would lead only after it has applied all its long writes.
+  if (rank > 0 && view_.own_replication().owes) behind += options_.node_timeout_ms;
   return from + behind + TimeMs{failed_before()} * options_.stagger_ms;
 }
 

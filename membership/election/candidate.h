@@ -8,8 +8,9 @@
 // Standing: replicas of the failed primary tell each other how much of its log they have; a
 // replica's turn comes once all that are alive have told, or after standing_wait, plus rank_delay
 // for each that is better. A replica of the primary's lineage is better than one of another, then
-// the one with the greater offset, then the smaller id. When several primaries failed together the
-// replicas of the k-th start k * stagger later, for an epoch has votes for one election only.
+// the one with the greater offset, then the smaller id. A replica that owes rows and is not the best
+// waits a node timeout more. When several primaries failed together the replicas of the k-th start
+// k * stagger later, for an epoch has votes for one election only.
 //
 // Asking: one epoch, one request to every slot-owning primary that isn't FAIL, again to those that
 // are silent or whose refusal may pass, at growing intervals. A refusal that makes the majority

@@ -170,6 +170,25 @@ TEST_F(CandidateTest, WaitsItsTurnBehindEachBetterSibling) {
   EXPECT_EQ(sent<VoteRequest>().size(), 4u);
 }
 
+TEST_F(CandidateTest, ReplicaThatOwesRowsGivesABetterSiblingANodeTimeout) {
+  view_.own.owes = true;
+  fail_primary(1000);
+  tell(11, standing(101), 1001);
+  tell(13, standing(80), 1001);
+  run(2000);
+  EXPECT_TRUE(sent<VoteRequest>().empty());
+  run(2000 + 50 + 13);
+  EXPECT_EQ(sent<VoteRequest>().size(), 4u);
+}
+
+TEST_F(CandidateTest, BestReplicaAsksAtOnceThoughItOwesRows) {
+  view_.own.owes = true;
+  fail_primary(1000);
+  tell(11, standing(90), 1001);
+  tell(13, standing(80), 1001);
+  EXPECT_EQ(sent<VoteRequest>().size(), 4u);
+}
+
 TEST_F(CandidateTest, EqualOffsetsGoBySmallerId) {
   fail_primary(1000);
   tell(11, standing(100), 1001);
