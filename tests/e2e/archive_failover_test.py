@@ -5,6 +5,7 @@ SYNTROPY_E2E_0EE27506 names the server of that release, and its tool lies beside
 import contextlib
 import os
 import random
+import re
 import signal
 import subprocess
 import threading
@@ -59,8 +60,11 @@ class ArchiveFailover(BackupCase):
         wait_until(lambda: self.answered > goal, SETTLE_TIMEOUT_S, "writes go on")
 
     def await_standbys(self):
-        wait_until(lambda: all("cmd=backup|keep" in one.text("CLIENT", "LIST")
-                               for one in self.members.replicas()),
+        def keeps(one):
+            return re.findall(r"cmdstat_backup.keep:calls=\d+", one.text("INFO", "commandstats"))
+
+        before = {one: keeps(one) for one in self.members.replicas()}
+        wait_until(lambda: all(keeps(one) != calls for one, calls in before.items()),
                    SETTLE_TIMEOUT_S, "the replicas stand by")
 
     def fail_over(self, returns_as=None):
