@@ -46,22 +46,24 @@ def reference_server():
     return path if "v=7.0." in version else None
 
 
-def steps_with_restarts(seed, count):
-    """The server restarts before each comparison of all keys. An odd seed has values of all types,
-    which grow and shrink across the size limits."""
+def steps_with_restarts(seed, count, every):
+    """The server restarts before one in `every` comparisons of all keys. An odd seed has values of all
+    types, which grow and shrink across the size limits."""
     given = growth_steps(seed, count) if seed % 2 else Generator(seed).steps(count)
-    steps = []
+    steps, draw = [], random.Random(seed)
     for step in given:
-        steps += [("restart",), step] if step == ("state",) else [step]
+        restarts = step == ("state",) and draw.randrange(every) == 0
+        steps += [("restart",), step] if restarts else [step]
     return steps
 
 
-def run_seed(runner, seed, count, restarts=False, reference=None):
+def run_seed(runner, seed, count, restarts=0, reference=None):
     """True when the sequence of `seed` shows no difference; otherwise prints how to see it."""
     if reference:
         steps = current_steps(seed, count)
     else:
-        steps = steps_with_restarts(seed, count) if restarts else Generator(seed).steps(count)
+        steps = (steps_with_restarts(seed, count, restarts) if restarts
+                 else Generator(seed).steps(count))
     runner.reset()
     try:
         runner.run(steps, PIPELINE)
@@ -77,20 +79,21 @@ def run_seed(runner, seed, count, restarts=False, reference=None):
                 print("  " + show(step))
             print(again)
         print(f"replay: {os.path.basename(__file__)} --seed {seed} --count {count}"
-              + (" --restarts" if restarts else "")
+              + (f" --restarts {restarts}" if restarts else "")
               + (f" --reference {reference}" if reference else ""), flush=True)
         return False
 
 
 def seeds_of(options, runner):
-    if options.seed is not None:
+    if options.steps:
+        yield from itertools.takewhile(lambda _: runner.executed < options.steps,
+                                       itertools.count(options.seed or 1))
+    elif options.seed is not None:
         yield options.seed
     elif options.minutes:
         deadline = time.monotonic() + options.minutes * 60
         while time.monotonic() < deadline:
             yield random.randrange(1 << 32)
-    elif options.steps:
-        yield from itertools.takewhile(lambda _: runner.executed < options.steps, itertools.count(1))
     else:
         yield from FIXED_SEEDS
 
@@ -117,10 +120,11 @@ def main():
     parser.add_argument("--seed", type=int)
     parser.add_argument("--count", type=int, default=STEPS_PER_SEED)
     parser.add_argument("--minutes", type=float, help="run new seeds for so long")
-    parser.add_argument("--steps", type=int, help="run seeds from 1 on, until so many steps are done")
-    parser.add_argument("--restarts", action="store_true",
-                        help="give the server tiny caches, and kill or stop it now and then; "
-                             "in a replica set, the primary")
+    parser.add_argument("--steps", type=int,
+                        help="run seeds from 1 or --seed on, until so many steps are done")
+    parser.add_argument("--restarts", type=int, nargs="?", const=1, default=0, metavar="N",
+                        help="give the server tiny caches, and kill or stop it before one in N "
+                             "comparisons of all keys; in a replica set, the primary")
     parser.add_argument("--replica-set", action="store_true",
                         help="talk to a member of a replica set that isn't the primary")
     parser.add_argument("--set-port", action="store_true",
