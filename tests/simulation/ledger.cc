@@ -538,7 +538,8 @@ std::string Ledger::find_erased_increment(
     const std::function<Engine*(const std::string& key)>& store_of,
     const std::set<std::string>& set_aside) const {
   for (const Write& write : writes_) {
-    if (write.kind != Write::Kind::kIncrement || !required(write)) continue;
+    if (write.kind != Write::Kind::kIncrement || !required(write) || write.is_beside_older)
+      continue;
     Engine& engine = *store_of(write.key);
     const std::string value = row_of(engine, write.row_key).value_or("");
     const Result<RowView> row = decode_row(value);

@@ -70,6 +70,7 @@ struct Write {
   /// What its shard had purged already, if its node had lost a disk and was cut off. A write up to
   /// this stamp may be set aside.
   HlcStamp lost_watermark = 0;
+  bool is_beside_older = false;   // a node of its shard lacked FormatLevel::kTerms
   bool may_be_traceless = false;  // it removes an element in a store that doesn't merge
   bool is_traceless = false;      // and has left no tombstone
   bool flushed = false;  // a flush has killed it
@@ -118,7 +119,7 @@ class Ledger {
   std::string find_destroyed(const std::function<Engine*(const std::string& key)>& store_of,
                              const std::set<std::string>& set_aside) const;
   /// After check(): an acknowledged increment that an older write has erased, and whose key is not among
-  /// those that are set aside. The first in words.
+  /// those that are set aside. The first in words. Beside an older version, versions alone decide.
   std::string find_erased_increment(const std::function<Engine*(const std::string& key)>& store_of,
                                     const std::set<std::string>& set_aside) const;
   /// Looks at the store of a node that lives since `began` for keys that were deleted there in this

@@ -268,6 +268,7 @@ Write World::write_at(SimNode& node, const std::string& key) {
            other->membership().epochs().config_epoch >= node.membership().epochs().config_epoch;
   });
   write.replaced = observer_.may_be_split() && is_replaced;
+  write.is_beside_older = !node.keyspace().formats().allows(FormatLevel::kTerms);
   write.history = node.log().position().history;
   if (const auto at = past_.skewed_at.find(node.log().position().lineage());
       at != past_.skewed_at.end())
