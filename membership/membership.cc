@@ -226,6 +226,9 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     }
   } else if (const auto* detector = std::get_if<DetectorMessage>(&message)) {
     detector_.step(from, *detector, now);
+    // Each may hold the other for dead. Only gossip refutes that, and its rounds avoid the dead.
+    if (std::holds_alternative<Ping>(*detector) && detector_.is_failed(from))
+      gossip_.exchange_with(from, now);
   } else if (const auto* note = std::get_if<ProgressNote>(&message)) {
     on_note(from, *note, now);
   } else if (const auto* shard = std::get_if<ShardMessage>(&message)) {

@@ -11,7 +11,7 @@
 //
 // To compare, the primary asks its replicas for a sync again and again, while it waits for a slow disk.
 //
-// A strict primary is unfit too when it lacks a working majority (quorum_check.h).
+// A primary is unfit too when it lacks a working majority (quorum_check.h).
 //
 // Invariants
 //   1. A primary becomes unfit only while the other nodes could replace it without its vote, or while its

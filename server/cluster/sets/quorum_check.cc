@@ -78,15 +78,15 @@ bool QuorumCheck::lacks_majority(const Membership& membership, bool hands_over,
   const ShardGroup& group = membership.group();
   // A hand-over gives up the lease. But it must not hide that the lease was gone before it began.
   const bool has_given_up_lease = hands_over && !leaseless_since_;
-  const bool wants_lease =
-      group.is_strict() && !membership.primary() && !membership.is_unfit() && !has_given_up_lease;
+  const bool wants_lease = !membership.primary() && !membership.is_unfit() && !has_given_up_lease;
   // The successor may be out of reach as well, so the hold-down keeps the two from taking turns.
   const bool is_unobserved = wants_lease && is_out_of_direct_reach(membership, now) &&
                              !is_held_down(stepped_aside_at_, node_timeout_ms, now);
   const bool is_stalled =
       now >= progressed_at_ + node_timeout_ms &&
       could_others_commit(membership, replication_.progress(), now - node_timeout_ms);
-  const bool has_lease = group.lease_until() > now && !is_unobserved && !is_stalled;
+  const bool lacks_shard = group.is_strict() && (group.lease_until() <= now || is_stalled);
+  const bool has_lease = !lacks_shard && !is_unobserved;
   const TimeMs limit_ms = 2 * node_timeout_ms;
   if (wants_lease && !has_lease &&
       !waits_for_copiers(membership, replication_.status(now), limit_ms)) {

@@ -47,6 +47,43 @@ TEST_F(MajorityTest, MembersElectAfterARestartThoughTheyHaveNotHeardFromTheirPri
   EXPECT_EQ(set_nx(admits(node(1)) ? node(1) : node(2), key_), Reply::kPresent);
 }
 
+TEST_F(MajorityTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
+  form(3, 9);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  for (const size_t index : {1, 2, 4, 5, 6, 7, 8}) cut(0, index);
+  const auto has_heir = [&] { return admits(node(3)) || admits(node(6)); };
+  ASSERT_TRUE(run_until(has_heir, 5 * settings_.node_timeout));
+  EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
+}
+
+// A round of gossip picks a dead node by chance, so the scene is repeated.
+TEST_F(MajorityTest, NodesThatHoldEachOtherForDeadMeetAtTheNextPing) {
+  settings_.node_timeout = 300;
+  form(1, 5);
+  const auto sees = [&](size_t at, size_t whom, Liveness liveness) {
+    return node(at).membership().liveness(node(whom).id()) == liveness;
+  };
+  for (int round = 0; round < 20; ++round) {
+    SCOPED_TRACE(round);
+    node(4).kill();
+    ASSERT_TRUE(run_until([&] { return sees(1, 4, Liveness::kFailed); }, kFailoverMs));
+    for (const size_t near : {0, 2, 4}) {
+      for (const size_t far : {1, 3}) cut(near, far);
+    }
+    node(4).start();
+    ASSERT_TRUE(
+        run_until([&] { return sees(4, 1, Liveness::kFailed) && sees(0, 4, Liveness::kAlive); },
+                  kFailoverMs));
+    heal(4);
+    const auto have_met = [&] {
+      return sees(1, 4, Liveness::kAlive) && sees(4, 1, Liveness::kAlive);
+    };
+    ASSERT_TRUE(run_until(have_met, 3 * settings_.node_timeout));
+    for (const size_t far : {1, 3}) heal(far);
+    run(2000);
+  }
+}
+
 TEST_F(MajorityTest, ARestartedReplicaReplacesAPrimaryThatHasLostItsData) {
   form(3, 4);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
