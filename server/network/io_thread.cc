@@ -553,6 +553,7 @@ void IoThread::start_timer() {
 void IoThread::on_timer() {
   refresh_config();
   parked_.on_timer();
+  sender_.abandon_hung_syncs();
   if (server_.is_set && is_first_) relay_.update_members();
   keep_all_listed();
   const auto routing = server_.is_set ? server_.cluster->gate().routing() : nullptr;

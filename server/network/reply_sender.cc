@@ -24,6 +24,8 @@ constexpr size_t kKeptOutput = 64 * 1024;  // an output buffer that was larger g
 // Who has yet to log in is told only that, and reads it. As much as redis-server lets pile up.
 constexpr OutputLimit kUnauthenticatedLimit{16 * kKiB, 0, 0};
 
+constexpr uint64_t kHungSyncUs = 2'000'000;
+
 // Of one connection, before others have their turn. A quick reader never lets the socket become full.
 constexpr size_t kMaxFlushedBytes = size_t{2} << 20;
 
@@ -59,7 +61,8 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
     server_.latency.record(kLatencyCommit, server_.clock.monotonic_us() - started_us,
                            turn.now_ms / 1000);
   }
-  Held tick{std::move(connections), std::move(turn.dependents), std::move(turn.served)};
+  Held tick{std::move(connections), std::move(turn.dependents), std::move(turn.served),
+            commit.wrote};
   // Who has begun to wait may have missed elements that this tick took, and that are back.
   if (!commit.applied)
     server_.watch->waiters().signal(server_.watch->waiters().keys(), /*wakes=*/false);
@@ -86,15 +89,39 @@ void ReplySender::hold(Held replies, const ReplyGate& gate) {
                            !connection->guest;
   }
   const size_t clients = for_sync_alone ? replies.connections.size() : 1;
-  const uint64_t began_us = server_.clock.monotonic_us();
   const std::string_view awaited = for_sync_alone ? kLatencyFsync : kStallReplicas;
-  auto held = std::make_shared<Held>(std::move(replies));
+  auto wait = std::make_shared<HeldWait>();
+  wait->held = std::move(replies);
+  wait->began_us = server_.clock.monotonic_us();
+  if (server_.cluster != nullptr && wait->held.wrote && gate.sync_point() != 0) {
+    while (!sync_waits_.empty() && sync_waits_.front().expired()) sync_waits_.pop_front();
+    sync_waits_.push_back(wait);
+  }
   await_gate(gate, gate_waits(server_, durability_, clients),
-             [this, began_us, awaited, held = std::move(held)](const ReplyGate& ended) {
-               if (ended.is_open()) send_held(*held);
-               server_.latency.note_wait(awaited, server_.clock.monotonic_us() - began_us);
-               loop_.post([this, held, ended] { release(*held, ended); });
+             [this, awaited, wait = std::move(wait)](const ReplyGate& ended) {
+               if (wait->is_over.exchange(true)) return;
+               if (ended.is_open()) send_held(wait->held);
+               server_.latency.note_wait(awaited, server_.clock.monotonic_us() - wait->began_us);
+               loop_.post([this, wait, ended] { release(wait->held, ended); });
              });
+}
+
+void ReplySender::abandon_hung_syncs() {
+  if (sync_waits_.empty()) return;
+  // A primary that serves has no successor to offer, so its clients wait as `appendfsync` demands.
+  const bool serves =
+      !server_.cluster->gate().routing()->primary &&
+      server_.cluster->gate().may_serve(server_.clock.lease_ms(), server_.clock.wall_ms());
+  while (!sync_waits_.empty()) {
+    const std::shared_ptr<HeldWait> wait = sync_waits_.front().lock();
+    if (wait && (serves || server_.clock.monotonic_us() < wait->began_us + kHungSyncUs)) return;
+    sync_waits_.pop_front();
+    if (!wait || wait->is_over.exchange(true)) continue;
+    Held held = std::move(wait->held);
+    const Status hung =
+        Status::io_error("this node's disk has not finished a sync for two seconds");
+    release(held, ReplyGate(Commit{.status = hung, .applied = true, .wrote = true}));
+  }
 }
 
 void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) {
@@ -112,6 +139,7 @@ void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) 
 // Takes out of the tick those replies that wait for so many copies, with their connections.
 ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks) {
   Held apart;
+  apart.wrote = tick.wrote;
   std::erase_if(tick.served, [&](const Turn::Served& served) {
     if (served.acks == acks) apart.served.push_back(served);
     return served.acks == acks;

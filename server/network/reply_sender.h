@@ -17,8 +17,11 @@
 // Thread safety: everything on the I/O thread.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <memory>
 #include <string_view>
 #include <vector>
 
@@ -66,6 +69,9 @@ class ReplySender {
   void push(const ConnectionPtr& connection, std::string_view bytes);
   /// Closes the connection if too many replies wait in it, or for too long. `now_ms` monotonic.
   void check_limits(const ConnectionPtr& connection, uint64_t now_ms);
+  /// Call it regularly. In a cluster node that has stopped serving as a primary, writes that have waited
+  /// two seconds for their sync get an error. Their clients can then turn to the successor.
+  void abandon_hung_syncs();
 
  private:
   // A tick's connections, and which of their replies depend on its writes.
@@ -73,8 +79,16 @@ class ReplySender {
     std::vector<ConnectionPtr> connections;
     std::vector<Turn::Dependent> dependents;
     std::vector<Turn::Served> served = {};
+    bool wrote = false;
     uint64_t bytes = 0;  // sent by the thread that syncs, in so many calls
     uint64_t sends = 0;
+  };
+
+  // Held replies, until their gate ends the wait or abandon_hung_syncs() does.
+  struct HeldWait {
+    Held held;  // belongs to the thread that has set `is_over`
+    uint64_t began_us = 0;
+    std::atomic<bool> is_over{false};
   };
 
   /// Until its gate has opened or failed.
@@ -93,6 +107,7 @@ class ReplySender {
   EventLoop& loop_;
   const Events events_;
   std::array<OutputLimit, kClientClassCount> limits_;
+  std::deque<std::weak_ptr<HeldWait>> sync_waits_;  // of writes in a cluster node; oldest first
 };
 
 }  // namespace syntropy

@@ -169,9 +169,12 @@ void Durability::sync(Lock& lock) {
 }
 
 void Durability::ask_syncer(Done done) {
-  oldest_unsynced_us_.store(0);
+  // As in sync(): a sync that has to wait for another one doesn't make the writes younger.
+  if (!std::exchange(syncing_, true)) oldest_unsynced_us_.store(0);
   syncer_([this, covers = written_.load(), started_us = clock_.monotonic_us(),
            done = std::move(done)](const Status& synced) {
+    syncing_ = false;
+    if (synced.ok() && written_.load() == covers) oldest_unsynced_us_.store(0);
     note_sync(covers, started_us, synced);
     done(synced);
   });

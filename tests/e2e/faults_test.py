@@ -21,8 +21,9 @@ from faults.etcd import EtcdGroup
 from faults.groups import SyntropyGroup
 from faults.scene import play
 from harness import netns
-from harness.case import main
+from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI
+from harness.resp import Connection
 from harness.server import LOG_TAIL_BYTES, server_under_test
 
 WHY_NOT = (netns.missing() or disks.why_syncs_cannot_be_delayed()
@@ -55,6 +56,21 @@ class Faults(unittest.TestCase):
 
     def test_a_member_whose_last_write_is_damaged_elects_nobody(self):
         self.check("a flipped bit in the last write of a log", "set")
+
+
+@unittest.skipIf(WHY_NOT, WHY_NOT)
+class HungPrimary(E2ETest):
+    def test_a_write_that_waits_for_its_disk_gets_a_reply(self):
+        # The sync is overdue long before the primary is replaced.
+        members = self.new_set("--cluster-node-timeout", 4000, "--cluster-consistency", "merge",
+                               "--cluster-write-acks", 1, "--appendfsync", "everysec")
+        primary = members.start().primary()
+        self.addCleanup(disks.delay_syncs(primary.server, 120))
+        with Connection(primary.port, timeout_s=30) as client:
+            while (reply := client.call("SET", "key", "before"))[0] != "-":
+                time.sleep(0.01)
+            self.assertIn(b"disk has not finished a sync", reply[1])
+            wait_until(lambda: client.call("SET", "key", "after")[0] == "+", 30, "writes go on")
 
 
 def cell(outcome):

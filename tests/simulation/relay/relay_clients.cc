@@ -169,10 +169,14 @@ void RelayClients::receive(const SimServer& server) {
 void RelayClients::check_waits() {
   world_.in(kWaitCheckMs, [this] { check_waits(); });
   for (const ConnectionPtr& connection : connections_) {
-    const SimNode& member = connection->server().node();
+    SimNode& member = connection->server().node();
     // With `appendfsync always`, each reply of a node waits for the sync of its last commit.
+    // With `everysec`, a write waits for an overdue sync for as long as its node serves as the primary.
+    const SyncPolicy sync = world_.settings().sync;
+    const bool serves = member.running() && !member.membership().primary() && member.may_serve();
     const bool awaits_disk =
-        member.disk_hang() != DiskHang::kNone && world_.settings().sync == SyncPolicy::kAlways;
+        member.disk_hang() != DiskHang::kNone &&
+        (sync == SyncPolicy::kAlways || (sync == SyncPolicy::kEverySecond && serves));
     if (!member.running() || member.is_frozen() || awaits_disk) connection->excuse_wait();
     const TimeMs waited_ms = world_.now() - connection->progress_at();
     if (connection->open_commands() == 0 ||
