@@ -442,7 +442,8 @@ std::string Ledger::check_row(const std::string& row_key, Engine& engine,
         (write.as_outsider && knows_purge(engine, write)) || (looks_purged && is_kept);
     if (required(write) && !has_write(engine, write) && !superseded(write, reader_of(engine)) &&
         !is_given_up) {
-      return "an acknowledged write is lost: " + describe(write) + state_of(row_key, engine);
+      return "an acknowledged write is lost: " + describe(write) +
+             (is_set_aside ? ", and set aside" : "") + state_of(row_key, engine);
     }
     increments_only = increments_only && write.kind == Write::Kind::kIncrement;
   }

@@ -67,8 +67,8 @@ struct Write {
   bool rowless =
       false;  // a deletion that left no row: there was nothing to delete, or all was flushed
   bool as_outsider = false;  // by a node that took over while another one had forgotten it
-  /// What its shard had purged already, if its node had lost a disk and was cut off. A write up to
-  /// this stamp may be set aside.
+  /// What its shard had purged already, if its node had lost a disk and was cut off; the greatest stamp,
+  /// if its node was forgotten. A write up to this stamp may be set aside.
   HlcStamp lost_watermark = 0;
   bool is_beside_older = false;   // a node of its shard lacked FormatLevel::kTerms
   bool may_be_traceless = false;  // it removes an element in a store that doesn't merge

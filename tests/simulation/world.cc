@@ -274,11 +274,13 @@ Write World::write_at(SimNode& node, const std::string& key) {
       at != past_.skewed_at.end())
     write.skewed_at = at->second;
   write.at = now();
-  write.as_outsider =
-      past_.took_over && past_.forgotten.contains(node.index()) &&
-      std::ranges::any_of(nodes_, [&](const auto& other) {
+  const bool is_outsider =
+      past_.forgotten.contains(node.index()) && std::ranges::any_of(nodes_, [&](const auto& other) {
         return other->up() && other->membership().members().find(node.id()) == nullptr;
       });
+  write.as_outsider = is_outsider && past_.took_over;
+  // The others purge without an outsider, up to any time.
+  if (is_outsider) write.lost_watermark = UINT64_MAX;
   if (past_.lost_at[node.index()] == 0 || network_.is_whole()) return write;
   for (const auto& other : nodes_) {
     if (other->up() && other->membership().shard() == node.membership().shard())
