@@ -9,11 +9,10 @@ namespace syntropy {
 SiteLink::SiteLink(const LinkContext& context, LinkTerms terms, PeerState& peer,
                    LinkChannel& channel)
     : context_(context), terms_(std::move(terms)), peer_(peer), channel_(channel) {
-  // The largest row is a field of 512 MiB. A hub can't afford that for each edge.
-  constexpr size_t kMaxCoreMessageBytes = size_t{576} << 20;
-  constexpr size_t kMaxEdgeMessageBytes = size_t{80} << 20;
-  channel.set_max_message_bytes(terms_.peer.is_edge() ? kMaxEdgeMessageBytes
-                                                      : kMaxCoreMessageBytes);
+  // The largest row is a field of 512 MiB. An edge acknowledges such a write too, and a refusal of that row
+  // would stop all its later writes.
+  constexpr size_t kMaxSiteMessageBytes = size_t{576} << 20;
+  channel.set_max_message_bytes(kMaxSiteMessageBytes);
 }
 
 // A message that was held up makes the peer look behind. So each side asks only whether the other is ahead.

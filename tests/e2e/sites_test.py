@@ -308,6 +308,14 @@ class Shapes(SitesCase):
             "synced")
         self.assertEqual((hub.text("EXISTS", "own"), hub.do("compare")), ("0", "shop: equal\n"))
 
+    def test_a_very_long_field_of_an_edge_stops_no_later_write(self):
+        hub = self.site("hub").create()
+        till = self.client(self.site("shop").join(hub, "--edge", "--write", "{shop}"))
+        till.hset("{shop}scan", "image", bytes(81 << 20))
+        till.set("{shop}later", "v")
+        self.eventually(lambda: hub.text("GET", "{shop}later") == "v", "the later write arrives")
+        self.assertEqual(hub.text("HSTRLEN", "{shop}scan", "image"), str(81 << 20))
+
     def test_links_with_tls_need_the_certificates_of_the_group(self):
         eu = self.site("eu")
         ours, theirs = (Certificate(eu.nodes[0].server.home, name) for name in ("ours", "theirs"))
@@ -467,11 +475,12 @@ class BadInput(SitesCase):
         eu.await_state("us", "refused")
         self.assertIn("old copy", eu.cli("site", "status")[1])
         us.text("SET", "unsent", "v")
-        eu.do("retire", "us")
+        eu.do("retire", "us", "--yes")
         self.eventually(lambda: "site-retired" in self.problems(us), "the site hears of it")
         self.assertEqual((us.text("GET", "deleted"), eu.text("DBSIZE")), ("v", "0"))
         eu.text("SET", "new", "v")
-        saved = us.do("rejoin", "-", given=eu.do("invite", "us")).split(" in ")[1].split(".\n")[0]
+        said = us.do("rejoin", "-", "--yes", given=eu.do("invite", "us"))
+        saved = said.split(" in ")[1].split(".\n")[0]
         self.assertEqual(self.client(us).keys(), ["new"])
         old, new = f"127.0.0.1:{self.start_server(directory=saved).port}", f"127.0.0.1:{us.port}"
         code, _, error = cli("repair", old, new, "--direction", "push")

@@ -68,8 +68,8 @@ class SiteCommands {
     return command;
   }
 
-  void add_join(const char* name, const char* what,
-                Result<bool> (SiteAdmin::*join)(const std::string&, bool)) const {
+  CLI::App* add_join(const char* name, const char* what,
+                     Result<bool> (SiteAdmin::*join)(const std::string&, bool)) const {
     CLI::App* const command = add(name, what, [join](SiteAdmin& admin, const SiteArguments& given) {
       const Result<std::string> invitation = read_site_file(given.file);
       return invitation.ok() ? (admin.*join)(*invitation, !given.no_wait) : invitation.status();
@@ -79,6 +79,12 @@ class SiteCommands {
         ->required();
     command->add_flag("--no-wait", arguments_->no_wait,
                       "Don't wait until the site has copied its peer");
+    return command;
+  }
+
+  /// For a command that destroys data and asks nothing. Scripts pass --yes to all such commands.
+  void accept_yes(CLI::App& command) const {
+    command.add_flag("--yes", arguments_->is_confirmed, "Accepted for scripts; nothing is asked");
   }
 
  private:
@@ -123,6 +129,7 @@ void add_retire_command(const SiteCommands& commands) {
       ->required();
   retire->add_flag("--force", commands.arguments().is_forced,
                    "Also while this site is loading; keys that no remaining site has are lost");
+  commands.accept_yes(*retire);
 }
 
 void add_prefixes_command(const SiteCommands& commands) {
@@ -186,8 +193,8 @@ void add_site_command(CLI::App& app, int* exit_code) {
   add_retire_command(commands);
   add_prefixes_command(commands);
   add_rotate_command(commands);
-  commands.add_join("rejoin", "Save a retired node's store, empty it, and join again",
-                    &SiteAdmin::rejoin);
+  commands.accept_yes(*commands.add_join(
+      "rejoin", "Save a retired node's store, empty it, and join again", &SiteAdmin::rejoin));
   commands
       .add("flush", "Delete all keys at all sites, one by one",
            [](SiteAdmin& admin, const auto&) { return admin.flush(); })
