@@ -83,7 +83,9 @@ void LivenessCheck::note_roles() {
     primaries_ |= NodeBits{1} << node->index();
     if (node->membership().group().leadership().mode == Consistency::kSwitching)
       switching_at_ = world_.now();
-    if (serves_without_majority(*node)) serves_alone_at_ = world_.now();
+    const bool is_only_member = node->membership().group().state().config.members.size() == 1;
+    const bool is_unsound_majority = world_.past().took_over && is_only_member && !is_sound(*node);
+    if (is_unsound_majority || serves_without_majority(*node)) serves_alone_at_ = world_.now();
   }
   // While no primary runs, the replicas elect by the members that it has last told them.
   for (const auto& node : world_.nodes()) {

@@ -9,6 +9,7 @@
 // The same members must be so for the whole time. In a cluster, that is asked of all shards together,
 // because a node refuses requests while any slot has no owner. Beside a witness, the majority needs the
 // data nodes that docs/replica-set.md names. A shard that becomes strict needs all its members.
+// TAKEOVER may leave a primary as the only member. It is then the majority, until it has added the others.
 //
 // In merge mode, two things hold up writes that ask for a majority, and no others: a node finishes a spool
 // that its new primary lacks (docs/large-values.md), or the primary serves on without its members.
@@ -78,7 +79,7 @@ class LivenessCheck {
   std::vector<std::vector<TimeMs>> faulty_at_;
   TimeMs looked_at_ = 0;
   NodeBits primaries_ = 0;      // at the last look
-  TimeMs serves_alone_at_ = 0;  // when a primary last did so in merge mode
+  TimeMs serves_alone_at_ = 0;  // when a primary last did so in merge mode, or was all of its shard
   TimeMs primary_hit_at_ = 0;   // when a fault has begun at a primary
   TimeMs switching_at_ = 0;     // when a shard was last seen on its way to strict mode
   TimeMs former_id_at_ = 0;     // when a primary last counted one of Past::former_ids
