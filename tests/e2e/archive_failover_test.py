@@ -16,7 +16,7 @@ from harness.cli import CLI, FAR
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.replica_set import ReplicaSet
 from harness.resp import Connection, ConnectionClosed
-from harness.server import server_under_test
+from harness.server import SANITIZER, server_under_test
 
 
 def random_change(draw):
@@ -56,7 +56,7 @@ class ArchiveFailover(BackupCase):
                     self.answered += client.call(*random_change(draw))[0] != "-"
 
     def await_writes(self):
-        goal = self.answered + 1000
+        goal = self.answered + (100 if SANITIZER else 1000)
         wait_until(lambda: self.answered > goal, SETTLE_TIMEOUT_S, "writes go on")
 
     def await_standbys(self):

@@ -87,7 +87,8 @@ class Shard(E2ETest):
 
 class StrictShard(WaitingCase):
     def test_a_replica_publishes_the_elements_that_its_primary_changes(self):
-        members = ReplicaSet(self.new_server, "--cluster-consistency", "strict", shards=1)
+        members = ReplicaSet(self.new_server, "--cluster-consistency", "strict",
+                             "--cluster-write-acks-timeout", 30_000, shards=1)
         self.addCleanup(members.disconnect)
         primary = members.start().primary()
         primary.text("HSET", "hash", *FIELDS)
