@@ -67,8 +67,9 @@ class HungPrimary(E2ETest):
         primary = members.start().primary()
         self.addCleanup(disks.delay_syncs(primary.server, 120))
         with Connection(primary.port, timeout_s=30) as client:
-            while (reply := client.call("SET", "key", "before"))[0] != "-":
-                time.sleep(0.01)
+            reply = client.call("SET", "key", "before")
+            while reply[0] != "-":
+                reply = client.call("SET", "key", "before")
             self.assertIn(b"disk has not finished a sync", reply[1])
             wait_until(lambda: client.call("SET", "key", "after")[0] == "+", 30, "writes go on")
 
