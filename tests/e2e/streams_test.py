@@ -62,6 +62,11 @@ class Alone(StreamCase):
     def test_a_consumer_stops_waiting_when_its_group_or_key_goes(self):
         self.check_that_consumers_stop_waiting(self.server, "SWAPDB 0 1")
 
+    def test_an_id_has_at_most_127_bytes(self):
+        self.assertEqual(run(self.client, f"XADD s {'1-1':0>127} a b"), "1-1")
+        for command in "XADD s {} a b", "XRANGE s {} +", "XACK s g {}":
+            self.assertRegex(run(self.client, command.format(f"{'2-2':0>128}")), "Invalid stream ID")
+
     def test_a_script_may_read_but_not_wait(self):
         script = ["EVAL", "return redis.call('XREAD', unpack(ARGV))", 0]
         self.assertIsNone(plain(self.client.call(*script, "STREAMS", "s", "$")))

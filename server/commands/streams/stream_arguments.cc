@@ -14,6 +14,8 @@
 namespace syntropy {
 namespace {
 
+constexpr size_t kMaxIdBytes = 127;  // as in Redis
+
 // As lenient as Redis: blanks, a plus sign and zeros may come first.
 std::optional<uint64_t> parse_id_part(std::string_view text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
@@ -36,6 +38,7 @@ std::optional<EntryId> range_end_argument(Call& call, std::string_view text, boo
 }  // namespace
 
 std::optional<EntryId> parse_entry_id(std::string_view text, uint64_t sequence) {
+  if (text.size() > kMaxIdBytes) return std::nullopt;
   const size_t dash = text.find('-');
   const std::optional<uint64_t> first = parse_id_part(text.substr(0, dash));
   const std::optional<uint64_t> second =
