@@ -63,9 +63,10 @@ class Alone(StreamCase):
         self.check_that_consumers_stop_waiting(self.server, "SWAPDB 0 1")
 
     def test_an_id_has_at_most_127_bytes(self):
-        self.assertEqual(run(self.client, f"XADD s {'1-1':0>127} a b"), "1-1")
-        for command in "XADD s {} a b", "XRANGE s {} +", "XACK s g {}":
-            self.assertRegex(run(self.client, command.format(f"{'2-2':0>128}")), "Invalid stream ID")
+        self.assertEqual(run(self.client, f"XADD s {'1-1'.zfill(127)} a b"), "1-1")
+        long = "2-2".zfill(128)
+        for command in f"XADD s {long} a b", f"XRANGE s {long} +", f"XACK s g {long}":
+            self.assertRegex(run(self.client, command), "Invalid stream ID")
 
     def test_a_script_may_read_but_not_wait(self):
         script = ["EVAL", "return redis.call('XREAD', unpack(ARGV))", 0]
