@@ -92,8 +92,10 @@ class LongWriteFailover(E2ETest):
 
     def test_a_long_script_outwaits_the_timeouts(self):
         self.form()
+        # Under this sanitizer, a replica stores more slowly than its primary expects of any node.
+        timeout_ms = 60_000 if SANITIZER == "thread" else 500
         for node in self.members.nodes:
-            node.text("CONFIG", "SET", "cluster-write-acks-timeout", 500, "repl-timeout", 5,
+            node.text("CONFIG", "SET", "cluster-write-acks-timeout", timeout_ms, "repl-timeout", 5,
                       "repl-ping-replica-period", 2, "busy-reply-threshold", PATIENCE_S * 1000)
         before = self.primary.fields("INFO", "stats")
         script = "for i = 1, ARGV[1] do redis.call('ZADD', KEYS[1], i, i) end return 1"
