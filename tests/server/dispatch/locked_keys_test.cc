@@ -72,6 +72,9 @@ class LockedKeyTest : public ::testing::Test {
 };
 
 TEST_F(LockedKeyTest, EachCommandWaitsAloneInATransactionAndInAScript) {
+#ifdef __SANITIZE_THREAD__
+  GTEST_SKIP() << "the stack traces that this sanitizer keeps of it take more than 20 GB";
+#endif
   size_t commands = 0;
   for (const CommandSpec* spec : all_commands_and_subcommands()) {
     // MIGRATE would connect to a host. The keys of the others are channels.
