@@ -11,6 +11,7 @@ option(SYNTROPY_BUILD_TESTS "Build the tests (needs GoogleTest)" ${PROJECT_IS_TO
 if(SYNTROPY_BUILD_TESTS AND NOT SYNTROPY_BUILD_PROGRAMS)
   message(FATAL_ERROR "The tests run the programs: SYNTROPY_BUILD_TESTS needs SYNTROPY_BUILD_PROGRAMS")
 endif()
+option(SYNTROPY_BUILD_C_LIBRARY "Build the shared library with the C API" ${PROJECT_IS_TOP_LEVEL})
 option(SYNTROPY_INSTALL "Have 'cmake --install' install Syntropy" ${PROJECT_IS_TOP_LEVEL})
 option(SYNTROPY_BUILD_FUZZERS "Build the libFuzzer targets instead of the tests (needs clang)" OFF)
 option(SYNTROPY_COVERAGE "Count which lines and branches run (needs GCC)" OFF)
@@ -61,6 +62,9 @@ foreach(
 endforeach()
 
 include(SyntropyLibrary)
+if(SYNTROPY_BUILD_C_LIBRARY)
+  include(SyntropyCLibrary)
+endif()
 if(SYNTROPY_BUILD_PROGRAMS)
   foreach(folder server/admin server/admin/dashboard tools/simulate tools/cli tools/bench_support)
     add_subdirectory(${folder})

@@ -1,7 +1,5 @@
 #include "server/cluster/cluster_node.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -13,6 +11,7 @@
 #include "server/cluster/membership_log.h"
 #include "server/cluster/node_name.h"
 #include "server/cluster/replication/oldest_reader.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -193,14 +192,14 @@ Status ClusterNode::take_message(const Remote& from, uint8_t type, std::string_v
 void ClusterNode::on_unreachable(const Peer& peer, Unreachable kind, const Status& why) {
   if (seeding_.on_unreachable(peer, kind, why)) return obey_membership();
   if (!peer.id) {
-    if (const auto line = meet_log_.note(peer.address, why, now())) spdlog::warn("{}", *line);
+    if (const auto line = meet_log_.note(peer.address, why, now())) logger().warn("{}", *line);
     return;
   }
   if (peer.id == membership_->self()) {
     duplicates_.on_answer(*membership_, peer.address, kind == Unreachable::kItself);
     return obey_membership();
   }
-  spdlog::debug("node {} at {}: {}", peer.id.hex(), to_text(peer.address), why.message());
+  logger().debug("node {} at {}: {}", peer.id.hex(), to_text(peer.address), why.message());
   // Its host is there, and its process isn't.
   if (kind == Unreachable::kRefused) membership_->unreachable(peer.id, now());
   if (kind == Unreachable::kOtherNode) membership_->displaced(peer.id, now());
@@ -219,7 +218,7 @@ void ClusterNode::on_twin(const PeerAddress& address, bool later) {
 void ClusterNode::on_stranger(const PeerAddress& address, const Status& why) {
   if (stranger_logged_at_ && now() < *stranger_logged_at_ + kStrangerLogMs) return;
   stranger_logged_at_ = now();
-  spdlog::warn("the bus refused {}: {}", to_text(address), why.message());
+  logger().warn("the bus refused {}: {}", to_text(address), why.message());
 }
 
 // Nobody copies from a node that has lost its data. Who is no member, or not yet, doesn't follow:
@@ -276,7 +275,7 @@ void ClusterNode::on_stream_writable(StreamId stream) {
 }
 
 void ClusterNode::on_stream_closed(StreamId stream, const Status& why) {
-  spdlog::debug("a stream was closed: {}", why.message());
+  logger().debug("a stream was closed: {}", why.message());
   if (relay_.has(stream)) {
     relay_.on_closed(stream);
     return obey_membership();
@@ -337,7 +336,7 @@ void ClusterNode::rearm() {
 // Elections compare offsets, so membership has to know this node's before it hears of one.
 void ClusterNode::refresh(TimeMs now) {
   if (const uint64_t lost_ms = clock_watch_.lost_ms(clock_); lost_ms != 0) {
-    spdlog::warn(
+    logger().warn(
         "cluster: the date has jumped ahead by {} ms; the machine may have been suspended, so its "
         "leases end that much earlier",
         lost_ms);
@@ -423,8 +422,8 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
     const bool was_unstored = std::exchange(unstored_, !stored.ok());
     if (unstored_) store_retry_at_ = at + kStoreRetryMs;
     if (unstored_ && !was_unstored) {
-      spdlog::error("cluster: cannot store the cluster state, so no messages are sent: {}",
-                    stored.message());
+      logger().error("cluster: cannot store the cluster state, so no messages are sent: {}",
+                     stored.message());
     }
   }
   if (!unstored_ && !membership_->yields_to_twin()) send_ready(*membership_, transport_, ready);
@@ -461,8 +460,8 @@ bool ClusterNode::obey_group(TimeMs at) {
   replication_.set_shard(membership_->self(), membership_->promise(), decided,
                          has_outsiders(*membership_));
   if (decided.mode != std::exchange(logged_mode_, decided.mode)) {
-    spdlog::warn("cluster: the consistency mode of this shard is {}",
-                 consistency_name(decided.mode));
+    logger().warn("cluster: the consistency mode of this shard is {}",
+                  consistency_name(decided.mode));
   }
   // A strict primary names the members that are missing before it has begun its log.
   const bool is_shown = replication_.leading() || decided.config.empty();

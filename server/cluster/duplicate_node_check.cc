@@ -1,8 +1,8 @@
 #include "server/cluster/duplicate_node_check.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
+
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -66,8 +66,8 @@ void DuplicateNodeCheck::on_answer(Membership& membership, const PeerAddress& ad
   const bool asked = address.port == membership.address().bus_port;
   const std::string moved_to = asked ? own_address_.answered(address.host, itself) : std::string();
   if (!moved_to.empty()) {
-    spdlog::warn("cluster: this node's address has changed from {} to {}",
-                 membership.address().host, moved_to);
+    logger().warn("cluster: this node's address has changed from {} to {}",
+                  membership.address().host, moved_to);
     membership.set_host(moved_to, transport_.now());
   }
   // Peers see every loopback address as 127.0.0.1, so they can't notice a move between two of them.
@@ -82,14 +82,14 @@ bool DuplicateNodeCheck::on_duplicate(const Membership& membership, const PeerAd
   if (!later) {
     if (transport_.now() < log_at_) return false;
     log_at_ = transport_.now() + kDuplicateLogPeriodMs;
-    spdlog::error(
+    logger().error(
         "cluster: another process has the id of this node, {}, at {}: its folder is a copy. It was "
         "started later and does not serve; stop it",
         membership.self().hex(), address.host);
     return false;
   }
   if (membership.yields_to_twin()) return false;
-  spdlog::error(
+  logger().error(
       "cluster: this process doesn't serve: another one has the id of this node, {}, at {}, and "
       "was started first. The folder is a copy. Stop this process, or stop the other one and "
       "restart this one",

@@ -1,10 +1,9 @@
 #include "server/cluster/health_log.h"
 
-#include <spdlog/spdlog.h>
-
 #include <string>
 
 #include "server/cluster/redirect.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -37,11 +36,11 @@ void HealthLog::note(const Membership& membership, ClusterHealth health, const R
   if (health == written_) return;
   if (!written_ && health != ClusterHealth::kOk && now < *began_ + patience_ms) return;
   written_ = health;
-  if (health == ClusterHealth::kOk) return spdlog::info("cluster: the state is ok");
-  spdlog::warn("cluster: the state is fail, clients are refused: {}",
-               health == ClusterHealth::kCutOff ? cut_off(membership)
-               : routing == nullptr             ? "clients aren't served yet"
-                                                : uncovered(*routing));
+  if (health == ClusterHealth::kOk) return logger().info("cluster: the state is ok");
+  logger().warn("cluster: the state is fail, clients are refused: {}",
+                health == ClusterHealth::kCutOff ? cut_off(membership)
+                : routing == nullptr             ? "clients aren't served yet"
+                                                 : uncovered(*routing));
 }
 
 }  // namespace syntropy

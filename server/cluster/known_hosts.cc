@@ -1,13 +1,12 @@
 #include "server/cluster/known_hosts.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "rpc/host_cache.h"
+#include "server/system/logger.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -28,7 +27,7 @@ void KnownHosts::tend(const std::function<std::set<std::string>()>& hosts) {
   lacks_answer_ = cache->lacks_answer();
   const std::vector<std::string> stale = cache->stale_names();
   if (!std::exchange(is_stale_, !stale.empty()) && is_stale_)
-    spdlog::warn("DNS gives no address for {}, so its last good answer is used", stale.front());
+    logger().warn("DNS gives no address for {}, so its last good answer is used", stale.front());
   std::string record = cache->record();
   if (record != stored_ && !is_storing_ && engine_.health().ok()) store(std::move(record));
 }
@@ -58,7 +57,7 @@ void KnownHosts::store(std::string record) {
       if (!is_stored) return;
       const auto names = std::ranges::count(record, '\n');
       if (names > std::ranges::count(std::exchange(stored_, record), '\n'))
-        spdlog::info("the addresses of {} host names are stored, in case DNS fails", names);
+        logger().info("the addresses of {} host names are stored, in case DNS fails", names);
     });
   };
   work_.change([this, record = std::move(record), end] {

@@ -1,37 +1,36 @@
 #include "server/cluster/membership_log.h"
 
-#include <spdlog/spdlog.h>
-
 #include "server/cluster/node_name.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 
 void log_membership(const MembershipReady& ready, const Membership& membership,
                     const Routing* routing) {
   const auto name = [&](const NodeId& id) { return node_name(membership, id, routing); };
-  for (const NodeId& node : ready.failed) spdlog::warn("cluster: node {} is FAIL", name(node));
-  for (const NodeId& node : ready.refuted) spdlog::warn("cluster: node {} is back", name(node));
-  for (const NodeId& node : ready.removed) spdlog::warn("cluster: {} is forgotten", name(node));
+  for (const NodeId& node : ready.failed) logger().warn("cluster: node {} is FAIL", name(node));
+  for (const NodeId& node : ready.refuted) logger().warn("cluster: node {} is back", name(node));
+  for (const NodeId& node : ready.removed) logger().warn("cluster: {} is forgotten", name(node));
   if (ready.promoted_over) {
-    spdlog::warn("cluster: this node has replaced {} as primary{}", name(ready.promoted_over),
-                 ready.elected_by_shard ? ", by the votes of its shard" : "");
+    logger().warn("cluster: this node has replaced {} as primary{}", name(ready.promoted_over),
+                  ready.elected_by_shard ? ", by the votes of its shard" : "");
   } else if (ready.follow && *ready.follow) {
-    spdlog::warn("cluster: this node is a replica of {}", name(*ready.follow));
+    logger().warn("cluster: this node is a replica of {}", name(*ready.follow));
   }
   if (ready.kept_epoch != 0) {
-    spdlog::warn(
+    logger().warn(
         "cluster: claiming this node's slots again under epoch {}, because the result of an "
         "election to replace it is unknown",
         ready.kept_epoch);
   }
   if (ready.members_reset) {
-    spdlog::warn(
+    logger().warn(
         "cluster: the shard goes on without a majority of its former members, so it may lack "
         "writes that only they hold; its members are now {}",
         node_names(membership, membership.group().state().config.members));
   }
-  if (ready.manual_failed) spdlog::warn("cluster: the manual failover did not complete");
-  if (ready.forgotten) spdlog::warn("cluster: the others were told to forget this node");
+  if (ready.manual_failed) logger().warn("cluster: the manual failover did not complete");
+  if (ready.forgotten) logger().warn("cluster: the others were told to forget this node");
 }
 
 }  // namespace syntropy

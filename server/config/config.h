@@ -328,6 +328,7 @@ struct SiteConfig {
   std::uint64_t rate = 0;                   // bytes a second for each link; 0 = no bound
   std::uint64_t log_size = std::uint64_t{1} << 30;  // 0 = none of the log goes to disk
   int max_absence_s = 30 * 24 * 60 * 60;  // 0 = an edge is never retired for that
+  std::vector<std::string> channels;      // glob patterns
   bool operator==(const SiteConfig&) const = default;
 };
 

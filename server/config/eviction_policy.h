@@ -30,4 +30,10 @@ constexpr bool is_lfu(EvictionPolicy policy) {
   return policy == EvictionPolicy::kVolatileLfu || policy == EvictionPolicy::kAllKeysLfu;
 }
 
+/// Whether the use of a key protects it.
+constexpr bool goes_by_use(EvictionPolicy policy) {
+  return is_lfu(policy) || policy == EvictionPolicy::kVolatileLru ||
+         policy == EvictionPolicy::kAllKeysLru;
+}
+
 }  // namespace syntropy

@@ -426,4 +426,23 @@ Option percentiles_option(std::string_view name) {
   return option;
 }
 
+Option site_channels_option() {
+  Option option;
+  option.argument = "<pattern> ...";
+  option.many_arguments = true;
+  option.set = [](Config& config, const Option::Arguments& words) {
+    config.site.channels.assign(words.begin(), words.end());
+    std::erase(config.site.channels, "");
+    return Status();
+  };
+  option.get = [](const Config& config) {
+    return fmt::format("{}", fmt::join(config.site.channels, " "));
+  };
+  option.lines = [](const Config& config) {
+    return one_line(config.site.channels.empty() ? std::vector<std::string>{""}
+                                                 : config.site.channels);
+  };
+  return option;
+}
+
 }  // namespace syntropy

@@ -77,6 +77,7 @@ Option keyspace_events_option();
 Option output_limits_option();
 Option rename_command_option();
 Option percentiles_option(std::string_view name);
+Option site_channels_option();
 
 /// Collects the options of one group after the other.
 class TableBuilder {

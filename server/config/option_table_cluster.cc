@@ -301,6 +301,11 @@ void add_sites(TableBuilder& table) {
             "The authority that issues the certificates of all core sites. Only the founder needs "
             "it, because invitations carry it.",
             string_option(SYNTROPY_FIELD(std::string, site.tls.ca_cert_file), "<path>"));
+  table.add(
+      "site-channels", kChangeable,
+      "Glob patterns of the Pub/Sub channels whose messages cross sites. Set it on all nodes of "
+      "the sending and the receiving site.",
+      site_channels_option());
   table.add("site-rate", kChangeable,
             "Maximum bytes a second that a link sends to another site; 0 is no limit.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, site.rate), 0, kMaxBytes));

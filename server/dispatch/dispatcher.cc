@@ -1,7 +1,5 @@
 #include "server/dispatch/dispatcher.h"
 
-#include <spdlog/spdlog.h>
-
 #include "server/commands/connection/connection.h"
 #include "server/dispatch/copy_reader.h"
 #include "server/dispatch/resolve.h"
@@ -10,6 +8,7 @@
 #include "server/proxy/link_protocol.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/services/clients/key_watch.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/base/text.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -145,7 +144,7 @@ bool Dispatcher::answer_non_command(Session& session) const {
   const std::span<const std::string_view> args = session.pipeline().args();
   // A browser that was lured into sending a form to our port begins with these.
   if (equals_ignoring_case(args[0], "post") || equals_ignoring_case(args[0], "host:")) {
-    spdlog::warn(
+    logger().warn(
         "closing client {}: it sent HTTP, possibly a cross-protocol request from a browser",
         client.address);
     client.close_after_reply = client.close_unanswered = true;

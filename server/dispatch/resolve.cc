@@ -94,6 +94,11 @@ NodeState state_in_turn(const ServerContext& server, const Client& client, const
     add_routing(server, turn.config, request, turn.routing(*server.cluster), turn.now_ms, turn.tick,
                 &node);
   }
+  if (node.is_joining) {
+    std::vector<std::string_view> keys;
+    for_each_key_of(request, client, [&](std::string_view key) { keys.push_back(key); });
+    node.is_joining = !server.keyspace.site().serves_before_loading(keys);
+  }
   if (server.evictor->is_over_limit()) {
     // The tick may hold deletions, which count once it is committed.
     node.may_gain_room = server.evictor->has_candidates() || turn.tick.has_writes();
@@ -119,6 +124,8 @@ Request resolve(const ServerContext& server, const Client& client,
     if (request.denial) return request;
   }
 
+  if ((request.flags & kDeletes) != 0 && args.size() == 2 && server.keyspace.site().has_histories())
+    request.all_flags |= kSpools;
   request.writes = request.may_write = (request.all_flags & kWrite) != 0;
   request.needs_room = (request.all_flags & kDenyOom) != 0;
   const bool is_aborted = request.is_exec() && transaction.state == Transaction::State::kAborted;

@@ -1,7 +1,6 @@
 #include "server/migration/redis_files.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <fstream>
@@ -10,6 +9,7 @@
 
 #include "server/config/config_store.h"
 #include "server/protocol/resp/quoting.h"
+#include "server/system/logger.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -153,7 +153,7 @@ void suggest_import(const ServerContext& server) {
   for (const Path& data : redis_data_in(folder.lexically_normal())) {
     const std::string name = data.string();
     const bool is_plain = name.find_first_of(" \t\n\"'\\") == std::string::npos;
-    spdlog::warn(
+    logger().warn(
         "this node is empty: it does not load {0}, which holds data of Redis. To load it, run: "
         "syntropy import {0}{1}",
         is_plain ? name : quote_arg(name), port == 0 ? "" : fmt::format(" -p {}", port));

@@ -1,7 +1,6 @@
 #include "server/migration/redis_follower.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 #include "server/migration/redis_files.h"
 #include "server/migration/upstream_store.h"
 #include "server/protocol/client/client_socket.h"
+#include "server/system/logger.h"
 #include "storage/base/text.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/local_keys.h"
@@ -98,7 +98,7 @@ Status RedisFollower::resume() {
   if (!read.ok()) return read;
   if (server_.is_set) {
     // Another member may have taken writes since, which a new copy would replace.
-    spdlog::warn("this member no longer follows the redis-server at {}", record);
+    logger().warn("this member no longer follows the redis-server at {}", record);
     return forget();
   }
   const size_t blank = std::min(record.rfind(' '), record.size());
@@ -107,8 +107,8 @@ Status RedisFollower::resume() {
     return Status::corruption("the record redis/upstream is ill-formed");
   }
   const std::lock_guard lock(control_);
-  spdlog::warn("this node resumes following the redis-server at {}; REPLICAOF NO ONE stops that",
-               record);
+  logger().warn("this node resumes following the redis-server at {}; REPLICAOF NO ONE stops that",
+                record);
   start(record.substr(0, blank), port);
   return Status();
 }
@@ -153,8 +153,8 @@ Result<bool> RedisFollower::stop() {
   const Status forgotten = forget();
   if (!forgotten.ok()) return forgotten;
   set_mode(Mode::kNone);
-  spdlog::warn("this node no longer follows a redis-server: clients may write{}",
-               whole ? "" : ". The copy wasn't complete: keys or changes are missing");
+  logger().warn("this node no longer follows a redis-server: clients may write{}",
+                whole ? "" : ". The copy wasn't complete: keys or changes are missing");
   const std::lock_guard view_lock(view_mutex_);
   view_ = {};
   return whole;
@@ -211,8 +211,8 @@ void RedisFollower::run() {
     const bool is_disk_fault = ended.is(StatusCode::kNoSpace) || !server_.engine.health().ok();
     if (is_disk_fault) failed_copies_.note_room(room_of_store(config->storage.dir));
     const bool useless = ended.is(StatusCode::kInvalidArgument);
-    spdlog::error("following {}:{}{}: {}", view().host, view().port,
-                  useless ? " has ended" : " is interrupted", ended.message());
+    logger().error("following {}:{}{}: {}", view().host, view().port,
+                   useless ? " has ended" : " is interrupted", ended.message());
     set_link(useless ? Link::kFailed : Link::kConnecting, std::string(ended.message()));
     if (useless) return;
     // A full disk is one reason, though its message names whichever file met the end.
@@ -240,7 +240,7 @@ uint64_t RedisFollower::count_failed_copy(std::string_view reason) {
       break;
   }
   if (pause_ms != 0) {
-    spdlog::error(
+    logger().error(
         "the copy has failed {} times for this reason; the next try is in {} s, or at the next "
         "REPLICAOF",
         failed_copies_.count(), pause_ms / 1000);
@@ -256,7 +256,7 @@ void RedisFollower::wait(uint64_t pause_ms, const std::function<bool()>& ends_ea
   for (uint64_t waited = 0; !stopping_ && (waited < pause_ms || !server_.engine.health().ok());
        waited += kPollMs) {
     if (waited != 0 && waited % kCauseCheckMs == 0 && waited < pause_ms && ends_early()) {
-      spdlog::warn("the pause ends early, because the cause of the failure may be gone");
+      logger().warn("the pause ends early, because the cause of the failure may be gone");
       pause_ms = 0;
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(kPollMs));
@@ -337,7 +337,7 @@ Status RedisFollower::on_event(RedisUpstream& upstream, RedisUpstream::Event eve
       set_mode(Mode::kCopying);
       place_ = {};
       set_link(Link::kCopying);
-      spdlog::warn(
+      logger().warn(
           "copying all keys of {}:{}, which then counts this node as a replica, also for WAIT and "
           "min-replicas-to-write",
           view().host, view().port);
@@ -355,14 +355,14 @@ Status RedisFollower::on_event(RedisUpstream& upstream, RedisUpstream::Event eve
       copied_ms_ = monotonic_ms(server_);
       copy_ = Copy::kUnproven;
       failed_copies_.forget_unfinished();
-      spdlog::warn(
+      logger().warn(
           "all keys are copied, {}; writes follow{}", store_->counts().keys,
           store_->counts().left_out.empty() ? "" : "; left out: " + store_->left_out_text());
       break;
     }
     case RedisUpstream::Event::kContinues:
       failed_copies_ = {};
-      spdlog::warn("resumed following {}:{}", view().host, view().port);
+      logger().warn("resumed following {}:{}", view().host, view().port);
       break;
     case RedisUpstream::Event::kCommand: {
       const Status applied = store_->apply(upstream.command());

@@ -1,7 +1,5 @@
 #include "server/migration/upstream_scripts.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -15,6 +13,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/protocol/resp/parser.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -81,8 +80,8 @@ void UpstreamScripts::load(std::string_view code) {
   auto script = load_script(server_, code, /*pinned=*/true);
   if (!script.ok()) script = load_script(server_, code, /*pinned=*/false);
   if (!script.ok())
-    return spdlog::warn("a script of the redis-server can't be loaded: {}",
-                        script.status().message());
+    return logger().warn("a script of the redis-server can't be loaded: {}",
+                         script.status().message());
   known_[(*script)->sha] = *script;
 }
 

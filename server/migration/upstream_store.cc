@@ -1,7 +1,6 @@
 #include "server/migration/upstream_store.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <cassert>
@@ -12,6 +11,7 @@
 #include "server/execution/key_positions.h"
 #include "server/migration/upstream_commands.h"
 #include "server/protocol/resp/quoting.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/base/text.h"
 #include "storage/keyspace/keyspace.h"
@@ -254,7 +254,7 @@ Status UpstreamStore::execute_write(const CommandSpec& spec,
   }
   // So what it worked on was left out, or has no place here now.
   if (counts_.failed <= kFailuresLogged) {
-    spdlog::warn("the redis-server sent the command {}", text);
+    logger().warn("the redis-server sent the command {}", text);
   }
   return leave_out_keys(spec, command);
 }

@@ -1,7 +1,6 @@
 #include "server/network/io_pool.h"
 
-#include <spdlog/spdlog.h>
-
+#include "server/system/logger.h"
 #include "server/system/process_limits.h"
 #include "server/system/process_stats.h"
 
@@ -30,12 +29,12 @@ IoThread& IoPool::next() {
   return *threads_[turn_.fetch_add(1, std::memory_order_relaxed) % active()];
 }
 
-void IoPool::serve_own(Descriptor socket, const std::shared_ptr<Client>& client) {
+void IoPool::serve_own(Descriptor socket, const std::shared_ptr<Client>& client, bool is_listed) {
   client->address = client->local_address = client->is_program ? "program:0" : "proxy:0";
   client->authenticated = true;
   next().adopt(std::move(socket), client);
   // It keeps its id. No limit counts it, and CLIENT KILL can't end it halfway through a request.
-  clients_.remove(client->id);
+  if (!is_listed) clients_.remove(client->id);
 }
 
 // Marks come with each commit. A thread is woken only for the first of a lineage, and gets the last one
@@ -110,7 +109,7 @@ void IoPool::rebalance() {
       const size_t before = active();
       const size_t after = balance_.step(load);
       active_.store(after, std::memory_order_relaxed);
-      if (after != before) spdlog::debug("{} of {} I/O threads in use", after, threads_.size());
+      if (after != before) logger().debug("{} of {} I/O threads in use", after, threads_.size());
     }
     last_ = now;
   }

@@ -44,7 +44,8 @@ class IoPool {
   IoThread& next();
   /// Takes over a socket that doesn't block, from this node's proxy or the program that embeds the node.
   /// That client gets all rights, and is not among the registered clients.
-  void serve_own(Descriptor socket, const std::shared_ptr<Client>& client);
+  /// With `is_listed` it counts as a client, and so it can subscribe.
+  void serve_own(Descriptor socket, const std::shared_ptr<Client>& client, bool is_listed = false);
   /// Holds each thread between two of its ticks.
   void hold(Standstill& standstill) {
     for (const auto& thread : threads_) thread->post(standstill.job());

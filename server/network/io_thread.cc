@@ -1,6 +1,5 @@
 #include "server/network/io_thread.h"
 
-#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -15,6 +14,7 @@
 #include "server/services/clients/key_watch.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/scripts/scripting.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/base/thread_role.h"
 #include "storage/keyspace/keyspace.h"
@@ -97,11 +97,26 @@ IoThread::~IoThread() {
 }
 
 void IoThread::start() {
-  start_timer();
+  {
+    const std::lock_guard lock(thread_mutex_);
+    may_start_ = true;
+  }
+  if (is_wanted_ || (server_.is_set && is_first_)) start_thread();
+}
+
+void IoThread::start_thread() {
+  const std::lock_guard lock(thread_mutex_);
+  if (!std::exchange(may_start_, false)) return;
   thread_ = std::thread([this] {
     name_this_thread("io");
+    start_timer();
     serve();
   });
+}
+
+void IoThread::post(std::function<void()> call) {
+  loop_.post(std::move(call));
+  if (!is_wanted_.load() && !is_wanted_.exchange(true)) start_thread();
 }
 
 void IoThread::start_without_thread(EventLoop::Scheduler scheduler) {
@@ -134,9 +149,13 @@ void IoThread::begin_stop(std::chrono::steady_clock::time_point deadline) {
 }
 
 void IoThread::stop() {
-  if (!thread_.joinable()) return;
+  std::unique_lock lock(thread_mutex_);
+  may_start_ = false;
+  std::thread thread = std::move(thread_);
+  lock.unlock();
+  if (!thread.joinable()) return;
   begin_stop(std::chrono::steady_clock::now());
-  thread_.join();
+  thread.join();
 }
 
 void IoThread::serve() {
@@ -167,6 +186,7 @@ void IoThread::serve_ready() {
   if (has_work()) run_tick();
   parked_.send_forwards();
   relay_.send();
+  if (!has_timer_ && needs_timer()) start_timer();
 }
 
 void IoThread::refresh_config() {
@@ -279,7 +299,7 @@ void IoThread::execute(const ConnectionPtr& connection, const Arrival& arrival, 
 bool IoThread::receive(Connection& connection, std::span<char> room, std::string_view* fresh) {
   const Result<size_t> got = connection.stream.read_some(room);
   if (!got.ok() && !connection.stream.is_established())
-    spdlog::debug("client {}: {}", connection.session.client().address, got.status().message());
+    logger().debug("client {}: {}", connection.session.client().address, got.status().message());
   if (!got.ok() || *got == 0) {
     connection.readable = connection.urgent = false;
     return got.ok();
@@ -325,8 +345,8 @@ bool IoThread::check_input(const ConnectionPtr& connection) {
   shared.other_bytes.store(session.other_bytes(), std::memory_order_relaxed);
   if (input_bytes + transaction_bytes <= config_->clients.query_buffer_limit) return true;
   stats_.add(kQueryLimitClosed);
-  spdlog::warn("closing client {}: its query exceeds client-query-buffer-limit ({} bytes)",
-               session.client().address, config_->clients.query_buffer_limit);
+  logger().warn("closing client {}: its query exceeds client-query-buffer-limit ({} bytes)",
+                session.client().address, config_->clients.query_buffer_limit);
   close(connection, "query limit");
   return false;
 }
@@ -378,7 +398,7 @@ void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
   if (connection->closed) return;
   connection->closed = true;
   Client& client = connection->session.client();
-  spdlog::debug("client {} closed: {}", client.address, why);
+  logger().debug("client {} closed: {}", client.address, why);
   client.shared.closing.store(true, std::memory_order_relaxed);
   server_.clients.set_monitor(client, false);
   server_.pubsub.forget(client);
@@ -432,7 +452,7 @@ ConnectionPtr IoThread::make_connection(Descriptor socket, std::shared_ptr<Clien
 void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls) {
   if (server_.is_set) client->set_wide_id = new_set_wide_id(server_);
   const ConnectionPtr connection = make_connection(std::move(socket), std::move(client), tls);
-  loop_.post([this, connection] { adopt(connection); });
+  post([this, connection] { adopt(connection); });
 }
 
 void IoThread::adopt(const ConnectionPtr& connection) {
@@ -481,6 +501,7 @@ void IoThread::hand_on(const ConnectionPtr& connection) {
 }
 
 double IoThread::cpu_seconds() {
+  const std::lock_guard lock(thread_mutex_);
   if (!thread_.joinable()) return 0;
   clockid_t clock{};
   timespec used{};
@@ -543,10 +564,22 @@ void IoThread::stop_waits() {
   }
 }
 
+// No limit applies to an idle connection of the program that embeds the node.
+bool IoThread::needs_timer() const {
+  if (server_.is_set || !parked_.blocked().empty()) return true;
+  return std::ranges::any_of(connections_, [](const auto& entry) {
+    Connection& connection = *entry.second;
+    return !connection.session.client().is_program || connection.held || connection.unsent() != 0 ||
+           connection.session.wait() != Session::Wait::kNone;
+  });
+}
+
 void IoThread::start_timer() {
+  has_timer_ = true;
   loop_.post_after(ParkedClients::kTimerInterval, [this] {
     on_timer();
-    start_timer();
+    has_timer_ = false;
+    if (needs_timer()) start_timer();
   });
 }
 

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -47,6 +48,7 @@ class IoThread {
            Workers& workers, std::atomic<uint64_t>& stall_until_us);
   ~IoThread();
 
+  /// The thread itself begins with its first connection or call.
   void start();
   /// Instead of start(), for an owner that has its own time, as the simulation. `scheduler` runs the
   /// timers and the posted calls. The owner calls step() after those, and when a client has used its
@@ -63,7 +65,7 @@ class IoThread {
   /// Takes over a connected socket that doesn't block, whose client isn't registered yet.
   void adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls = {});
   /// Runs `call` on the thread.
-  void post(std::function<void()> call) { loop_.post(std::move(call)); }
+  void post(std::function<void()> call);
   /// Only on the thread.
   RelayPort& relay() { return relay_; }
 
@@ -109,6 +111,8 @@ class IoThread {
   void relist(const ConnectionPtr& connection);
   void stop_waits();
 
+  void start_thread();
+  bool needs_timer() const;
   void start_timer();
   void on_timer();
   uint64_t login_time_ms() const;
@@ -142,7 +146,11 @@ class IoThread {
   std::chrono::milliseconds tick_time_ = TickBudget::kTime;
   bool stopping_ = false;
   std::chrono::steady_clock::time_point stop_deadline_;
+  bool has_timer_ = false;
+  std::mutex thread_mutex_;  // guards the next two
+  bool may_start_ = false;
   std::thread thread_;
+  std::atomic<bool> is_wanted_{false};  // it has been given something to do
 };
 
 }  // namespace syntropy

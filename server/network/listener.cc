@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <netinet/tcp.h>
-#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -17,6 +16,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/access_checks.h"
 #include "server/services/access/access_control.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -109,7 +109,7 @@ Status Listener::move(const Config& previous, const Config& next) {
   const Status opened = open_ports(next);
   if (opened.ok()) return opened;
   close_ports();
-  if (const Status back = open_ports(previous); !back.ok()) spdlog::error("{}", back.message());
+  if (const Status back = open_ports(previous); !back.ok()) logger().error("{}", back.message());
   return opened;
 }
 
@@ -225,7 +225,7 @@ void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
       return;
     }
     if (error) {
-      spdlog::warn("cannot accept a connection: {}", error.message());
+      logger().warn("cannot accept a connection: {}", error.message());
       door->pause.expires_after(kAcceptPause);
       door->pause.async_wait(accept_later);
       return;
@@ -291,8 +291,8 @@ void Listener::admit(Descriptor socket, std::shared_ptr<Client> client, bool loo
     stats_.add(kConnectionsRejected);
     if (!tls) return refuse(socket.get(), refused);
     // A handshake is too much work for a client that is turned away.
-    return spdlog::info("TLS client {} is refused by '{}'", client->address,
-                        refused == kProtectedMode ? "protected-mode" : "maxclients");
+    return logger().info("TLS client {} is refused by '{}'", client->address,
+                         refused == kProtectedMode ? "protected-mode" : "maxclients");
   }
   const TlsContext context = tls ? server_.tls->current().clients : TlsContext();
   if (tls && !context) return;  // the port is just being opened or closed

@@ -1,7 +1,5 @@
 #include "server/network/relay_port.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <chrono>
 
@@ -11,6 +9,7 @@
 #include "server/config/config_store.h"
 #include "server/dispatch/ties.h"
 #include "server/network/relay_notes.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -348,7 +347,7 @@ void RelayPort::review_suspended() {
     lose_guest(one.connection, /*closes=*/true);
     return true;
   });
-  for (const auto& [why, count] : closed) spdlog::warn("closing {} client(s): {}", count, why);
+  for (const auto& [why, count] : closed) logger().warn("closing {} client(s): {}", count, why);
   if (!suspended_.empty()) watch_suspended();
 }
 

@@ -1,6 +1,5 @@
 #include "server/network/reply_sender.h"
 
-#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -12,6 +11,7 @@
 #include "server/execution/execution.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/stats/latency.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/tick.h"
 
@@ -289,9 +289,9 @@ void ReplySender::check_limits(const ConnectionPtr& connection, uint64_t now_ms)
 void ReplySender::close_unread(const ConnectionPtr& connection, size_t unsent) {
   stats_.add(kOutputLimitClosed);
   const Client& client = connection->session.client();
-  spdlog::warn("closing client {}: {} bytes of unread replies exceed {}", client.address, unsent,
-               client.authenticated ? "client-output-buffer-limit"
-                                    : "the limit for unauthenticated clients");
+  logger().warn("closing client {}: {} bytes of unread replies exceed {}", client.address, unsent,
+                client.authenticated ? "client-output-buffer-limit"
+                                     : "the limit for unauthenticated clients");
   events_.close(connection, "output limit");
 }
 

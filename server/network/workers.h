@@ -5,8 +5,6 @@
 #pragma once
 
 #include <atomic>
-#include <boost/asio/post.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -14,6 +12,8 @@
 #include <vector>
 
 #include "server/services/stats/stats.h"
+#include "storage/base/thread_role.h"
+#include "storage/base/threads/job_threads.h"
 
 namespace syntropy {
 
@@ -21,14 +21,18 @@ class Workers {
  public:
   /// Uses the slots [first_slot, first_slot + threads) of `stats`, which must outlive stop().
   Workers(ServerStats& stats, size_t first_slot, size_t threads)
-      : stats_(stats), threads_(threads), pool_(threads) {
+      : stats_(stats), threads_(threads), pool_(threads, [] { name_this_thread("worker"); }) {
     for (size_t i = 0; i < threads; ++i) free_slots_.push_back(first_slot + i);
   }
   /// Runs `job` once, later.
   using Executor = std::function<void(std::function<void()> job)>;
   /// Without threads: `executor` runs the jobs, one at a time, with that slot of `stats`.
   Workers(ServerStats& stats, size_t slot, Executor executor)
-      : stats_(stats), threads_(1), free_slots_{slot}, executor_(std::move(executor)), pool_(0) {}
+      : stats_(stats),
+        threads_(1),
+        free_slots_{slot},
+        executor_(std::move(executor)),
+        pool_(0, {}) {}
   ~Workers() { stop(); }
 
   /// Runs `job(ThreadStats&)` on one of the threads, soon.
@@ -42,9 +46,9 @@ class Workers {
       free_slots_.push_back(slot);
       --jobs_;
     };
-    if (!executor_) return boost::asio::post(pool_, std::move(run));
     // A job may be one that can't be copied.
-    executor_([shared = std::make_shared<decltype(run)>(std::move(run))] { (*shared)(); });
+    auto copyable = [shared = std::make_shared<decltype(run)>(std::move(run))] { (*shared)(); };
+    executor_ ? executor_(std::move(copyable)) : pool_.post(std::move(copyable));
   }
   /// Destroys `garbage`, which holds `bytes` of memory. Giving 100 MB back to the system takes tens of
   /// milliseconds, so an idle worker does that. Without one, the caller does.
@@ -58,7 +62,7 @@ class Workers {
   size_t jobs() const { return jobs_; }
 
   /// Finishes what was posted and ends the threads.
-  void stop() { pool_.join(); }
+  void stop() { pool_.finish(); }
 
  private:
   size_t take_slot() {
@@ -74,7 +78,7 @@ class Workers {
   std::mutex mutex_;
   std::vector<size_t> free_slots_;  // as many as threads
   const Executor executor_;         // empty: the pool runs the jobs
-  boost::asio::thread_pool pool_;
+  JobThreads pool_;
 };
 
 }  // namespace syntropy

@@ -7,6 +7,7 @@ syntropy_library(
           cluster_service.cc
     embedded/change_notifier.cc
     embedded/forwarded_calls.cc
+    embedded/log_listener.cc
     embedded/peer_calls.cc
     embedded/session_pool.cc
     embedded/site_calls.cc
@@ -18,6 +19,7 @@ syntropy_library(
           server_access.cc
     site_bus.cc
     site_service.cc
+    store_options.cc
     store_threads.cc
   LINK syntropy_sites syntropy_network syntropy_cluster syntropy_migration syntropy_trees
   PRECOMPILED precompiled_logging)

@@ -1,7 +1,5 @@
 #include "server/node/cluster_secret.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <cassert>
 #include <filesystem>
@@ -18,6 +16,7 @@
 #include "server/config/text_file.h"
 #include "server/services/access/user.h"
 #include "server/services/clients/client.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -200,10 +199,10 @@ std::shared_ptr<const NodeLogin> ClusterSecret::make_login() const {
 void ClusterSecret::log_open_steps() const {
   const std::lock_guard lock(mutex_);
   if (was_given_old_secret_) {
-    spdlog::warn("cluster: {} still has a former secret. This node uses the new one; put it there",
-                 is_option_ ? "the configuration" : dir_ + std::string(kOwnSecretFile));
+    logger().warn("cluster: {} still has a former secret. This node uses the new one; put it there",
+                  is_option_ ? "the configuration" : dir_ + std::string(kOwnSecretFile));
   }
-  if (next_.key) spdlog::warn("cluster: two secrets are accepted until CLUSTER SECRET FINISH");
+  if (next_.key) logger().warn("cluster: two secrets are accepted until CLUSTER SECRET FINISH");
 }
 
 // On the loop, while the caller of the change holds the lock.
@@ -263,7 +262,7 @@ Status ClusterSecret::rotate(std::string_view text, const Parts& parts) {
   changes[digest_of_key(current_.key)] = {/*is_finished=*/false, secret};
   if (const Status stored = store_changes(std::move(changes)); !stored.ok()) return stored;
   next_ = {secret, ClusterKey::derive(secret)};
-  spdlog::info("cluster: a second secret is accepted from now on");
+  logger().info("cluster: a second secret is accepted from now on");
   return parts.cluster.call([&](Cluster&) {
     use_keys(parts);
     return Status();
@@ -296,7 +295,7 @@ Status ClusterSecret::finish(std::string_view text, bool is_forced, const Parts&
   if (const Status stored = store_changes(changes_after_keeping(kept)); !stored.ok()) return stored;
   // The change holds without this. The file is for people, and for an older version.
   if (const Status stored = is_option_ ? Status() : store_own(kept.text); !stored.ok())
-    spdlog::warn("cluster: the former secret is still in {}", stored.message());
+    logger().warn("cluster: the former secret is still in {}", stored.message());
   current_ = kept;
   next_ = {};
   (void)parts.cluster.call([&](Cluster&) {
@@ -304,8 +303,8 @@ Status ClusterSecret::finish(std::string_view text, bool is_forced, const Parts&
     return true;
   });
   close_other_nodes(proofs.proved, parts);
-  spdlog::info("cluster: only the {} secret is accepted from now on", is_current ? "old" : "new");
-  for (const std::string& member : proofs.missing) spdlog::warn("cluster: locked out: {}", member);
+  logger().info("cluster: only the {} secret is accepted from now on", is_current ? "old" : "new");
+  for (const std::string& member : proofs.missing) logger().warn("cluster: locked out: {}", member);
   return {};
 }
 

@@ -1,7 +1,5 @@
 #include "server/node/cluster_service.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <chrono>
 #include <future>
@@ -14,6 +12,7 @@
 #include "server/node/certificates.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/version.h"
+#include "server/system/logger.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/tick.h"
 
@@ -228,6 +227,7 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
   };
   options.resume_clients = [this] { parts_.pause.end_failover(); };
   options.listeners.published = [this](const Publication& publication) {
+    parts_.published(publication);
     if (publication.to_shard) {
       parts_.pubsub.publish_to_shard(publication.channel, publication.message);
     } else if (publication.channel != kSwitchMaster || primaries_.master_name().empty()) {
@@ -313,7 +313,7 @@ Status ClusterService::start(const Config& config, uint16_t client_port) {
       node.obey_membership();
     });
   }
-  spdlog::info("cluster: node {}, bus port {}", identity_.membership.id.hex(), transport_->port());
+  logger().info("cluster: node {}, bus port {}", identity_.membership.id.hex(), transport_->port());
   return Status();
 }
 

@@ -39,6 +39,8 @@ class ClusterService {
     RelayLinks::Events relay;
     SharedSettings& settings;
     decltype(BroadcastListeners::receive_sites) receive_sites;
+    /// Hears of what the clients of other nodes publish.
+    std::function<void(const Publication&)> published;
   };
 
   /// Errors name the option and say what can be done.

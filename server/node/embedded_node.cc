@@ -5,7 +5,9 @@
 
 #include "server/config/load.h"
 #include "server/execution/execution.h"
+#include "server/node/embedded/log_listener.h"
 #include "server/node/embedded/peer_calls.h"
+#include "server/node/embedded/site_calls.h"
 #include "server/node/embedded_state.h"
 #include "server/node/server.h"
 #include "server/protocol/resp/reply.h"
@@ -17,7 +19,6 @@
 #include "storage/types/list.h"
 #include "storage/types/sorted_set.h"
 #include "storage/types/string_reader.h"
-#include "server/node/embedded/site_calls.h"
 
 namespace syntropy {
 namespace {
@@ -161,6 +162,7 @@ Node::~Node() = default;
 Result<Node> Node::open(const NodeOptions& options) {
   Result<Config> config = config_of(options);
   if (!config.ok()) return config.status();
+  keep_log_off_stdout();
   Result<std::unique_ptr<Server>> server = Server::open(*config, {});
   if (!server.ok()) return server.status();
   // When the node ends is for the program to say, not for its clients.
@@ -572,6 +574,25 @@ Result<SiteStatus> Node::site_status() {
   if (!state_) return closed();
   return status_of_site(*state_->server->context().sites);
 }
+
+Result<UnsentChanges> Node::unsent(size_t max_keys) {
+  return state_ ? unsent_of_site(*state_->server->context().sites, max_keys) : closed();
+}
+
+Status Node::on_conflict(ConflictListener listener) {
+  if (!state_) return closed();
+  ChangeNotifier& notifier = state_->notifier;
+  notifier.set_conflict_listener(std::move(listener));
+  state_->server->sites().set_conflict_listener(
+      [&notifier](const Site& peer, bool are_own, const std::vector<SiteRow>& rows) {
+        notifier.note_conflicts(conflicts_of(peer, are_own, rows));
+      });
+  return {};
+}
+
+void Node::on_log(LogListener listener) { set_log_listener(std::move(listener)); }
+
+Result<int> Node::connect() { return state_ ? state_->sessions.connect() : closed(); }
 
 Status Node::close() {
   if (!state_) return closed();

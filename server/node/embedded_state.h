@@ -46,9 +46,11 @@ struct Node::State {
 
   explicit State(const NodeOptions& options)
       : forwards(options.forwards),
-        sessions([this](Descriptor socket,
-                        bool readonly) { server->serve_program(std::move(socket), readonly); },
-                 options.reads_own_copy) {
+        sessions(
+            [this](Descriptor socket, bool readonly, bool is_listed) {
+              server->serve_program(std::move(socket), readonly, is_listed);
+            },
+            options.reads_own_copy) {
     client.authenticated = true;
     client.shared.readonly = options.reads_own_copy;
   }
@@ -102,6 +104,10 @@ struct Node::State {
       for (const std::string_view key : keys) request.keys.add(key);
       routing = context.cluster->gate().routing();
       add_routing(context, *config, request, routing.get(), now_ms, tick, &node);
+    }
+    if (node.is_joining) {
+      const std::vector<std::string_view> named(std::begin(keys), std::end(keys));
+      node.is_joining = !context.keyspace.site().serves_before_loading(named);
     }
     Admission admission = admit(request, client, node);
     if (admission.action == Admission::Action::kLookUp) {

@@ -1,7 +1,5 @@
 #include "server/node/health_watch.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -16,6 +14,7 @@
 #include "server/services/stats/latency_report.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/base/moment.h"
 #include "storage/keyspace/commit/commit_view.h"
@@ -64,7 +63,7 @@ HealthWatch::HealthWatch(const ServerContext& server) : server_(server) {
 HealthWatch::~HealthWatch() { server_.keyspace.listeners().remove(this); }
 
 void HealthWatch::report(std::string sentence) const {
-  spdlog::warn("{}", sentence);
+  logger().warn("{}", sentence);
   server_.health->note_event({server_.clock.wall_ms(), Severity::kNotice, std::move(sentence)});
 }
 
@@ -118,11 +117,11 @@ void HealthWatch::tend() {
   }
   watch_deletions(wall_ms);
   for (const auto& [event, millis] : server.latency.take_stalls())
-    spdlog::warn("{}", stall_text(event, millis));
+    logger().warn("{}", stall_text(event, millis));
   const HealthFacts facts = health_facts(server);
   for (const HealthEvent& event : server.health->note_problems(find_problems(facts), wall_ms)) {
-    spdlog::log(event.level >= Severity::kNotice ? spdlog::level::info : spdlog::level::warn,
-                "health ({}): {}", severity_name(event.level), event.text);
+    logger().log(event.level >= Severity::kNotice ? spdlog::level::info : spdlog::level::warn,
+                 "health ({}): {}", severity_name(event.level), event.text);
   }
 }
 

@@ -1,7 +1,6 @@
 // syntropyd: one Syntropy node as a process.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -24,6 +23,7 @@
 #include "server/node/start_check.h"
 #include "server/services/upkeep/descriptors.h"
 #include "server/services/version.h"
+#include "server/system/logger.h"
 #include "server/system/sd_notify.h"
 #include "storage/engine/private_files.h"
 
@@ -42,7 +42,7 @@ class PidFile {
     file << ::getpid() << '\n';
     file.close();
     written_ = !file.fail();
-    if (!written_) spdlog::warn("cannot write 'pidfile' {}", path_);
+    if (!written_) logger().warn("cannot write 'pidfile' {}", path_);
   }
   ~PidFile() {
     if (written_) ::unlink(path_.c_str());
@@ -62,7 +62,7 @@ int fail(const Status& status) {
 
 /// Once there is a log.
 int log_and_fail(const Status& status) {
-  spdlog::error("{}", with_descriptor_limit(status.message()));
+  logger().error("{}", with_descriptor_limit(status.message()));
   return fail(status);
 }
 
@@ -79,16 +79,16 @@ void tell_supervisor(Supervision supervisor) {
   if (supervisor == Supervision::kUpstart) ::raise(SIGSTOP);
   if (supervisor != Supervision::kSystemd) return;
   const Status told = notify_service_manager("READY=1");
-  if (!told.ok()) spdlog::warn("{}", told.message());
+  if (!told.ok()) logger().warn("{}", told.message());
 }
 
 void log_settings(const Invocation& invocation) {
   for (const std::string& setting : loggable_settings(invocation.config)) {
-    spdlog::info("{}", setting);
+    logger().info("{}", setting);
   }
   if (invocation.without_effect.empty()) return;
-  spdlog::info("options of Redis that have no effect here: {}",
-               fmt::join(invocation.without_effect, ", "));
+  logger().info("options of Redis that have no effect here: {}",
+                fmt::join(invocation.without_effect, ", "));
 }
 
 Status open_log_of(const Config& config) {
@@ -109,7 +109,7 @@ int serve(const Invocation& invocation) {
   }
   Status ready = open_log_of(config);
   if (!ready.ok()) return fail(ready);
-  spdlog::info("syntropyd {} starts, process {}", server_version(), ::getpid());
+  logger().info("syntropyd {} starts, process {}", server_version(), ::getpid());
   log_settings(invocation);
   Probes probes;
   ready = probes.listen(config);
@@ -123,7 +123,7 @@ int serve(const Invocation& invocation) {
   if (!dashboard.ok()) return log_and_fail(dashboard.status());
   const std::string pid_file = locate_file(config, config.general.pid_file);
   const PidFile written(daemonize && pid_file.empty() ? kDaemonPidFile : pid_file);
-  spdlog::info("ready to accept connections on port {}", (*server)->port());
+  logger().info("ready to accept connections on port {}", (*server)->port());
   daemon.ready();
   tell_supervisor(supervised_by);
   probes.watch(&(*server)->context());
@@ -131,7 +131,7 @@ int serve(const Invocation& invocation) {
     probes.watch(nullptr);
     dashboard->reset();
   });
-  spdlog::info("bye");
+  logger().info("bye");
   return ended.ok() ? 0 : 1;
 }
 

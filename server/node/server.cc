@@ -1,6 +1,5 @@
 #include "server/node/server.h"
 
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,6 +20,7 @@
 #include "server/node/health_watch.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
+#include "server/node/store_options.h"
 #include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/scripts/scripting.h"
@@ -29,10 +29,12 @@
 #include "server/services/upkeep/background_pace.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/sites/lost_deletions.h"
+#include "server/system/logger.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
 #include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_engine.h"
+#include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
 #include "storage/upkeep/active_expiry.h"
@@ -69,54 +71,12 @@ bool is_compacting(const Engine& engine) {
   });
 }
 
-SyncPolicy sync_policy(FsyncPolicy policy) {
-  switch (policy) {
-    case FsyncPolicy::kAlways:
-      return SyncPolicy::kAlways;
-    case FsyncPolicy::kEverySecond:
-      return SyncPolicy::kEverySecond;
-    case FsyncPolicy::kNever:
-      break;
-  }
-  return SyncPolicy::kNever;
-}
-
-std::string compression_name(Compression compression) {
-  switch (compression) {
-    case Compression::kNone:
-      return "none";
-    case Compression::kSnappy:
-      return "snappy";
-    case Compression::kLz4:
-      return "lz4";
-    case Compression::kZstd:
-      break;
-  }
-  return "zstd";
-}
-
-RocksOptions rocks_options(const StorageConfig& storage) {
-  RocksOptions options;
-  options.dir = storage.dir;
-  const StoreMemory memory = storage.memory();
-  options.block_cache_bytes = memory.block_cache;
-  options.max_background_jobs = static_cast<uint32_t>(storage.max_background_jobs);
-  options.compression = compression_name(storage.compression);
-  options.bottommost_compression = compression_name(storage.effective_bottommost_compression());
-  options.bloom_bits_per_key = storage.bloom_bits_per_key;
-  options.block_bytes = storage.block_size;
-  options.target_file_bytes = storage.target_file_size;
-  options.bytes_per_sync = storage.bytes_per_sync;
-  options.wal_recovery = storage.wal_recovery;
-  return options;
-}
-
 /// CONFIG SET answers OK to options of Redis that do nothing here, for the tools that set them.
 void log_without_effect(const Config& previous, const Config& next) {
   for (const Option& option : all_options()) {
     if (option.group != OptionGroup::kWithoutEffect) continue;
     if (option.get(previous) == option.get(next)) continue;
-    spdlog::info("CONFIG SET {} has no effect here", option.name);
+    logger().info("CONFIG SET {} has no effect here", option.name);
   }
 }
 
@@ -146,10 +106,11 @@ StoreMender::Peers shard_as_peers(const ServerContext& server) {
 // An older version opens a standalone store that was stopped cleanly, and knows no spools.
 void finish_spools(Keyspace& keyspace) {
   SpoolApplier applier(keyspace);
-  if (keyspace.spools().pending_count() != 0) spdlog::info("finishing long writes before the stop");
+  if (keyspace.spools().pending_count() != 0)
+    logger().info("finishing long writes before the stop");
   Status done = applier.finish();
   if (done.ok()) done = applier.remove_garbage();
-  if (!done.ok()) spdlog::warn("the next start will finish a long write: {}", done.message());
+  if (!done.ok()) logger().warn("the next start will finish a long write: {}", done.message());
 }
 
 }  // namespace
@@ -188,10 +149,10 @@ Status Server::open_store() {
     return Status::io_error("cannot create the directory " + config->storage.dir +
                             " ('dir'): " + error.message());
   }
-  for (const std::string& warning : secret_file_warnings(*config)) spdlog::warn("{}", warning);
+  for (const std::string& warning : secret_file_warnings(*config)) logger().warn("{}", warning);
   if (has_files_for_all_users(config->storage.dir, ".sst")) {
-    spdlog::warn("all users of this machine can read the store; to stop that, run: chmod o-rwx {}",
-                 config->storage.dir);
+    logger().warn("all users of this machine can read the store; to stop that, run: chmod o-rwx {}",
+                  config->storage.dir);
   }
   RocksOptions rocks = rocks_options(config->storage);
   rocks.max_open_files = descriptors_.max_open_files;
@@ -210,6 +171,7 @@ Status Server::open_store() {
   options.hash_seed = system_seed();
   options.new_writer_id = new_writer_id();
   options.replicated = config->cluster.has_peers();
+  options.is_alone = !options.replicated;
   options.log.backlog_bytes = config->backlog_bytes();
   SeededRandom random(system_seed());
   Result<std::unique_ptr<Keyspace>> keyspace =
@@ -221,11 +183,11 @@ Status Server::open_store() {
   warmer_ = std::make_unique<CacheWarmer>(*keyspace_);
   if (const Result<bool> was_member = knows_other_members(*engine_);
       !options.replicated && was_member.ok() && *was_member) {
-    spdlog::warn(
+    logger().warn(
         "this store belongs to a cluster or a replica set, but neither 'cluster-enabled' nor "
         "'replica-set' is set: the node serves alone");
   }
-  spdlog::info("store opened in {}; {}", config->storage.dir, purge_.describe());
+  logger().info("store opened in {}; {}", config->storage.dir, purge_.describe());
   return open_trees();
 }
 
@@ -244,11 +206,12 @@ Status Server::open_trees() {
 void Server::check_lone_site() {
   if (!trees_ || !keyspace_->site().is_linked()) return;
   const Result<DeletionState> state = check_deletions(*trees_);
-  if (!state.ok()) return spdlog::error("sites: the check has failed: {}", state.status().message());
+  if (!state.ok())
+    return logger().error("sites: the check has failed: {}", state.status().message());
   takes_keys_back_ = takes_keys_back(*state);
   if (*state != DeletionState::kLost) return;
   context_->has_lost_deletions = true;
-  spdlog::error(
+  logger().error(
       "sites: an older version has lost deletions of this site at a restart, so deleted keys may "
       "have returned. Delete them again");
 }
@@ -271,13 +234,13 @@ void Server::make_services() {
   Durability::Events events;
   events.synced = [this](uint64_t micros, const Status& status) {
     latency_.record(kLatencyFsync, micros, clock_.wall_ms() / 1000);
-    if (!status.ok()) spdlog::error("sync failed: {}", status.message());
+    if (!status.ok()) logger().error("sync failed: {}", status.message());
   };
   events.health_changed = [](const Status& status) {
     if (status.ok()) {
-      spdlog::warn("the disk has recovered; writes are accepted again");
+      logger().warn("the disk has recovered; writes are accepted again");
     } else {
-      spdlog::error("writes are refused until the disk recovers: {}", status.message());
+      logger().error("writes are refused until the disk recovers: {}", status.message());
     }
   };
   durability_ = std::make_unique<Durability>(*engine_, clock_,
@@ -313,6 +276,7 @@ void Server::make_services() {
   feed_ = std::make_unique<ReplicaFeed>(*keyspace_, config_, clock_, commands_of_commit);
   context_->feed = feed_.get();
   health_watch_ = std::make_unique<HealthWatch>(*context_);
+  keyspace_->listeners().add(&pace_);
   context_->trees = trees_.get();
   context_->apply_spools = [this] { apply_spools(); };
   mender_ = std::make_unique<StoreMender>(*engine_, trees_.get(), shard_as_peers(*context_));
@@ -362,6 +326,7 @@ Status Server::apply(const Config& previous, const Config& next) {
   }
   if (cluster_) cluster_->apply(next);
   sites_->apply(next);
+  pace_.wake();
   return Status();
 }
 
@@ -373,14 +338,16 @@ Result<std::unique_ptr<ClusterService>> Server::open_cluster(const Config& confi
         "a cluster node needs its trees to catch up: 'merkle-trees no' is only for standalone "
         "nodes");
   }
-  return ClusterService::open(config,
-                              {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
-                               threads_->relay_events(), context_->settings->table(),
-                               std::bind_front(&SiteService::receive, sites_.get())});
+  return ClusterService::open(
+      config,
+      {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
+       threads_->relay_events(), context_->settings->table(),
+       std::bind_front(&SiteService::receive, sites_.get()), [this](const Publication& what) {
+         sites_->publish(what.channel, what.message, what.to_shard);
+       }});
 }
 
 Status Server::start_cluster(const Config& config) {
-  if (!settings_thread_) settings_thread_ = std::make_unique<asio::thread_pool>(1);
   const Status started = cluster_->start(config, port());
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
@@ -415,7 +382,7 @@ Status Server::become_member(const Config& config) {
     return started;
   });
   if (!done.ok()) return done;
-  spdlog::warn("this node is now a member of the replica set '{}'", config.cluster.replica_set);
+  logger().warn("this node is now a member of the replica set '{}'", config.cluster.replica_set);
   return done;
 }
 
@@ -478,12 +445,12 @@ Status Server::listen() {
   return Status();
 }
 
-void Server::serve_program(Descriptor socket, bool readonly) {
+void Server::serve_program(Descriptor socket, bool readonly, bool is_listed) {
   const auto client = std::make_shared<Client>();
   client->is_program = true;
   client->proxied = context_->has_slots();
   client->shared.readonly = readonly;
-  threads_->serve_own(std::move(socket), client);
+  threads_->serve_own(std::move(socket), client, is_listed);
 }
 
 void Server::handle_signals() {
@@ -497,13 +464,13 @@ void Server::await_signal() {
     if (error) return;
     if (number == SIGHUP) {
       const Status opened = reopen_log();
-      spdlog::info("received SIGHUP: {}",
-                   opened.ok() ? "the log file was reopened" : opened.message());
+      logger().info("received SIGHUP: {}",
+                    opened.ok() ? "the log file was reopened" : opened.message());
       if (const Status read = context_->reload_certificates(); !read.ok())
-        spdlog::warn("the old certificates stay in use: {}", read.message());
+        logger().warn("the old certificates stay in use: {}", read.message());
       return await_signal();
     }
-    spdlog::warn("received {}: shutting down", number == SIGTERM ? "SIGTERM" : "SIGINT");
+    logger().warn("received {}: shutting down", number == SIGTERM ? "SIGTERM" : "SIGINT");
     hand_over_and_stop();
   });
 }
@@ -540,7 +507,7 @@ void Server::shutdown(ShutdownRequest request) {
   asio::post(loop_, [this, request] {
     if (request.save) {
       const Status flushed = engine_->flush();
-      if (!flushed.ok()) spdlog::error("SHUTDOWN SAVE: {}", flushed.message());
+      if (!flushed.ok()) logger().error("SHUTDOWN SAVE: {}", flushed.message());
     }
     loop_.stop();
   });
@@ -556,7 +523,7 @@ void Server::stop() {
                    std::chrono::seconds(config_.current()->general.shutdown_timeout_s));
   }
   if (context_) context_->scripting->gate.shut_down();
-  if (settings_thread_) settings_thread_->join();
+  settings_thread_.finish();
   if (sites_) sites_->stop();  // first, because a worker may wait for a comparison
   if (workers_) workers_->stop();
   if (mender_) mender_->stop();
@@ -570,28 +537,45 @@ void Server::stop() {
   if (snapshots_) snapshots_->wait();
   if (durability_ && config_.current()->storage.append_fsync != FsyncPolicy::kNever) {
     ended_ = durability_->sync_now();
-    if (!ended_.ok()) spdlog::error("the last writes may not be durable: {}", ended_.message());
+    if (!ended_.ok()) logger().error("the last writes may not be durable: {}", ended_.message());
   }
   if (keyspace_ && keyspace_->replication_log() != nullptr && ended_.ok()) {
     const Status clean = keyspace_->mark_clean();
-    if (!clean.ok()) spdlog::warn("cannot record the clean shutdown: {}", clean.message());
+    if (!clean.ok()) logger().warn("cannot record the clean shutdown: {}", clean.message());
   }
   if (trees_ && ended_.ok()) {
     const Status saved = trees_->save();
-    if (!saved.ok()) spdlog::warn("the trees can't be saved: {}", saved.message());
+    if (!saved.ok()) logger().warn("the trees can't be saved: {}", saved.message());
   }
   durability_.reset();
   threads_.reset();
   workers_.reset();
+  if (health_watch_) keyspace_->listeners().remove(&pace_);
   health_watch_.reset();
   if (engine_ && ended_.ok()) {
     const Status closed = engine_->close();
-    if (!closed.ok()) spdlog::warn("the next start will replay the log: {}", closed.message());
+    if (!closed.ok()) logger().warn("the next start will replay the log: {}", closed.message());
   }
 }
 
+void Server::end_rest() {
+  asio::post(loop_, [this] { start_timer(); });
+}
+
+bool Server::has_expiring_keys() const {
+  for (uint32_t db = 0; db < keyspace_->databases(); ++db) {
+    const auto number = static_cast<uint16_t>(db);
+    if (keyspace_->expiring_count(number) != 0 || keyspace_->fields().hashes(number).expiring != 0)
+      return true;
+  }
+  return keyspace_->overrun_ms() != 0;
+}
+
+// A member's peers change its settings and its role without a commit.
 void Server::start_timer() {
-  timer_.expires_after(std::chrono::milliseconds(1000 / config_.current()->general.hz));
+  const bool sleeps = pace_.is_resting() && !cluster_ && !has_expiring_keys();
+  const uint64_t round_ms = 1000 / static_cast<uint64_t>(config_.current()->general.hz);
+  timer_.expires_after(std::chrono::milliseconds(sleeps ? UpkeepPace::kRestingRoundMs : round_ms));
   timer_.async_wait([this](const boost::system::error_code& error) {
     if (error) return;
     on_timer();
@@ -605,34 +589,44 @@ void Server::on_timer() {
   stats_->sample(clock_.monotonic_us() / 1000);
   if (context_->is_set && follower_->mode() != Follower::Mode::kNone &&
       !context_->cluster->gate().routing()->leads_set()) {
-    spdlog::warn("this member is no longer the primary, so it stops following the redis-server");
+    logger().warn("this member is no longer the primary, so it stops following the redis-server");
     (void)follower_->stop();
   }
   tend_settings();
   sites_->tend();
+  const uint64_t now_ms = clock_.monotonic_us() / 1000;
+  if (!engine_->health().ok() || workers_->jobs() != 0) pace_.wake();
+  const bool does_all = pace_.begin_round(now_ms, stats_->totals()[kCommandsProcessed]);
+  if (does_all || has_expiring_keys()) expire();
+  if (!does_all) {
+    if (now_ms - settled_ms_ >= kSettleIntervalMs) watch_health(now_ms);
+    return;
+  }
   tend_disk();
-  expire();
   apply_spools();
   sweep_parts();
   tend_evictor();
   evict_clients();
-  const uint64_t now_ms = clock_.monotonic_us() / 1000;
   if (now_ms - rebalanced_ms_ >= kRebalanceIntervalMs) {
     rebalanced_ms_ = now_ms;
     threads_->rebalance();
   }
-  if (now_ms - settled_ms_ < kSettleIntervalMs) return;
-  settled_ms_ = now_ms;
+  if (now_ms - settled_ms_ < kSettleIntervalMs && !pace_.is_resting()) return;
   engine_->tend(now_ms);
   memory_->tend(trees_ ? trees_->bytes() : 0);
   sweep_cache();
   warm_cache();
   mender_->tend();
+  watch_health(now_ms);
+  end_taking_back();
+  settle_purge();
+}
+
+void Server::watch_health(uint64_t now_ms) {
+  settled_ms_ = now_ms;
   feed_->tend();
   watch_certificates();
   health_watch_->tend();
-  end_taking_back();
-  settle_purge();
 }
 
 // One step after the other, so that other writers get the lock in between.
@@ -688,7 +682,7 @@ void Server::apply_spools() {
     const bool had_failed = !keyspace_->spools().failure().ok();
     const Result<bool> more = SpoolApplier(*keyspace_).step();
     if (!more.ok() && !had_failed)
-      spdlog::error("a long write to a large value can't go on: {}", more.status().message());
+      logger().error("a long write to a large value can't go on: {}", more.status().message());
     durability_->note_write();
     applying_spools_.store(false);
     if (more.ok()) apply_spools();
@@ -739,10 +733,10 @@ void Server::settle_purge() {
     const DiskKeeper::Progress progress = disk_->progress();
     Result<bool> flushed = keyspace_->settle_purge();
     if (!flushed.ok()) {
-      spdlog::warn("purge: {}", flushed.status().message());
+      logger().warn("purge: {}", flushed.status().message());
     } else if (*flushed || disk_->wants_compaction(progress)) {
       const Status compacted = disk_->compact(progress, &stopping_);
-      if (!compacted.ok() && !stopping_) spdlog::warn("compaction: {}", compacted.message());
+      if (!compacted.ok() && !stopping_) logger().warn("compaction: {}", compacted.message());
     }
     compacting_.store(false);
   });
@@ -777,7 +771,7 @@ void Server::evict_clients() {
   for (const Held& largest : held) {
     if (total <= limit) break;
     total -= largest.bytes;
-    spdlog::warn(
+    logger().warn(
         "closing client {}: client buffers exceed 'maxmemory-clients', and it is the largest with "
         "{} bytes",
         largest.client->address, largest.bytes);

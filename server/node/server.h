@@ -15,7 +15,6 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <functional>
 #include <memory>
 #include <string>
@@ -31,6 +30,8 @@
 #include "server/network/workers.h"
 #include "server/node/cluster_service.h"
 #include "server/node/health_watch.h"
+#include "server/node/site_service.h"
+#include "server/node/upkeep_pace.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/replica_feed.h"
@@ -41,12 +42,13 @@
 #include "server/services/upkeep/disk_keeper.h"
 #include "server/services/upkeep/memory_keeper.h"
 #include "server/services/upkeep/snapshots.h"
+#include "storage/base/thread_role.h"
+#include "storage/base/threads/job_threads.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/upkeep/cache_sweeper.h"
 #include "storage/upkeep/cache_warmer.h"
 #include "storage/upkeep/part_sweeper.h"
-#include "server/node/site_service.h"
 
 namespace syntropy {
 
@@ -62,7 +64,7 @@ class Server {
   /// Starts the I/O threads and listens as configured. kIoError when an address is taken.
   Status listen();
   /// After listen(), from any thread: a SessionPool::Serve (embedded/session_pool.h).
-  void serve_program(Descriptor socket, bool readonly);
+  void serve_program(Descriptor socket, bool readonly, bool is_listed);
   /// Also ends on SIGTERM and SIGINT, and opens the log and the certificates again on SIGHUP.
   void handle_signals();
   /// Serves until shutdown(); then closes all connections and makes everything durable.
@@ -74,6 +76,7 @@ class Server {
 
   ServerContext& context() { return *context_; }
   Keyspace& keyspace() { return *keyspace_; }
+  SiteService& sites() { return *sites_; }
   Durability& durability() { return *durability_; }
   uint16_t port() const { return listener_ ? listener_->port() : 0; }
   uint16_t bus_port() const { return cluster_ ? cluster_->bus_port() : 0; }
@@ -105,8 +108,13 @@ class Server {
   void await_signal();
   void hand_over_and_stop();
   void stop_after_hand_over();
+  void stop();
+
+  void end_rest();
+  bool has_expiring_keys() const;
   void start_timer();
   void on_timer();
+  void watch_health(uint64_t now_ms);
   void expire();
   void tend_disk();
   void end_taking_back();
@@ -117,7 +125,6 @@ class Server {
   void apply_spools();
   void tend_evictor();
   void evict_clients();
-  void stop();
 
   ConfigStore config_;
   SystemClock clock_;
@@ -147,13 +154,14 @@ class Server {
   boost::asio::steady_timer timer_;
   boost::asio::steady_timer stop_timer_{loop_};
   boost::asio::signal_set signals_;
+  UpkeepPace pace_{[this] { end_rest(); }};
   std::unique_ptr<Workers> workers_;
   std::unique_ptr<IoPool> threads_;
   std::unique_ptr<Listener> listener_;
   std::unique_ptr<SiteService> sites_;
   std::unique_ptr<ClusterService> cluster_;
   /// With peers. A disk that hangs in the write of the settings holds up nothing else.
-  std::unique_ptr<boost::asio::thread_pool> settings_thread_;
+  JobThreads settings_thread_{1, [] { name_this_thread("settings"); }};
   std::unique_ptr<ProxyPool> proxy_;         // null unless in a cluster
   std::unique_ptr<RedisFollower> follower_;  // null in a cluster
 

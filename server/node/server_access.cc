@@ -1,5 +1,4 @@
 // Server (server.h): who gets in, and where: users, certificates and ports.
-#include <spdlog/spdlog.h>
 
 #include <boost/asio/post.hpp>
 
@@ -9,6 +8,7 @@
 #include "server/node/server.h"
 #include "server/services/access/user_files.h"
 #include "server/services/settings/settings_keeper.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 
@@ -17,7 +17,7 @@ Status Server::open_access() {
   context_->reload_certificates = [this] { return use_certificates(*config_.current()); };
   certificate_files_ = certificate_files_state(*config);
   if (has_default_without_channels(config->security))
-    spdlog::warn("the line 'user default' allows no channels. For Pub/Sub, add '&*' to it");
+    logger().warn("the line 'user default' allows no channels. For Pub/Sub, add '&*' to it");
   Status opened = context_->access->open(command_catalog());
   if (!opened.ok()) return opened;
   context_->settings->table().set_listener([this] {
@@ -46,8 +46,8 @@ void Server::watch_certificates() {
   const std::string state = certificate_files_state(*config);
   if (std::exchange(certificate_files_, state) == state) return;
   const Status read = use_certificates(*config);
-  if (read.ok()) return spdlog::info("the certificates have changed, and were read again");
-  spdlog::warn("the old certificates stay in use: {}", read.message());
+  if (read.ok()) return logger().info("the certificates have changed, and were read again");
+  logger().warn("the old certificates stay in use: {}", read.message());
 }
 
 Status Server::apply_access(const Config& previous, const Config& next) {
@@ -60,7 +60,7 @@ Status Server::apply_access(const Config& previous, const Config& next) {
   const Status moved = move_listener(previous, next);
   if (moved.ok()) return moved;
   if (const Status back = use_certificates(previous); !back.ok())
-    spdlog::error("{}", back.message());
+    logger().error("{}", back.message());
   return moved;
 }
 
@@ -78,7 +78,7 @@ Status Server::move_listener(const Config& previous, const Config& next) {
         "a node of a cluster needs a port, up to 55535 unless 'cluster-port' is set");
   }
   if (const Status moved = listener_->move(previous, next); !moved.ok()) {
-    spdlog::warn("CONFIG SET: {}", moved.message());
+    logger().warn("CONFIG SET: {}", moved.message());
     return Status::invalid_argument(same_port
                                         ? "Failed to bind to specified addresses."
                                         : "Unable to listen on this port. Check server logs.");
@@ -88,9 +88,9 @@ Status Server::move_listener(const Config& previous, const Config& next) {
 }
 
 void Server::tend_settings() {
-  if (!settings_thread_ || stopping_ || !context_->settings->is_due()) return;
+  if (context_->cluster == nullptr || stopping_ || !context_->settings->is_due()) return;
   if (are_settings_due_.exchange(true)) return;
-  boost::asio::post(*settings_thread_, [this] {
+  settings_thread_.post([this] {
     are_settings_due_ = false;
     const uint64_t generation = context_->access->generation();
     context_->settings->tend();

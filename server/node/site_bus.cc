@@ -59,7 +59,7 @@ Result<std::string> announced_address(const Config& config, std::string host, ui
     return text;
   return Status::invalid_argument(
       "links that leave this machine need TLS: set 'site-tls-cert-file', 'site-tls-key-file' and "
-      "'site-tls-ca-cert-file' before 'site create'");
+      "'site-tls-ca-cert-file'; in a group that exists, then run 'syntropy site tls'");
 }
 
 }  // namespace
@@ -69,7 +69,7 @@ Result<std::string> read_site_authority(const Config& config) {
   if (tls == ClusterTls()) return std::string();
   if (tls.ca_cert_file.empty())
     return Status::invalid_argument(
-        "the founder of a group with TLS needs 'site-tls-ca-cert-file'");
+        "the site that gives a group TLS needs 'site-tls-ca-cert-file'");
   Result<std::string> text = read_file_bytes(tls.ca_cert_file, kMaxAuthorityBytes);
   if (text.ok() && text->find("PRIVATE KEY") != std::string::npos)
     text = Status::invalid_argument("it holds a private key, which every invitation would carry");
@@ -78,13 +78,31 @@ Result<std::string> read_site_authority(const Config& config) {
       fmt::format("'site-tls-ca-cert-file' {}: {}", tls.ca_cert_file, text.status().message()));
 }
 
+Status check_can_found(const Config& config) {
+  if (config.site.tls != ClusterTls() || !config.site.announce_address.empty()) return {};
+  for (const BindAddress& address : config.network.bind) {
+    const Result<std::string> host = bind_host(address);
+    if (!host.ok() || OwnAddress::is_loopback(*host)) continue;
+    return Status::invalid_argument(
+        "this node serves other machines, but without TLS no site there could link with it: set "
+        "'site-tls-cert-file', 'site-tls-key-file' and 'site-tls-ca-cert-file'. If all sites run "
+        "on "
+        "this machine, set 'site-announce-address 127.0.0.1'");
+  }
+  return {};
+}
+
+Status check_can_join(const Config& config, const SiteList& list) {
+  if (!list.authority.empty() || config.site.tls == ClusterTls()) return {};
+  return Status::invalid_argument(
+      "this group of sites has no TLS: remove the options 'site-tls-...', or run 'syntropy site "
+      "tls' "
+      "at its sites and get a new invitation");
+}
+
 Result<TlsFiles> site_certificates(const Config& config, const SiteList& list) {
   const ClusterTls& own = config.site.tls;
-  if (list.authority.empty()) {
-    if (own == ClusterTls()) return TlsFiles();
-    return Status::invalid_argument(
-        "this group of sites has no TLS: remove the options 'site-tls-...'");
-  }
+  if (list.authority.empty()) return TlsFiles();
   TlsFiles files{own.cert_file, own.key_file, own.ca_cert_file};
   files.algorithms = config.tls.server;
   files.is_one_sided = true;

@@ -27,6 +27,11 @@ struct SiteBus {
 Result<SiteBus> open_site_bus(const Config& config, uint16_t client_port, const SiteList& list,
                               const SiteState& state, Random& random);
 
+/// kInvalidArgument: the options speak of other machines, and the new group would have no TLS.
+Status check_can_found(const Config& config);
+/// kInvalidArgument: the options ask for TLS, and the group has none.
+Status check_can_join(const Config& config, const SiteList& list);
+
 /// Empty if the group has no TLS. It may write the group's authority to a file in `dir`.
 Result<TlsFiles> site_certificates(const Config& config, const SiteList& list);
 

@@ -1,17 +1,20 @@
 #include "server/node/site_service.h"
 
-#include <spdlog/spdlog.h>
-
 #include <filesystem>
 #include <future>
+#include <thread>
 #include <utility>
 
 #include "rpc/crypto.h"
+#include "server/cluster/cluster.h"
 #include "server/cluster/open_store.h"
+#include "server/cluster/primary_watch.h"
 #include "server/config/config_store.h"
+#include "server/services/clients/pubsub.h"
 #include "server/services/follower.h"
 #include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/snapshots.h"
+#include "server/system/logger.h"
 #include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_segment_files.h"
 #include "storage/upkeep/discard.h"
@@ -21,6 +24,7 @@ namespace {
 
 constexpr uint64_t kRetryMs = 1000;
 constexpr size_t kSecretDigits = 64;
+constexpr uint64_t kLeaveMs = 15'000;  // for each of the two steps
 
 SiteOptions site_options(const Config& config, std::string address) {
   SiteOptions options;
@@ -29,6 +33,8 @@ SiteOptions site_options(const Config& config, std::string address) {
   options.log_bytes = config.site.log_size;
   options.max_drift_ms = config.storage.max_clock_drift_ms;
   options.max_absence_ms = static_cast<uint64_t>(config.site.max_absence_s) * 1000;
+  options.channels = config.site.channels;
+  options.evicts = goes_by_use(config.eviction.policy) && config.stored_bytes_limit() != 0;
   if (const int interval_s = config.replication.anti_entropy_interval_s; interval_s != 0)
     options.purge_ms = static_cast<TimeMs>(interval_s) * 1000;
   return options;
@@ -52,14 +58,29 @@ Status await_copies(SiteHome& home) {
   return held->get_future().get();
 }
 
+Status check_has_no_edges(const SiteList& list) {
+  for (const Site* const site : list.peers()) {
+    if (!site->is_edge()) continue;
+    return Status::invalid_argument(
+        fmt::format("this site is the hub of '{}': retire its edges first", site->name));
+  }
+  return {};
+}
+
+Status only_standalone(std::string_view action, std::string_view advice) {
+  return Status::invalid_argument(fmt::format("only a standalone node can {}: {}", action, advice));
+}
+
 }  // namespace
 
 SiteService::Links::Links(SiteBus opened, SiteStore& store, const ServerContext& server,
-                          SiteId of_site)
-    : site(of_site),
+                          const SiteList& list, LinkEvents events)
+    : site(list.self),
+      has_tls(!list.authority.empty()),
       bus(std::move(opened)),
       work(server.durability),
-      node({store, *server.trees, work, *bus.transport, site_log_files(*server.config.current())},
+      node({store, *server.trees, work, *bus.transport, site_log_files(*server.config.current()),
+            std::move(events)},
            site_options(*server.config.current(), bus.address)) {}
 
 SiteService::SiteService(const ServerContext& server, Host host)
@@ -78,6 +99,7 @@ void SiteService::use_cluster(Cluster& cluster) {
   cluster_store_ = std::make_unique<SiteStore>(server_.keyspace, *cluster_home_,
                                                [this] { return server_.disk->is_spent(); });
   store_ = cluster_store_.get();
+  has_offline_work_ = false;  // only a standalone node has any
 }
 
 Result<std::vector<std::string>> SiteService::receive(const NodeId& from,
@@ -97,7 +119,7 @@ void SiteService::adopt(const SiteList& list) {
 void SiteService::note_error(const Status& status) {
   const std::lock_guard lock(mutex_);
   if (std::exchange(error_, status.message()) != status.message() && !status.ok())
-    spdlog::error("sites: {}", status.message());
+    logger().error("sites: {}", status.message());
 }
 
 std::shared_ptr<SiteService::Links> SiteService::links() const {
@@ -126,7 +148,8 @@ std::shared_ptr<const SiteReport> SiteService::report() const {
 void SiteService::tend() {
   const std::shared_ptr<const SiteList> list = server_.keyspace.site().list();
   const std::shared_ptr<Links> running = links();
-  if ((list ? list->self : 0) == (running ? running->site : 0)) return;
+  if (running) tend_offline_work();
+  if (list && running ? running->fit(*list) : !list && !running) return;
   const std::unique_lock lock(change_mutex_, std::try_to_lock);
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   if (!lock || is_stopped_ || now_ms < retry_at_ms_ || running != links()) return;
@@ -137,7 +160,7 @@ void SiteService::tend() {
   Result<SiteBus> bus = fits.ok() ? open_site_bus(*server_.config.current(), server_.port, *list,
                                                   server_.keyspace.site(), random_)
                                   : fits;
-  const Status started = bus.ok() ? start_links(std::move(*bus), list->self) : bus.status();
+  const Status started = bus.ok() ? start_links(std::move(*bus), *list) : bus.status();
   if (!started.ok()) retry_at_ms_ = now_ms + kRetryMs;
   note_error(started);
 }
@@ -155,11 +178,19 @@ Status SiteService::check_store() const {
   return {};
 }
 
-Status SiteService::start_links(SiteBus bus, SiteId site) {
-  auto links = std::make_shared<Links>(std::move(bus), *store_, server_, site);
+Status SiteService::start_links(SiteBus bus, const SiteList& list) {
+  LinkEvents events;
+  events.published = [this](const Site&, const LinkPublish& publication) { deliver(publication); };
+  events.lost = [this](const Site& peer, bool are_own, std::vector<SiteRow> rows) {
+    std::unique_lock lock(mutex_);
+    const ConflictListener listener = on_conflict_;
+    lock.unlock();
+    if (listener) listener(peer, are_own, std::move(rows));
+  };
+  auto links = std::make_shared<Links>(std::move(bus), *store_, server_, list, std::move(events));
   if (Status started = links->node.start(); !started.ok()) return started;
-  spdlog::info("sites: links have started{}",
-               links->bus.address.empty() ? "" : " at " + links->bus.address);
+  logger().info("sites: links have started{}",
+                links->bus.address.empty() ? "" : " at " + links->bus.address);
   const std::lock_guard lock(mutex_);
   links_ = std::move(links);
   error_.clear();
@@ -194,6 +225,78 @@ Status SiteService::reload_certificates(const Config& config) const {
   if (!running || !list) return {};
   const Result<TlsFiles> files = site_certificates(config, *list);
   return files.ok() ? running->bus.transport->reload_tls(*files) : files.status();
+}
+
+void SiteService::set_conflict_listener(ConflictListener listener) {
+  const std::lock_guard lock(mutex_);
+  on_conflict_ = std::move(listener);
+}
+
+void SiteService::publish(std::string_view channel, std::string_view message, bool to_shard) const {
+  if (!server_.keyspace.site().is_linked() || server_.config.current()->site.channels.empty())
+    return;
+  if (const std::shared_ptr<Links> running = links())
+    running->node.publish({std::string(channel), std::string(message), to_shard});
+}
+
+// This node leads the channel's slot. So no other node of the site sends the message on.
+void SiteService::deliver(const LinkPublish& publication) const {
+  const auto& [channel, message, to_shard] = publication;
+  if (!to_shard && channel == kSwitchMaster) return;  // it would mislead Sentinel clients
+  if (server_.has_slots()) server_.cluster->publish(channel, message, to_shard);
+  to_shard ? server_.pubsub.publish_to_shard(channel, message)
+           : server_.pubsub.publish(channel, message);
+}
+
+Result<HlcStamp> SiteService::delivered() const {
+  const Result<HlcStamp> stored = lone_store_.delivered();
+  return stored.ok() ? Result<HlcStamp>(std::max(*stored, report()->delivered)) : stored;
+}
+
+Result<UnsentKeys> SiteService::unsent(size_t max_keys) {
+  const std::shared_ptr<const SiteList> list = server_.keyspace.site().list();
+  if (!list) return not_a_site();
+  if (store_ != &lone_store_)
+    return only_standalone("list unsent keys", "'syntropy site status' shows this site's lag");
+  const Result<HlcStamp> since = delivered();
+  if (!since.ok()) return since.status();
+  Tick tick(server_.keyspace);
+  tick.begin_command(server_.clock.wall_ms(), ReadTier::kDisk);
+  return list_unsent_keys(tick, write_scope_of(list->own()), *since, max_keys);
+}
+
+Status SiteService::merge_offline_work() {
+  const std::lock_guard lock(offline_mutex_);
+  OfflineMerge sum;
+  while (has_offline_work_) {
+    const Result<OfflineMerge> merged = lone_store_.merge_offline_piece();
+    if (!merged.ok()) return merged.status();
+    if (merged->outcome == OfflineMerge::Outcome::kWaits) break;
+    has_offline_work_ = merged->outcome == OfflineMerge::Outcome::kMerged;
+    if (has_offline_work_) server_.durability.note_write();
+    sum.keys += merged->keys;
+    sum.unknown_counters += merged->unknown_counters;
+  }
+  if (sum.keys != 0) logger().info("sites: the offline work on {} keys is merged", sum.keys);
+  if (sum.unknown_counters != 0) {
+    logger().warn(
+        "sites: the group has reset {} counters long ago, so their offline increments are left out",
+        sum.unknown_counters);
+  }
+  return {};
+}
+
+void SiteService::tend_offline_work() {
+  const SiteState& site = server_.keyspace.site();
+  if (!has_offline_work_ || (site.is_loading() && !site.writes_before_loading())) return;
+  if (is_merging_.exchange(true)) return;
+  host_.post([this] {
+    const Status merged = merge_offline_work();
+    note_error(merged.ok() ? merged
+                           : Status::io_error("the offline work can't be merged: " +
+                                              std::string(merged.message())));
+    is_merging_ = false;
+  });
 }
 
 Status SiteService::check_linkable() const {
@@ -231,7 +334,7 @@ Status SiteService::link(SiteList list, const std::function<Status(const SiteLis
         [&] { return server_.keyspace.start_replication(options, LineageId::random(random_)); });
   }
   if (done.ok()) done = store(list);
-  if (done.ok()) done = start_links(std::move(*bus), list.self);
+  if (done.ok()) done = start_links(std::move(*bus), list);
   return done.ok() ? await_copies(store_.load()->home()) : done;
 }
 
@@ -240,6 +343,7 @@ Status SiteService::create(std::string_view name) {
   SiteStore& store = *store_;
   Status ready = store.check_create();
   if (ready.ok()) ready = check_linkable();
+  if (ready.ok()) ready = check_can_found(*server_.config.current());
   if (!ready.ok()) return ready;
   Result<SiteList> list =
       found_group(name, secure_random_hex(kSecretDigits), site_facts(server_), random_);
@@ -254,14 +358,24 @@ Status SiteService::join(std::string_view invitation) {
   const std::lock_guard lock(change_mutex_);
   SiteStore& store = *store_;
   Result<SiteList> list = read_invitation(invitation);
-  Status ready = list.ok() ? store.check_join() : list.status();
-  if (ready.ok()) ready = check_linkable();
-  if (!ready.ok()) return ready;
+  if (!list.ok()) return list.status();
   // A second nonce would make the peers take this store for another one.
   const std::shared_ptr<const SiteList> present = server_.keyspace.site().list();
-  if (present && present->self == list->self) return {};
+  if (present && present->self == list->self && !present->own().is_retired())
+    return merge_offline_work();
+  Status ready = store.check_join(*list);
+  if (ready.ok()) ready = check_can_join(*server_.config.current(), *list);
+  if (ready.ok()) ready = check_linkable();
+  if (!ready.ok()) return ready;
+  if (present && present->self == list->self)
+    return Status::invalid_argument("this site was retired: ask for a new invitation");
   accept_invitation(&*list, site_facts(server_), random_);
-  return link(std::move(*list), [&store](const SiteList& first) { return store.join(first); });
+  const Status linked = link(std::move(*list), [&](const SiteList& first) {
+    const std::lock_guard stores(offline_mutex_);
+    has_offline_work_ = &store == &lone_store_;
+    return store.join(first);
+  });
+  return linked.ok() ? merge_offline_work() : linked;
 }
 
 // The saved store leaves the folder of snapshots, where newer ones would replace it.
@@ -275,13 +389,22 @@ Result<std::string> SiteService::save_and_empty() {
   std::error_code error;
   fs::rename(dir / "snapshots" / names.back(), saved, error);
   if (error) return Status::io_error(fmt::format("{}: {}", saved.string(), error.message()));
-  spdlog::warn("sites: this store is saved in {}, and will be emptied", saved.string());
+  logger().warn("sites: this store is saved in {}, and will be emptied", saved.string());
   Status done = lone_store_.close_site();
   if (done.ok()) done = discard_keys(server_.keyspace);
   return done.ok() ? Result<std::string>(saved.string()) : done;
 }
 
-Result<std::string> SiteService::rejoin(std::string_view invitation) {
+Result<OfflineWork> SiteService::find_work(const Site& own) const {
+  const Result<HlcStamp> since = delivered();
+  if (!since.ok()) return since.status();
+  Tick tick(server_.keyspace);
+  tick.begin_command(server_.clock.wall_ms(), ReadTier::kDisk);
+  // With 0, the group would have had none of the keys, and deletions would be left out.
+  return find_offline_work(tick, write_scope_of(own), std::max<HlcStamp>(*since, 1));
+}
+
+Result<std::string> SiteService::rejoin(std::string_view invitation, bool brings_work) {
   const std::lock_guard lock(change_mutex_);
   Result<SiteList> list = read_invitation(invitation);
   if (!list.ok()) return list.status();
@@ -290,21 +413,85 @@ Result<std::string> SiteService::rejoin(std::string_view invitation) {
   if (present->self == list->self)
     return Status::invalid_argument("that invitation was used by this site: ask for a new one");
   if (store_ != &lone_store_) {
-    return Status::invalid_argument(
-        "only a standalone node can rejoin: back this site up, start its nodes with empty folders, "
-        "and "
-        "use 'syntropy site join'");
+    return only_standalone(
+        "rejoin",
+        "back this site up, start its nodes with empty folders, and use 'syntropy site join'");
   }
   if (Status ready = check_linkable(); !ready.ok()) return ready;
   accept_invitation(&*list, site_facts(server_), random_);
   Result<std::string> saved = std::string();
   const Status done = link(std::move(*list), [&](const SiteList& first) {
     return host_.run_exclusively([&] {
-      saved = save_and_empty();
-      return saved.ok() ? lone_store_.join(first) : saved.status();
+      const std::lock_guard stores(offline_mutex_);
+      const Result<OfflineWork> work = brings_work ? find_work(present->own()) : OfflineWork();
+      saved = work.ok() ? save_and_empty() : work.status();
+      Status joined = saved.ok() ? lone_store_.note_delivered(0) : saved.status();
+      if (joined.ok()) joined = lone_store_.join(first);
+      has_offline_work_ = true;
+      return joined.ok() ? lone_store_.keep_offline_work(*work) : joined;
     });
   });
   return done.ok() ? saved : done;
+}
+
+Status SiteService::ask_to_be_retired() {
+  const std::shared_ptr<SiteNode> running = node();
+  if (!running) return Status::unavailable("the links of this node have not started");
+  const auto synced = std::make_shared<std::promise<Status>>();
+  running->sync(kLeaveMs, [synced](const Status& status) { synced->set_value(status); });
+  if (Status delivered = synced->get_future().get(); !delivered.ok()) return delivered;
+  running->leave();
+  const uint64_t until_us = server_.clock.monotonic_us() + kLeaveMs * 1000;
+  while (!server_.keyspace.site().list()->own().is_retired()) {
+    if (server_.clock.monotonic_us() >= until_us)
+      return Status::unavailable("no peer has retired this site; an older version can't");
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  return {};
+}
+
+Status SiteService::leave(bool is_forced) {
+  const std::lock_guard lock(change_mutex_);
+  const std::shared_ptr<const SiteList> list = server_.keyspace.site().list();
+  if (!list) return not_a_site();
+  if (server_.has_slots())
+    return Status::invalid_argument(
+        "a cluster can't leave: retire it at another site, and it serves alone");
+  if (Status ready = check_linkable(); !ready.ok()) return ready;
+  if (!list->own().is_retired() && !list->peers().empty()) {
+    if (Status alone = check_has_no_edges(*list); !alone.ok()) return alone;
+    if (const Status retired = ask_to_be_retired(); !retired.ok() && !is_forced) {
+      return Status::invalid_argument(
+          fmt::format("this site has not left: {}. With --force it leaves anyway, and you must "
+                      "retire it at another site",
+                      retired.message()));
+    }
+  }
+  stop_links();
+  const Status unlinked = store_.load()->unlink();
+  return unlinked.ok() ? await_copies(store_.load()->home()) : unlinked;
+}
+
+Status SiteService::use_tls() {
+  const std::lock_guard lock(change_mutex_);
+  const std::shared_ptr<const SiteList> present = server_.keyspace.site().list();
+  if (!present) return not_a_site();
+  if (Status ready = check_linkable(); !ready.ok() || !present->authority.empty()) return ready;
+  const Result<std::string> authority = read_site_authority(*server_.config.current());
+  if (!authority.ok()) return authority.status();
+  if (authority->empty()) {
+    return Status::invalid_argument(
+        "set 'site-tls-cert-file', 'site-tls-key-file' and 'site-tls-ca-cert-file' on all nodes of "
+        "this site first");
+  }
+  SiteList list = *present;
+  list.authority = *authority;
+  const auto set_authority = [&authority](SiteList* stored) {
+    stored->authority = *authority;
+    return Status();
+  };
+  return link(std::move(list),
+              [&](const SiteList&) { return store_.load()->change_list(set_authority); });
 }
 
 Status SiteService::change_list(const std::function<Status(SiteList*, Random&)>& change) {

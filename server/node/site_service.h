@@ -29,6 +29,7 @@ class SiteService final : public Sites {
     /// was no such moment.
     std::function<Status(const std::function<Status()>&)> run_exclusively;
   };
+  using ConflictListener = decltype(LinkEvents::lost);
 
   /// `server` outlives this. So must this outlive the callbacks of the server's Durability and Cluster.
   SiteService(const ServerContext& server, Host host);
@@ -44,22 +45,37 @@ class SiteService final : public Sites {
   void apply(const Config& config);
   /// For new links.
   Status reload_certificates(const Config& config) const;
+  /// It is called on the links' loop, until stop().
+  void set_conflict_listener(ConflictListener listener);
   /// Ends the links and all waits, for good.
   void stop();
 
   std::shared_ptr<SiteNode> node() const override;
   std::shared_ptr<const SiteReport> report() const override;
   bool is_site_loading() const override { return store_.load()->is_site_loading(); }
+  void publish(std::string_view channel, std::string_view message, bool to_shard) const override;
+  bool has_offline_work() const override { return has_offline_work_; }
+  Result<UnsentKeys> unsent(size_t max_keys) override;
+  Status merge_offline_work() override;
   Status create(std::string_view name) override;
   Status join(std::string_view invitation) override;
-  Result<std::string> rejoin(std::string_view invitation) override;
+  Result<std::string> rejoin(std::string_view invitation, bool brings_work) override;
+  Status leave(bool is_forced) override;
+  Status use_tls() override;
   Status change_list(const std::function<Status(SiteList*, Random&)>& change) override;
 
  private:
   struct Links {
-    Links(SiteBus opened, SiteStore& store, const ServerContext& server, SiteId of_site);
+    Links(SiteBus opened, SiteStore& store, const ServerContext& server, const SiteList& list,
+          LinkEvents events);
+
+    /// Whether these links are the ones that the list asks for.
+    bool fit(const SiteList& list) const {
+      return list.self == site && list.authority.empty() != has_tls;
+    }
 
     const SiteId site;
+    const bool has_tls;
     SiteBus bus;
     StoreThreads work;
     SiteNode node;
@@ -68,15 +84,20 @@ class SiteService final : public Sites {
   std::shared_ptr<Links> links() const;
   void note_error(const Status& status);
   void adopt(const SiteList& list);
+  void tend_offline_work();
+  void deliver(const LinkPublish& publication) const;
+  Result<HlcStamp> delivered() const;
   // All below with change_mutex_ held.
   Status check_linkable() const;
   Result<SiteBus> open_bus(SiteList* list);
   Status link(SiteList list, const std::function<Status(const SiteList&)>& store);
   /// Whether this node, with its options, may run links for its store.
   Status check_store() const;
-  Status start_links(SiteBus bus, SiteId site);
+  Status start_links(SiteBus bus, const SiteList& list);
   void stop_links();
   Result<std::string> save_and_empty();
+  Result<OfflineWork> find_work(const Site& own) const;
+  Status ask_to_be_retired();
 
   const ServerContext& server_;
   const Host host_;
@@ -85,6 +106,9 @@ class SiteService final : public Sites {
   std::unique_ptr<ClusterHome> cluster_home_;  // set once, before `store_` leads to the next
   std::unique_ptr<SiteStore> cluster_store_;
   std::atomic<SiteStore*> store_{&lone_store_};
+  std::atomic<bool> has_offline_work_{true};  // until a look has found none
+  std::atomic<bool> is_merging_{false};       // a worker has that job
+  std::mutex offline_mutex_;                  // held while offline work is stored or merged
 
   std::mutex change_mutex_;  // held while the store becomes linked; guards the next four
   SeededRandom random_;
@@ -94,6 +118,7 @@ class SiteService final : public Sites {
 
   mutable std::mutex mutex_;  // guards all below
   std::shared_ptr<Links> links_;
+  ConflictListener on_conflict_;
   std::string error_;  // why the links can't start, or the list of another shard was refused
 };
 

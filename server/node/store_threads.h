@@ -3,13 +3,10 @@
 // Thread safety: any thread; stop() by the one that owns it.
 #pragma once
 
-#include <condition_variable>
-#include <deque>
 #include <functional>
-#include <mutex>
-#include <thread>
 
 #include "server/cluster/replication/store_work.h"
+#include "storage/base/threads/job_threads.h"
 #include "storage/engine/durability.h"
 
 namespace syntropy {
@@ -24,7 +21,7 @@ class StoreThreads final : public StoreWork {
   void stop();
 
   void change(std::function<void()> job) override;
-  void read(std::function<void()> job) override { reads_.add(std::move(job)); }
+  void read(std::function<void()> job) override { reads_.post(std::move(job)); }
   void when_durable(std::function<void(const Status&)> done) override;
   void when_synced(std::function<void(const Status&)> done) override {
     durability_.await_sync(std::move(done));
@@ -32,25 +29,9 @@ class StoreThreads final : public StoreWork {
   DiskActivity disk_activity() const override { return durability_.disk_activity(); }
 
  private:
-  class Lane {
-   public:
-    explicit Lane(const char* name);
-    void add(std::function<void()> job);
-    void stop();
-
-   private:
-    void run();
-
-    std::mutex mutex_;  // guards all but the thread
-    std::condition_variable wake_;
-    std::deque<std::function<void()>> jobs_;
-    bool stopping_ = false;
-    std::thread thread_;
-  };
-
   Durability& durability_;
-  Lane changes_;
-  Lane reads_;
+  JobThreads changes_;
+  JobThreads reads_;
 };
 
 }  // namespace syntropy

@@ -1,7 +1,6 @@
 #include "server/proxy/proxy_pool.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
@@ -13,6 +12,7 @@
 #include "server/protocol/resp/reply_scanner.h"
 #include "server/proxy/proxy_link.h"
 #include "server/services/clients/key_watch.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -243,7 +243,7 @@ void ProxyPool::broke(Errand errand, Loss loss, const std::string& why) {
   const bool again =
       (loss != Loss::kPerhapsDone || errand.part().repeatable) && !errand.part().pinned;
   if (again && loss != Loss::kDenied && !late(errand)) return send_later(std::move(errand));
-  spdlog::warn("proxy: the connection to {} broke: {}", errand.node, why);
+  logger().warn("proxy: the connection to {} broke: {}", errand.node, why);
   if (!again) {
     return finish(errand, fmt::format("-CLUSTERDOWN the connection to {} broke: the command may or "
                                       "may not have been executed\r\n",

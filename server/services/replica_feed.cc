@@ -1,12 +1,11 @@
 #include "server/services/replica_feed.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "server/config/config_store.h"
 #include "server/services/follower.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/base/lineage_id.h"
 #include "storage/keyspace/commit/commit_view.h"
@@ -48,7 +47,7 @@ uint64_t ReplicaFeed::pause_before_dump_ms(const Client& client) {
   if (found == unacknowledged_.end()) return 0;
   const uint64_t left_ms = pause_left_ms(found->second);
   if (left_ms != 0 && !std::exchange(found->second.is_logged, true)) {
-    spdlog::error(
+    logger().error(
         "the replica {}:{} has failed to load {} dumps in a row, and its log says why; it gets the "
         "next one in {} s",
         found->first.first, found->first.second, found->second.count, (left_ms + 999) / 1000);
@@ -164,7 +163,7 @@ void ReplicaFeed::append(std::string_view bytes) {
     if (replica.view.is_online) {
       replica.client->push(std::string(bytes));
     } else if (replica.held.append(bytes).size() > most_unsent_bytes()) {
-      spdlog::warn(
+      logger().warn(
           "closing replica {}: the writes during its dump exceed client-output-buffer-limit",
           replica.client->address);
       replica.client->request_close();
@@ -182,7 +181,7 @@ void ReplicaFeed::end_stream() {
 
 void ReplicaFeed::break_stream() {
   if (position_.id.empty()) return;
-  spdlog::warn(
+  logger().warn(
       "a change is too large for client-output-buffer-limit, or can't be expressed as commands; "
       "Redis replicas get a new dump");
   end_stream();
@@ -265,8 +264,8 @@ void ReplicaFeed::tend() {
     if (!replica.acknowledges ||
         now <= heard_ms + static_cast<uint64_t>(config->replication.timeout_s) * 1000)
       return false;
-    spdlog::warn("closing replica {}: it has been silent for repl-timeout",
-                 replica.client->address);
+    logger().warn("closing replica {}: it has been silent for repl-timeout",
+                  replica.client->address);
     replica.client->request_close();
     return true;
   });

@@ -20,6 +20,6 @@ syntropy_library(
           site_node.cc
           site_store.cc
           site_upkeep.cc
-  LINK syntropy_cluster syntropy::zstd
+  LINK syntropy_cluster syntropy_config syntropy_types syntropy::zstd
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_sites 20)

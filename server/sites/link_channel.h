@@ -52,6 +52,8 @@ class LinkChannel {
   void push(const LinkMessage& message);
   /// Whether so little is waiting that more rows may be pushed.
   bool has_room() const { return queued_bytes_ < 16 * kMaxFrameBytes; }
+  /// Whether a message that may be dropped still fits. A slow link drops them, and grows no further.
+  bool takes_optional() const { return queued_bytes_ < size_t{8} << 20; }
   bool is_flushed() const { return queue_.empty(); }
 
   /// Returns false if it has not taken the frame.

@@ -26,7 +26,9 @@ struct SiteOptions {
   uint64_t rate = 0;    // site-rate
   uint64_t log_bytes = uint64_t{1} << 30;  // site-log-size
   uint64_t max_drift_ms = 60'000;
-  uint64_t max_absence_ms = 0;  // of an edge; 0: no limit
+  uint64_t max_absence_ms = 0;        // of an edge; 0: no limit
+  std::vector<std::string> channels;  // site-channels
+  bool evicts = false;                // by the use of keys
 
   TimeMs purge_ms = 60'000;     // anti-entropy-interval; there are four rounds of marks in it
   TimeMs compare_ms = 600'000;  // between two comparisons of core sites
@@ -51,6 +53,9 @@ struct PeerState {
   WriteProgress progress;
   /// Raise it to ask the peer for all that it has now. LinkReceiver::polled() reaches it when that is here.
   uint64_t poll = 0;
+  /// What its shards and their edges read, when all slots were last linked in this reign.
+  FormatLevel group_level = FormatLevel::kSites;
+  uint64_t date_ms = 0;  // the latest Unix time in a message of an admitted link
 
   // Since the start.
   LinkTraffic traffic;
@@ -67,6 +72,13 @@ struct PeerState {
   std::string logged_refusal;
 };
 
+/// What a link hands to its node. Each is called on the loop.
+struct LinkEvents {
+  std::function<void(const Site& from, const LinkPublish& publication)> published;
+  /// Writes of this site, or of the peer, have lost against the other side's.
+  std::function<void(const Site& peer, bool are_own, std::vector<SiteRow> rows)> lost;
+};
+
 struct LinkContext {
   SiteStore& store;
   RowTrees& trees;
@@ -77,6 +89,8 @@ struct LinkContext {
   const SiteOptions& options;
   /// Called on the loop after the result of a job was taken.
   std::function<void()> pump;
+  LinkEvents events = {};
+  LinkTraits traits = {};  // of this shard
 
   Keyspace& keyspace() const { return store.keyspace(); }
   ReplicationLog& log() const { return *keyspace().replication_log(); }

@@ -38,7 +38,12 @@ auto fields(Is<LinkRows> auto& m) {
 auto fields(Is<LinkMark> auto& m) { return std::tie(m.round, m.mark); }
 auto fields(Is<LinkAck> auto& m) { return std::tie(m.round, m.merged, m.held, m.offset); }
 auto fields(Is<LinkRestart> auto& m) { return std::tie(m.round); }
-auto fields(Is<LinkPing> auto& m) { return std::tie(m.wall_ms, m.poll, m.level); }
+auto fields(Is<LinkTraits> auto& m) { return std::tie(m.edge_level, m.has_histories, m.evicts); }
+auto fields(Is<LinkPing> auto& m) { return std::tie(m.wall_ms, m.poll, m.level, m.traits); }
+auto fields(Is<LinkPublish> auto& m) { return std::tie(m.channel, m.message, m.to_shard); }
+auto fields(Is<LinkUses> auto& m) { return std::tie(m.hashes); }
+auto fields(Is<LinkLost> auto& m) { return std::tie(m.rows); }
+auto fields(Is<LinkLeave> auto& /*m*/) { return std::tie(); }
 
 template <class T>
 concept HasFields = requires(T& value) {
@@ -82,6 +87,10 @@ class FieldReader {
   bool read(RefusalKind& kind) { return read_small(kind, RefusalKind::kOutdated); }
   bool read(FormatLevel& level) {
     return reader_.at_end() || read_small(level, FormatLevel{UINT32_MAX});
+  }
+  bool read(LinkTraits& traits) {
+    return reader_.at_end() ||
+           (read(traits.edge_level) && read(traits.has_histories) && read(traits.evicts));
   }
   bool read(std::string& text) { return read_text(&reader_, &text); }
   bool read(SlotStamps& stamps) { return stamps.decode(&reader_); }

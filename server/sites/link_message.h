@@ -9,6 +9,9 @@
 //            <── LinkRows, LinkMark ── ...     ── LinkAck ──>
 //            <── LinkRestart ──                the sender's log no longer reaches
 //
+// LinkPublish, LinkUses, LinkLost and LinkLeave belong to neither half, and are sent at most once. Only a peer
+// whose LinkPing names FormatLevel::kHistories gets them.
+//
 // A receiver begins a new *round* with each LinkFollow. Messages of earlier rounds are ignored.
 //
 //   message := index:u8 field*     the index in LinkMessage, and the fields in their order here
@@ -141,15 +144,46 @@ struct LinkRestart {
   uint64_t round = 0;
 };
 
+/// What a peer must know of a shard.
+struct LinkTraits {
+  FormatLevel edge_level = FormatLevel::kSites;  // what all its edges read, as far as it has heard
+  bool has_histories = false;                    // SiteMarks::has_histories
+  bool evicts = false;                           // it wants LinkUses
+
+  bool operator==(const LinkTraits&) const = default;
+};
+
 struct LinkPing {
   uint64_t wall_ms = 0;
   uint64_t poll = 0;  // not 0: send LinkRows with it, also without rows
   /// What all nodes of the sender's shard read. Versions below level 7 end the message before this field.
   FormatLevel level = FormatLevel::kSites;
+  LinkTraits traits = {};  // versions below level 8 end the message before it
 };
 
+/// A message of Pub/Sub.
+struct LinkPublish {
+  std::string channel;
+  std::string message;
+  bool to_shard = false;
+};
+
+/// Keys that the sender's clients have used: KeyUses::take_listed(), each as a u64, little-endian.
+struct LinkUses {
+  std::string hashes;
+};
+
+/// Writes of the receiver that have lost at the sender, as rows without histories.
+struct LinkLost {
+  std::vector<SiteRow> rows;
+};
+
+/// The sender asks to be retired.
+struct LinkLeave {};
+
 using LinkMessage = std::variant<LinkHello, LinkRefusal, LinkFollow, LinkStart, LinkAsk, LinkAnswer,
-                                 LinkCompared, LinkRows, LinkMark, LinkAck, LinkRestart, LinkPing>;
+                                 LinkCompared, LinkRows, LinkMark, LinkAck, LinkRestart, LinkPing,
+                                 LinkPublish, LinkUses, LinkLost, LinkLeave>;
 
 std::string encode_link_message(const LinkMessage& message);
 /// kCorruption if the bytes don't begin with a message, or a list in it is longer than its limit.

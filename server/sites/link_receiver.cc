@@ -61,7 +61,9 @@ void LinkReceiver::begin_pull(const LinkStart& start) {
   is_working_ = true;
   SlotStamps received = context_.keyspace().site().marks()->has;
   received.raise(peer_.progress.clocks());
-  const SiteStore::Merging merging{received.least(terms_.incoming.slots), position() == nullptr};
+  const SiteStore::Merging merging{.received = received.least(terms_.incoming.slots),
+                                   .passes_on = position() == nullptr,
+                                   .losers = losers_};
   using Pull = Result<std::shared_ptr<RowPull>>;
   const auto job = [&context = context_, terms = terms_, start, merging,
                     options = context_.options.pull]() -> Pull {
@@ -165,18 +167,18 @@ void LinkReceiver::merge_next() {
   }
   if (rows->empty()) return note_merged(last, 0);
   is_working_ = true;
-  calls_.change(
-      [&store = context_.store, terms = terms_, rows] { return store.merge(terms, *rows, {}); },
-      [this, last, batches](const Result<SiteMergeCounts>& counts) {
-        is_working_ = false;
-        if (counts.ok()) {
-          peer_.merged.add(*counts);
-          return note_merged(last, batches);
-        }
-        // The same rows would fail again.
-        if (LogPoint* const from = position()) *from = {};
-        status_ = counts.status();
-      });
+  calls_.change([&store = context_.store, terms = terms_, rows,
+                 losers = losers_] { return store.merge(terms, *rows, {.losers = losers}); },
+                [this, last, batches](const Result<SiteMergeCounts>& counts) {
+                  is_working_ = false;
+                  if (counts.ok()) {
+                    peer_.merged.add(*counts);
+                    return note_merged(last, batches);
+                  }
+                  // The same rows would fail again.
+                  if (LogPoint* const from = position()) *from = {};
+                  status_ = counts.status();
+                });
 }
 
 void LinkReceiver::note_merged(const LinkRows& last, uint64_t batches) {

@@ -51,6 +51,8 @@ class LinkReceiver {
   }
   /// The last LinkRows::poll whose rows are merged.
   uint64_t polled() const { return polled_; }
+  /// The writes that have lost since the last call.
+  SiteLosers take_losers() { return losers_->take(); }
 
  private:
   enum class State : uint8_t {
@@ -75,6 +77,7 @@ class LinkReceiver {
   LinkChannel& channel_;
   LoopCalls calls_{context_};
   Status status_;
+  const std::shared_ptr<LoserList> losers_ = std::make_shared<LoserList>();
   uint64_t polled_ = 0;
   TimeMs compare_at_ = UINT64_MAX;
 

@@ -1,11 +1,10 @@
 #include "server/sites/link_sender.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <cassert>
 
 #include "server/sites/log_spill.h"
+#include "server/system/logger.h"
 #include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
@@ -146,7 +145,10 @@ void LinkSender::receive(const LinkAck& ack) {
     return;
   }
   for (; merged_ < ack.merged; ++merged_) unmerged_bytes_ -= unheld_[merged_ - held_].bytes;
-  for (; held_ < ack.held; ++held_) unheld_.pop_front();
+  for (; held_ < ack.held; ++held_) {
+    delivered_ = std::max(delivered_, unheld_.front().clock);
+    unheld_.pop_front();
+  }
   note_need(ack.offset);
 }
 
@@ -217,8 +219,8 @@ void LinkSender::read_from_disk() {
   calls_.read(job, [this](Result<LogSegment>&& segment) {
     is_waiting_ = false;
     if (segment.ok()) return shipper_->feed(std::move(*segment));
-    spdlog::warn("site '{}': it must compare, because {}", terms_.peer.name,
-                 segment.status().message());
+    logger().warn("site '{}': it must compare, because {}", terms_.peer.name,
+                  segment.status().message());
     restart();
   });
 }
@@ -244,6 +246,7 @@ void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
     unmerged_bytes_ += batch->bytes;
     peer_.sent_rows += count;
   }
+  if (is_last) (unheld_.empty() ? delivered_ : unheld_.back().clock) = cycle.clock;
   if (is_last) cycle_.reset();
   if (count == 0 && !must_send) return;
   told_offset_ = offset;

@@ -46,6 +46,8 @@ class LinkSender {
   bool is_idle() const { return is_shipping() && !is_waiting_ && !cycle_ && !is_polled_; }
   /// Whether the peer holds all of the link's rows before that offset, as safely as its clients' writes.
   bool is_held(uint64_t offset) const;
+  /// The peer holds this node's writes up to this stamp. 0: that is not known.
+  HlcStamp delivered() const { return delivered_; }
   /// For how long the oldest batch has been on its way. 0: none is.
   TimeMs lag_ms(TimeMs now) const;
 
@@ -78,6 +80,7 @@ class LinkSender {
     uint64_t begin = 0;  // offset
     size_t bytes = 0;
     TimeMs at = 0;
+    HlcStamp clock = 0;  // all writes up to it are in this one or before; 0: not known
   };
 
   void begin_round(TimeMs now);
@@ -100,6 +103,7 @@ class LinkSender {
   LinkChannel& channel_;
   LoopCalls calls_{context_};
   Status status_;
+  HlcStamp delivered_ = 0;
 
   // Of the round.
   State state_ = State::kIdle;

@@ -1,13 +1,12 @@
 #include "server/sites/link_table.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "server/sites/group/edge_renewal.h"
 #include "server/sites/group/invitation.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -38,6 +37,7 @@ bool LinkTable::review(const std::shared_ptr<const SiteList>& list, const Reign&
   }
   for (auto& [site, peer] : peers_) {
     if (is_new_reign) peer.progress = {};
+    if (is_new_reign) peer.group_level = FormatLevel::kSites;
     // An edge's log may have what it wrote under a new prefix while those keys were its own.
     const auto scope_in = [site = site](const SiteList& known) {
       return known.find(site) != nullptr ? known.find(site)->scope : KeyScope();
@@ -259,11 +259,13 @@ void LinkTable::begin_link(Connection& connection, LinkTerms terms) {
   }
   context_.marks.limit(connection.site, terms.slots, terms.peer_marks.has);
   PeerState& peer = peers_[connection.site];
+  ++links_begun_;
+  peer.date_ms = connection.hello.wall_ms;
   peer.refusal.reset();
   peer.error.clear();
   peer.logged_refusal.clear();
-  spdlog::log(terms.peer.is_edge() ? spdlog::level::debug : spdlog::level::info,
-              "site '{}': linked for slots {}", terms.peer.name, terms.slots.text());
+  logger().log(terms.peer.is_edge() ? spdlog::level::debug : spdlog::level::info,
+               "site '{}': linked for slots {}", terms.peer.name, terms.slots.text());
   connection.slots = terms.slots;
   connection.state = Connection::State::kLinked;
   connection.hello = {};
@@ -296,7 +298,7 @@ void LinkTable::note_end(Connection& connection, std::optional<RefusalKind> kind
                           kind != RefusalKind::kOutdated;
   if (is_refused ? std::exchange(peer.logged_refusal, error) != error
                  : was_linked && !site->is_edge())
-    spdlog::warn("site '{}': {}", site->name, error);
+    logger().warn("site '{}': {}", site->name, error);
   // A store that has reused an invitation says nothing about the site that is linked.
   const bool was_admitted = is_refused && kind != RefusalKind::kInvalid;
   if (was_linked || was_admitted || links_with(site->id).empty() || !connection.address.empty()) {
@@ -326,8 +328,12 @@ void LinkTable::on_closed(StreamId stream, const Status& why) {
   connection.stream = 0;
   const bool lacks_address = connection.state == Connection::State::kDialing &&
                              !why.message().starts_with(connection.address);
-  close(connection,
-        lacks_address ? connection.address + ": " + std::string(why.message()) : why.message());
+  std::string error = (lacks_address ? connection.address + ": " : "") + std::string(why.message());
+  const bool has_never_linked = list_ && context_.keyspace().site().is_loading();
+  if (connection.state == Connection::State::kDialing && has_never_linked &&
+      list_->authority.empty())
+    error += " (a group without TLS links only within one machine: see 'syntropy site tls')";
+  close(connection, error);
 }
 
 void LinkTable::pump(Connection& connection, TimeMs now) {
@@ -391,10 +397,28 @@ TimeMs LinkTable::next_deadline() const {
   return next;
 }
 
+TimeMs LinkTable::next_dial() const {
+  TimeMs next = UINT64_MAX;
+  for (const auto& [id, dialer] : dialers_) {
+    const Site* const site = list_ ? list_->find(id) : nullptr;
+    if (site != nullptr && list_->is_peer(*site) && !site->is_paused && !is_linked_with(*site))
+      next = std::min(next, dialer.waits_until());
+  }
+  return next;
+}
+
 std::vector<SiteLink*> LinkTable::links_with(SiteId site) const {
   std::vector<SiteLink*> links;
   for (auto [at, end] = by_site_.equal_range(site); at != end; ++at) {
     if (at->second->link) links.push_back(at->second->link.get());
+  }
+  return links;
+}
+
+std::vector<SiteLink*> LinkTable::all_links() const {
+  std::vector<SiteLink*> links;
+  for (const auto& [site, connection] : by_site_) {
+    if (connection->link) links.push_back(connection->link.get());
   }
   return links;
 }

@@ -48,14 +48,22 @@ class LinkTable {
   /// Dials, and has the links do what is due. review() comes first.
   void pump(TimeMs now);
   TimeMs next_deadline() const;
+  /// When a site that has no connection may be dialed. UINT64_MAX: each has one.
+  TimeMs next_dial() const;
+  /// The next pump() leaves no link out.
+  void wake_all() { sweep_at_ = 0; }
   /// The next pump() dials that site without a pause.
   void dial_now(SiteId site) { dialers_[site].wait_until(0); }
 
   /// The links with that site. They are valid until the next call of a function that isn't const.
   std::vector<SiteLink*> links_with(SiteId site) const;
+  /// The same with all sites.
+  std::vector<SiteLink*> all_links() const;
   /// Whether those links have all slots that this node shares with the site.
   bool is_linked_with(const Site& site) const;
   PeerState& peer(SiteId site) { return peers_[site]; }
+  /// Grows with each link that begins.
+  uint64_t links_begun() const { return links_begun_; }
 
  private:
   struct Connection {
@@ -107,6 +115,7 @@ class LinkTable {
   std::multimap<SiteId, Connection*> by_site_;
   std::set<StreamId> active_;  // the connections that don't rest
   TimeMs sweep_at_ = 0;
+  uint64_t links_begun_ = 0;
 };
 
 }  // namespace syntropy

@@ -1,12 +1,12 @@
 #include "server/sites/log_spill.h"
 
-#include <spdlog/spdlog.h>
 #include <zstd.h>
 
 #include <algorithm>
 #include <cassert>
 #include <utility>
 
+#include "server/system/logger.h"
 #include "storage/row/unit.h"
 
 namespace syntropy {
@@ -156,7 +156,7 @@ void LogSpill::write_next() {
       return;
     }
     if (std::exchange(logged_error_, span.status().message()) != logged_error_)
-      spdlog::warn("sites: the log can't be kept for sites that are behind: {}", logged_error_);
+      logger().warn("sites: the log can't be kept for sites that are behind: {}", logged_error_);
     for (auto& [site, needs] : needs_) needs = SlotStamps(UINT64_MAX);
     clear();
   });

@@ -1,13 +1,12 @@
 #include "server/sites/lost_deletions.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "server/cluster/trees/tree_verifier.h"
+#include "server/system/logger.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/row/local_keys.h"
 
@@ -52,7 +51,7 @@ Result<DeletionState> check_deletions(RowTrees& trees) {
   Engine& engine = trees.keyspace().engine();
   Result<DeletionState> stored = read_deletion_state(engine);
   if (!stored.ok() || *stored != DeletionState::kUnchecked) return stored;
-  spdlog::info("sites: an older version has run this site, so its rows are checked once");
+  logger().info("sites: an older version has run this site, so its rows are checked once");
   DeletionState state = DeletionState::kMaybeLost;
   for (unsigned first = 0; first < kSlotCount; first += kSlotsPerStep) {
     const Result<bool> was_wrong = rebuild_if_wrong(

@@ -52,7 +52,12 @@ MarkBook::Round MarkBook::begin(const SiteList& list, const SlotRanges& slots) c
     round.sourceless =
         lacks != unloaded_.end() ? round.sourceless.intersection(lacks->second) : SlotRanges();
   }
+  for (const Site& site : list.sites) {
+    if (list.awaits(site)) round.of_edges.lower(counted_mark(list, site));
+  }
   round.of_all.lower(round.of_edges);
+  // Its deletions are offline work, which it brings when it rejoins.
+  if (list.own().is_retired() && list.own().is_standalone) round.of_all = SiteMark();
   return round;
 }
 

@@ -2,7 +2,8 @@
 // It works in rounds:
 //
 //   1. begin() takes the least of the peers' marks, for each stage and slot. A missing mark is 0. A core
-//      site or a hub counts for all slots that it shares, and an edge only for those that it writes.
+//      site or a hub counts for all slots that it shares, and an edge only for those that it writes. An
+//      awaited edge counts from its invitation on.
 //   2. The primary stores what to_store() says, and waits until all nodes of its shard have synced its log.
 //   3. finish() makes its own mark:
 //

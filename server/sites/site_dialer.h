@@ -20,6 +20,7 @@ class SiteDialer {
  public:
   /// No dial is due before that time.
   void wait_until(TimeMs at) { dial_at_ = at; }
+  TimeMs waits_until() const { return dial_at_; }
   bool has_waited() const { return dial_at_ != 0; }
 
   void note_owners(std::vector<SlotAddress> owners) {

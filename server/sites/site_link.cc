@@ -4,15 +4,15 @@
 #include <type_traits>
 #include <utility>
 
+#include "storage/keyspace/cache/key_uses.h"
+
 namespace syntropy {
 
 SiteLink::SiteLink(const LinkContext& context, LinkTerms terms, PeerState& peer,
                    LinkChannel& channel)
     : context_(context), terms_(std::move(terms)), peer_(peer), channel_(channel) {
-  // The largest row is a field of 512 MiB. An edge acknowledges such a write too, and a refusal of that row
-  // would stop all its later writes.
-  constexpr size_t kMaxSiteMessageBytes = size_t{576} << 20;
-  channel.set_max_message_bytes(kMaxSiteMessageBytes);
+  // A peer has acknowledged each row that it sends, however long. A refusal would stop all its later writes.
+  channel.set_max_message_bytes(SIZE_MAX);
 }
 
 // A message that was held up makes the peer look behind. So each side asks only whether the other is ahead.
@@ -22,6 +22,72 @@ void SiteLink::check_clock(uint64_t peer_ms) {
   if (peer_ms > own_ms && !refusal_)
     refusal_ =
         check_clocks(terms_.own, own_ms, terms_.peer, peer_ms, context_.options.max_drift_ms);
+  if (!refusal_) peer_.date_ms = peer_ms;
+}
+
+void SiteLink::take(const LinkPing& ping) {
+  check_clock(ping.wall_ms);
+  peer_level_ = ping.level;
+  peer_traits_ = ping.traits;
+  if (ping.poll != 0) sender_.poll(ping.poll);
+  if (ping.level >= FormatLevel::kHistories || !context_.traits.has_histories) return;
+  refusal_ =
+      LinkRefusal{RefusalKind::kInvalid,
+                  "the site '" + terms_.peer.name +
+                      "' runs a version that can't read this group's rows: upgrade all its nodes"};
+}
+
+void SiteLink::take(const LinkPublish& publication) {
+  if (!terms_.peer.is_edge() || terms_.peer.scope.may_write(publication.channel))
+    context_.events.published(terms_.peer, publication);
+}
+
+void SiteLink::take(const LinkUses& uses) {
+  KeyUses& table = context_.keyspace().uses();
+  const uint64_t now_ms = context_.keyspace().clock().wall_ms();
+  ByteReader reader(uses.hashes);
+  // Only its hub can tell the other core sites what an edge uses.
+  for (uint64_t hash = 0; reader.read_fixed64_le(&hash);)
+    terms_.peer.is_edge() ? table.touch(hash, now_ms) : table.touch_unlisted(hash, now_ms);
+}
+
+void SiteLink::take(LinkLost lost) {
+  std::erase_if(lost.rows, [](const SiteRow& sent) {
+    const Result<RowKeyView> key = decode_row_key(sent.key);
+    const Result<RowView> row = decode_row(sent.value);
+    return !key.ok() || !row.ok() || !check_row(*key, *row).ok();
+  });
+  context_.events.lost(terms_.peer, /*are_own=*/true, std::move(lost.rows));
+}
+
+// The link then ends, and the peer hears of its retirement when it dials again.
+void SiteLink::take(const LinkLeave& /*leave*/) {
+  const auto retire = [id = terms_.peer.id](SiteList* list) {
+    list->find(id)->standing = SiteStanding::kRetired;
+    return Status();
+  };
+  calls_.change([&store = context_.store, retire] { return store.change_list(retire); },
+                [](const Status&) {});  // the peer's wait for it ends with an error
+}
+
+void SiteLink::offer(const LinkMessage& message) {
+  if (peer_level_ >= FormatLevel::kHistories && channel_.takes_optional()) channel_.push(message);
+}
+
+void SiteLink::report_losers() {
+  const auto as_site_rows = [](std::vector<EncodedRow> encoded) {
+    std::vector<SiteRow> rows;
+    rows.reserve(encoded.size());
+    for (auto& [key, value] : encoded) rows.push_back({std::move(key), std::move(value)});
+    return rows;
+  };
+  SiteLosers losers = receiver_.take_losers();
+  if (!losers.own.empty())
+    context_.events.lost(terms_.peer, /*are_own=*/true, as_site_rows(std::move(losers.own)));
+  if (losers.theirs.empty()) return;
+  std::vector<SiteRow> rows = as_site_rows(std::move(losers.theirs));
+  offer(LinkLost{rows});
+  context_.events.lost(terms_.peer, /*are_own=*/false, std::move(rows));
 }
 
 void SiteLink::receive(LinkMessage message) {
@@ -39,12 +105,11 @@ void SiteLink::receive(LinkMessage message) {
           sender_.receive(std::move(known));
         } else if constexpr (requires { receiver_.receive(std::move(known)); }) {
           receiver_.receive(std::move(known));
-        } else if constexpr (std::is_same_v<Message, LinkPing>) {
-          check_clock(known.wall_ms);
-          peer_level_ = known.level;
-          if (known.poll != 0) sender_.poll(known.poll);
-        } else {
+        } else if constexpr (std::is_same_v<Message, LinkHello> ||
+                             std::is_same_v<Message, LinkRefusal>) {
           refusal_ = LinkRefusal{RefusalKind::kInvalid, "a hello has come out of turn"};
+        } else {
+          take(std::move(known));
         }
       },
       message);
@@ -69,15 +134,19 @@ std::optional<LinkRefusal> SiteLink::refusal() const {
 }
 
 void SiteLink::pump(TimeMs now) {
+  report_losers();
   receiver_.pump(now);
   sender_.pump(now);
   const bool polls = std::exchange(sent_poll_, peer_.poll) != peer_.poll;
-  if (now < ping_at_ && !polls) return;
+  const bool is_urgent = polls || sent_traits_ != context_.traits;
+  if (now < ping_at_ && !is_urgent) return;
   ping_at_ = now + heartbeat_ms(context_.options, terms_.has_edge());
-  if (!polls && !channel_.has_room()) return;
+  if (!is_urgent && !channel_.has_room()) return;
   Keyspace& keyspace = context_.keyspace();
-  channel_.push(
-      LinkPing{keyspace.clock().wall_ms(), polls ? peer_.poll : 0, keyspace.formats().limit()});
+  sent_traits_ = context_.traits;
+  channel_.push(LinkPing{keyspace.clock().wall_ms(), polls ? peer_.poll : 0,
+                         std::max(keyspace.formats().limit(), keyspace.formats().held()),
+                         sent_traits_});
 }
 
 TimeMs SiteLink::next_deadline() const {

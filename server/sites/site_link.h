@@ -21,6 +21,10 @@ class SiteLink {
   /// What all nodes of the peer's shard read, as of its last LinkPing. It falls if an older node joins
   /// that shard. Before the first ping, it is the level that every site reads.
   FormatLevel peer_level() const { return peer_level_; }
+  const LinkTraits& peer_traits() const { return peer_traits_; }
+  /// Sends one of the messages that belong to neither half, unless the peer can't read it or the link is
+  /// too slow.
+  void offer(const LinkMessage& message);
   bool is_following() const { return sender_.is_shipping() && receiver_.is_following(); }
   /// Whether it follows, and only a frame, a commit or the time can bring it new work.
   bool is_idle() const { return sender_.is_idle() && receiver_.is_idle(); }
@@ -43,6 +47,12 @@ class SiteLink {
 
  private:
   void check_clock(uint64_t peer_ms);
+  void take(const LinkPing& ping);
+  void take(const LinkPublish& publication);
+  void take(const LinkUses& uses);
+  void take(LinkLost lost);
+  void take(const LinkLeave& leave);
+  void report_losers();
 
   const LinkContext& context_;
   LinkTerms terms_;
@@ -52,6 +62,9 @@ class SiteLink {
   LinkReceiver receiver_{context_, terms_, peer_, channel_};
   std::optional<LinkRefusal> refusal_;
   FormatLevel peer_level_ = FormatLevel::kSites;
+  LinkTraits peer_traits_;
+  LinkTraits sent_traits_;
+  LoopCalls calls_{context_};
   TimeMs ping_at_ = 0;
   uint64_t sent_poll_ = 0;
   bool is_checked_ = false;

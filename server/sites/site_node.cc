@@ -5,7 +5,10 @@
 #include <set>
 #include <utility>
 
+#include "server/config/glob.h"
 #include "server/sites/group/invitation.h"
+#include "storage/base/slot.h"
+#include "storage/keyspace/cache/key_uses.h"
 
 namespace syntropy {
 namespace {
@@ -45,9 +48,15 @@ std::set<std::string> peer_hosts(const SiteList& list) {
 
 SiteNode::SiteNode(const Parts& parts, SiteOptions options)
     : options_(std::move(options)),
+      events_(parts.events),
       context_{parts.store, parts.trees, parts.work, parts.transport,
                marks_,      spill_,      options_,   [this] { wake(); }},
-      spill_(context_, parts.log_files) {}
+      spill_(context_, parts.log_files) {
+  context_.events.published = std::bind_front(&SiteNode::receive, this);
+  context_.events.lost = [this](const Site& peer, bool are_own, std::vector<SiteRow> rows) {
+    if (events_.lost) events_.lost(peer, are_own, std::move(rows));
+  };
+}
 
 SiteNode::~SiteNode() = default;
 
@@ -65,6 +74,10 @@ Status SiteNode::start() {
 void SiteNode::stop() {
   context_.keyspace().between_commits([this] { context_.keyspace().listeners().remove(this); });
   context_.transport.stop();
+  context_.keyspace().uses().set_listing(false);
+  const HlcStamp delivered =
+      list_ && context_.store.home().is_alone() ? upkeep_.delivered(*list_) : 0;
+  if (delivered != 0) (void)context_.store.note_delivered(delivered);  // an older one is still true
   std::unique_lock lock(mutex_);
   is_stopped_ = true;
   const auto unbegun = std::exchange(new_waits_, {});
@@ -74,7 +87,74 @@ void SiteNode::stop() {
 }
 
 void SiteNode::set_options(SiteOptions options) {
-  context_.transport.post([this, options = std::move(options)] { options_ = options; });
+  context_.transport.post([this, options = std::move(options)] {
+    options_ = options;
+    tick_at_ = 0;
+    pump();
+  });
+}
+
+// --- Pub/Sub and uses ----------------------------------------------------------------------------
+
+bool SiteNode::shares(std::string_view channel) const {
+  return std::ranges::any_of(options_.channels, [channel](const std::string& pattern) {
+    return glob_match(pattern, channel);
+  });
+}
+
+// A message goes where a row of its channel's name would: from a core site only to edges.
+void SiteNode::forward(const LinkPublish& publication, const Site& from) {
+  const std::string& channel = publication.channel;
+  const bool is_own = from.id == list_->self;
+  if (from.is_edge() && !from.scope.may_write(channel)) return;
+  for (SiteLink* const link : links_.all_links()) {
+    const Site& peer = link->terms().peer;
+    const bool wants = peer.is_edge() ? peer.scope.may_read(channel) : is_own || from.is_edge();
+    if (wants && peer.id != from.id && link->terms().slots.contains(slot_of(channel)))
+      link->offer(publication);
+  }
+}
+
+void SiteNode::publish(LinkPublish publication) {
+  constexpr size_t kMaxWaitingBytes = size_t{64} << 20;
+  const size_t bytes = publication.channel.size() + publication.message.size();
+  if (publishing_bytes_ > kMaxWaitingBytes) return;
+  publishing_bytes_ += bytes;
+  context_.transport.post([this, bytes, publication = std::move(publication)] {
+    publishing_bytes_ -= bytes;
+    if (!list_ || !shares(publication.channel)) return;
+    forward(publication, list_->own());
+    links_.wake_all();
+    wake();
+  });
+}
+
+void SiteNode::receive(const Site& from, const LinkPublish& publication) {
+  if (!shares(publication.channel)) return;
+  forward(publication, from);
+  links_.wake_all();
+  if (events_.published) events_.published(from, publication);
+}
+
+void SiteNode::share_uses() {
+  std::vector<SiteLink*> links = links_.all_links();
+  std::erase_if(links, [](const SiteLink* link) { return !link->peer_traits().evicts; });
+  KeyUses& uses = context_.keyspace().uses();
+  lists_uses_ = !links.empty();
+  uses.set_listing(lists_uses_);
+  LinkUses used;
+  for (const uint64_t hash : uses.take_listed()) put_fixed64_le(&used.hashes, hash);
+  if (used.hashes.empty()) return;
+  for (SiteLink* const link : links) link->offer(used);
+}
+
+void SiteNode::leave() {
+  context_.transport.post([this] {
+    for (SiteLink* const link : links_.all_links()) {
+      if (!link->terms().peer.is_edge()) link->offer(LinkLeave());
+    }
+    pump();
+  });
 }
 
 Status SiteNode::on_message(const Remote&, uint8_t, std::string_view) {
@@ -106,8 +186,26 @@ void SiteNode::wake() {
   if (is_woken_.exchange(true)) return;
   context_.transport.post([this] {
     is_woken_ = false;
+    // One more tick and report follow the last event.
+    busy_until_ = std::max({tick_at_, report_at_, context_.transport.now()}) + 1;
     pump();
   });
+}
+
+void SiteNode::tick(TimeMs now) {
+  tick_at_ = now + options_.retry_ms / kTicksPerRetry;
+  if (!list_) return;
+  upkeep_.tick(*list_, now);
+  hosts_.tend([this] { return peer_hosts(*list_); });
+  share_uses();
+}
+
+// Whatever brings work also brings a pump. So a node that has had none for a while needs no tick until then.
+TimeMs SiteNode::idle_until(TimeMs now) const {
+  const bool is_busy = now < busy_until_ || lists_uses_ || !waits_.empty() || has_log_moved_;
+  if (is_busy || !list_ || !context_.store.home().is_alone()) return 0;
+  return std::min({now + heartbeat_ms(options_, list_->own().is_edge()), upkeep_.next_deadline(),
+                   links_.next_dial()});
 }
 
 void SiteNode::pump() {
@@ -129,15 +227,14 @@ void SiteNode::pump() {
     waits_.push_back(make());
     waits_.back().deadline = timeout_ms == 0 ? UINT64_MAX : now + timeout_ms;
   }
-  if (now >= tick_at_) {
-    tick_at_ = now + options_.retry_ms / kTicksPerRetry;
-    if (list_) upkeep_.tick(*list_, now);
-    if (list_) hosts_.tend([this] { return peer_hosts(*list_); });
-  }
+  if (now >= tick_at_) tick(now);
+  // Without histories, a hub's traits need a look at all its edges.
+  if (list_ && (context_.keyspace().site().has_histories() || now >= report_at_))
+    context_.traits = upkeep_.traits(*list_);
   links_.pump(now);
   if (now >= report_at_) publish_report(now);
   std::erase_if(waits_, [now](const Wait& wait) { return wait.check(now >= wait.deadline); });
-  TimeMs next = std::min({tick_at_, listen_at_, links_.next_deadline()});
+  TimeMs next = std::min({std::max(tick_at_, idle_until(now)), listen_at_, links_.next_deadline()});
   for (const Wait& wait : waits_) next = std::min(next, wait.deadline);
   context_.transport.set_alarm(next);
 }
@@ -288,6 +385,9 @@ PeerReport SiteNode::report_on(const Site& site, TimeMs now) {
                        : list_->is_peer(site) ? PeerCondition::kUnshared
                                               : PeerCondition::kRefused;
     peer.followed_at = now;
+    const uint64_t wall_ms = context_.keyspace().clock().wall_ms();
+    if (list_->awaits(site) && slots.intersects(site.scope.write_slots()))
+      report.mark_age_ms = wall_ms - std::min(wall_ms, site.seen_ms);
     return report;
   }
   const std::vector<SiteLink*> links = links_.links_with(site.id);
@@ -328,6 +428,11 @@ void SiteNode::publish_report(TimeMs now) {
     report->held_bytes = upkeep_.held_bytes();
     report->log_bytes = spill_.bytes();
     report->secrets = list_->keys.size();
+    report->has_histories = marks->has_histories;
+    report->has_tls = !list_->authority.empty();
+    report->delivered = context_.store.home().is_alone() ? upkeep_.delivered(*list_) : 0;
+    const uint64_t latest_ms = hlc_ms(context_.keyspace().latest_stamp());
+    if (latest_ms > wall_ms + options_.max_drift_ms) report->stamps_ahead_ms = latest_ms - wall_ms;
     for (const Site& site : list_->sites) {
       const bool is_replaced = site.is_retired() && list_->named(site.name) != &site;
       if (site.id != own.id && !is_replaced) report->peers.push_back(report_on(site, now));

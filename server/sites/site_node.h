@@ -38,6 +38,7 @@ class SiteNode final : private TransportHandler, private CommitListener {
     StoreWork& work;
     Transport& transport;
     std::shared_ptr<SegmentFiles> log_files;  // for the LogSpill
+    LinkEvents events = {};                   // each may be empty
   };
 
   SiteNode(const Parts& parts, SiteOptions options);
@@ -50,6 +51,12 @@ class SiteNode final : private TransportHandler, private CommitListener {
 
   /// As of a moment ago.
   std::shared_ptr<const SiteReport> report() const;
+
+  /// Sends the message to the other sites, if this node leads the channel's slot and SiteOptions::channels
+  /// has it. It is dropped while a link is down or slow.
+  void publish(LinkPublish publication);
+  /// Asks the core peers to retire this site.
+  void leave();
 
   // Each wait calls `done` once. A timeout of 0 is none.
 
@@ -82,6 +89,12 @@ class SiteNode final : private TransportHandler, private CommitListener {
 
   void wake();
   void pump();
+  void tick(TimeMs now);
+  TimeMs idle_until(TimeMs now) const;
+  bool shares(std::string_view channel) const;
+  void forward(const LinkPublish& publication, const Site& from);
+  void receive(const Site& from, const LinkPublish& publication);
+  void share_uses();
   void add_wait(uint64_t timeout_ms, std::function<Wait()> make);
   bool holds(const Site& site, uint64_t offset) const;
   Status check_synced(const Site& site, uint64_t offset, uint64_t poll);
@@ -89,6 +102,7 @@ class SiteNode final : private TransportHandler, private CommitListener {
   void publish_report(TimeMs now);
 
   SiteOptions options_;
+  const LinkEvents events_;
   MarkBook marks_;
   LinkContext context_;
   LogSpill spill_;
@@ -97,12 +111,15 @@ class SiteNode final : private TransportHandler, private CommitListener {
   SiteUpkeep upkeep_{context_, links_};
   std::shared_ptr<const SiteList> list_;  // as of the last pump; null: the store isn't linked
   std::list<Wait> waits_;
-  TimeMs tick_at_ = 0;
+  TimeMs tick_at_ = 0;     // not before
+  TimeMs busy_until_ = 0;  // ticks come quickly until then
   TimeMs report_at_ = 0;
   TimeMs started_at_ = 0;
-  std::atomic<bool> is_woken_{false};       // a pump is on its way
-  std::atomic<bool> has_log_moved_{false};  // further commits wake nobody
-  TimeMs listen_at_ = UINT64_MAX;           // when they do again
+  bool lists_uses_ = false;                  // a peer evicts
+  std::atomic<size_t> publishing_bytes_{0};  // that wait for the loop
+  std::atomic<bool> is_woken_{false};        // a pump is on its way
+  std::atomic<bool> has_log_moved_{false};   // further commits wake nobody
+  TimeMs listen_at_ = UINT64_MAX;            // when they do again
 
   mutable std::mutex mutex_;  // guards all below
   bool is_stopped_ = false;

@@ -80,6 +80,10 @@ struct SiteReport {
   uint64_t held_bytes = 0;             // of the dead rows that wait for other sites
   uint64_t log_bytes = 0;              // LogSpill::bytes()
   uint64_t secrets = 1;                // that are valid; more than one during a rotation
+  bool has_histories = false;          // SiteMarks::has_histories
+  bool has_tls = false;
+  HlcStamp delivered = 0;        // SiteUpkeep::delivered()
+  uint64_t stamps_ahead_ms = 0;  // how far the newest row is ahead of the date; 0: within the drift
 };
 
 }  // namespace syntropy

@@ -8,10 +8,13 @@
 #include "server/sites/group/edge_renewal.h"
 #include "server/sites/lost_deletions.h"
 #include "storage/base/last_stamp.h"
+#include "storage/keyspace/stored_records.h"
+#include "storage/merge/edge_scope.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/site_rows.h"
 #include "storage/row/life.h"
+#include "storage/types/sites/offline_work.h"
 #include "storage/upkeep/discard.h"
 
 namespace syntropy {
@@ -49,6 +52,16 @@ Status check_rows(const LinkTerms& terms, std::span<const SiteRow> rows) {
                     terms.peer.name, key->slot, key->db));
   }
   return {};
+}
+
+Status set_own_keys_aside(Tick& tick, const Site& edge) {
+  const Result<std::optional<std::string>> in_the_way = make_keys_offline_work(tick, edge);
+  if (!in_the_way.ok()) return in_the_way.status();
+  const std::optional<std::string>& key = *in_the_way;
+  if (!key) return {};
+  return Status::invalid_argument(fmt::format(
+      "this node has a key under a prefix that the edge may only read: delete or rename '{}'",
+      printable(*key)));
 }
 
 bool adds_data(const SiteRow& sent) {
@@ -106,11 +119,24 @@ Status SiteStore::check_create() const {
   return present ? linked_already(*present) : check_order(keyspace_);
 }
 
-Status SiteStore::check_join() const {
+// A flush of its own would delete the hub's older keys.
+bool SiteStore::may_keep_keys(const SiteList& list) const {
+  return list.own().is_edge() && home_.is_alone() && last_flush() == 0;
+}
+
+Status SiteStore::check_join(const SiteList& list) const {
+  return check_join(list, may_keep_keys(list));
+}
+
+Status SiteStore::check_join(const SiteList& list, bool keeps_keys) const {
   const std::shared_ptr<const SiteList> present = keyspace_.site().list();
   if (present && !has_loaded_nothing(*present, *keyspace_.site().marks()))
     return linked_already(*present);
-  return holds_keys(keyspace_) ? not_empty() : check_order(keyspace_);
+  if (!holds_keys(keyspace_) || keeps_keys) return check_order(keyspace_);
+  if (!list.own().is_edge() || !home_.is_alone()) return not_empty();
+  return Status::invalid_argument(
+      "this node holds keys, and was flushed once, which would delete the hub's older keys: copy "
+      "its keys into a new folder, and join from there");
 }
 
 Status SiteStore::create(const SiteList& list) {
@@ -145,11 +171,13 @@ Status SiteStore::empty_store() {
 }
 
 Status SiteStore::join(const SiteList& list) {
-  Status done = check_join();
-  if (done.ok()) done = empty_store();
+  const bool keeps_keys = may_keep_keys(list);
+  Status done = check_join(list, keeps_keys);
+  if (done.ok() && !keeps_keys) done = empty_store();
   if (!done.ok()) return done;
   done = commit(std::nullopt, [&](Tick& tick) {
-    const Status ready = check_join();
+    Status ready = check_join(list, keeps_keys);
+    if (ready.ok() && keeps_keys) ready = set_own_keys_aside(tick, list.own());
     return ready.ok() ? write_site_list(tick, list) : ready;
   });
   return done.ok() ? keyspace_.engine().sync() : done;
@@ -164,6 +192,9 @@ Status SiteStore::adopt(const SiteList& list) {
     });
   }
   if (present && present->own().seen_ms >= list.own().seen_ms) return {};
+  // A replica that has yet to hear of unlink() still announces the list.
+  const Result<RowRef> stored = keyspace_.committed_row(site_list_row_key());
+  if (!stored.ok() || (!present && *stored)) return stored.status();
   const bool is_founder = list.own().number == 0 && !list.own().is_edge();
   return is_founder ? create(list) : join(list);
 }
@@ -190,6 +221,55 @@ Status SiteStore::renew(std::string_view renewal) {
   });
   return taken.ok() ? keyspace_.engine().sync() : taken;
 }
+
+Status SiteStore::unlink() {
+  const Status removed = commit(std::nullopt, remove_site_rows);
+  return removed.ok() ? keyspace_.engine().sync() : removed;
+}
+
+Status SiteStore::begin_histories() {
+  return commit(std::nullopt, [&](Tick& tick) {
+    Result<SiteMarks> marks = keyspace_.site().is_linked() ? read_site_marks(tick) : not_a_site();
+    if (!marks.ok()) return marks.status();
+    marks->has_histories = true;
+    return write_site_marks(tick, *marks).status();
+  });
+}
+
+// Without the record, the watermark tells what all sites hold.
+Result<HlcStamp> SiteStore::delivered() const {
+  const Result<uint64_t> stored = read_number(keyspace_.engine(), delivered_record_key());
+  const std::shared_ptr<const SiteList> list = keyspace_.site().list();
+  if (!stored.ok() || *stored != 0 || !list) return stored;
+  const SlotRanges slots =
+      list->own().is_edge() ? list->own().scope.write_slots() : SlotRanges::all();
+  return slots.empty() ? 0 : keyspace_.site().marks()->watermark.least(slots);
+}
+
+Status SiteStore::note_delivered(HlcStamp stamp) {
+  const std::unique_ptr<EngineBatch> batch = keyspace_.engine().new_batch();
+  batch->put(delivered_record_key(), encode_u64(stamp));
+  return keyspace_.engine().write(*batch);
+}
+
+Result<OfflineMerge> SiteStore::merge_offline_piece() {
+  Result<OfflineMerge> merged = OfflineMerge();
+  const Status done = commit(std::nullopt, [&](Tick& tick) {
+    tick.begin_command(keyspace_.clock().wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    if (keyspace_.site().is_linked()) merged = merge_offline_work(tick);
+    return merged.status();
+  });
+  return done.ok() ? merged : done;
+}
+
+Status SiteStore::keep_offline_work(const OfflineWork& work) {
+  const Status kept =
+      commit(std::nullopt, [&](Tick& tick) { return store_offline_work(tick, work); });
+  return kept.ok() ? keyspace_.engine().sync() : kept;
+}
+
+Status SiteStore::drop_old_conflicts() { return commit(std::nullopt, trim_conflicts); }
 
 Status SiteStore::close_site() {
   const Status retired = change_list([](SiteList* list) {
@@ -223,6 +303,7 @@ Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const
                                               : DeletionState::kKept;
   if (!deletions.ok()) return deletions.status();
   Result<SiteMergeCounts> counts = SiteMergeCounts();
+  SiteLosers losers;
   const Status done = commit_for(terms, [&](Tick& tick) {
     SiteMerger merger(tick, merging.received, takes_keys_back(*deletions));
     for (const std::string& row_key : merging.purged) {
@@ -232,12 +313,13 @@ Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const
     for (const SiteRow& row : rows) {
       if (Status merged = merger.merge(row); !merged.ok()) return merged;
     }
-    counts = merger.finish();
+    counts = merger.finish(&losers);
     const ReplicationLog& log = *keyspace_.replication_log();
     echo.offset = log.offset();
     if (tick.has_writes()) echoes_.add(std::move(echo), log.backlog_begin());
     return counts.status();
   });
+  if (done.ok() && merging.losers) merging.losers->add(std::move(losers));
   return done.ok() ? counts : done;
 }
 
@@ -258,7 +340,8 @@ Status SiteStore::finish_loading(const LinkTerms& terms, const LinkStart& start)
 }
 
 Result<SiteStore::StoredMarks> SiteStore::change_marks(const Reign& reign, uint64_t digest,
-                                                       const MarksChange& change) {
+                                                       const MarksChange& change,
+                                                       HlcStamp max_clock) {
   StoredMarks stored;
   const Status done = commit(reign, [&](Tick& tick) {
     const std::shared_ptr<const SiteList> list = keyspace_.site().list();
@@ -270,6 +353,9 @@ Result<SiteStore::StoredMarks> SiteStore::change_marks(const Reign& reign, uint6
     const Result<HlcStamp> clock = write_site_marks(tick, next);
     if (!clock.ok()) return clock.status();
     stored = {std::min(*clock, hlc_stamp(keyspace_.clock().wall_ms(), 0)), next.unloaded()};
+    if (!home_.is_alone()) return Status();
+    stored.clock = std::min(stored.clock, max_clock);
+    promise_clock(tick, std::max<HlcStamp>(stored.clock, 1));
     return Status();
   });
   return done.ok() ? Result<StoredMarks>(std::move(stored)) : done;

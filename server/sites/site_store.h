@@ -4,7 +4,11 @@
 // Thread safety: any thread that may wait for the disk. reign() and is_site_loading() don't wait.
 #pragma once
 
+#include <algorithm>
 #include <functional>
+#include <iterator>
+#include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <utility>
@@ -13,6 +17,7 @@
 #include "server/sites/link_terms.h"
 #include "server/sites/site_home.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/types/sites/offline_work.h"
 
 namespace syntropy {
 
@@ -28,6 +33,24 @@ struct Reign {
 inline Status not_a_site() {
   return Status::invalid_argument("this node is no site: see 'syntropy site --help'");
 }
+
+/// Collects the writes that lose in the merges of one link. Any thread.
+class LoserList {
+ public:
+  void add(SiteLosers more) {
+    const std::lock_guard lock(mutex_);
+    std::ranges::move(more.theirs, std::back_inserter(losers_.theirs));
+    std::ranges::move(more.own, std::back_inserter(losers_.own));
+  }
+  SiteLosers take() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(losers_, {});
+  }
+
+ private:
+  std::mutex mutex_;
+  SiteLosers losers_;
+};
 
 class SiteStore {
  public:
@@ -45,11 +68,12 @@ class SiteStore {
 
   /// What create() and join() would refuse. The keyspace need not be replicated for these two.
   Status check_create() const;
-  Status check_join() const;
+  Status check_join(const SiteList& list) const;
   /// Makes the store the founder's. kAlreadyExists: it is linked. kInvalidArgument: it has swapped databases.
   Status create(const SiteList& list);
   /// Makes an empty store that of a new site; it may have been given a list before, if it has loaded
   /// nothing. Removes dead rows first, in several commits. kInvalidArgument says why it isn't empty.
+  /// An edge of one node may hold keys. Those under its write prefixes become offline work (offline_work.h).
   Status join(const SiteList& list);
   /// Takes the list of another primary of this site.
   Status adopt(const SiteList& list);
@@ -58,6 +82,20 @@ class SiteStore {
   Status change_list(const std::function<Status(SiteList*)>& change);
   /// Of an edge. Stores and syncs what take_renewal() does (edge_renewal.h).
   Status renew(std::string_view renewal);
+  /// Makes the store, which must be all of its site, an ordinary one. It keeps its keys.
+  Status unlink();
+  /// The shard writes histories from now on.
+  Status begin_histories();
+  /// Of a site of one node: another site holds its writes up to this stamp. Reads the disk.
+  Result<HlcStamp> delivered() const;
+  /// Stores a later such stamp, without a sync.
+  Status note_delivered(HlcStamp stamp);
+  /// Merges a piece of the offline work (offline_work.h).
+  Result<OfflineMerge> merge_offline_piece();
+  /// Stores work that find_offline_work() has found before the store was emptied, and syncs it.
+  Status keep_offline_work(const OfflineWork& work);
+  /// Drops the oldest conflicts, as trim_conflicts() does (storage/merge/set_aside.h).
+  Status drop_old_conflicts();
   /// Retires this site, and has it serve no keys, so that it can be emptied.
   Status close_site();
 
@@ -69,6 +107,8 @@ class SiteStore {
     /// Rows to remove first, if they are as old as their slot's stamp in `watermark`.
     std::span<const std::string> purged = {};
     const SlotStamps* watermark = nullptr;
+    /// Gets the writes that have lost. May be null.
+    std::shared_ptr<LoserList> losers = nullptr;
   };
   /// kInvalidArgument: the peer may not send one of the rows. kNoSpace: the disk is nearly full.
   /// Other errors are SiteMerger's.
@@ -83,8 +123,10 @@ class SiteStore {
     SlotRanges unloaded;
   };
   using MarksChange = std::function<SiteMarks(SiteMarks stored, const SlotRanges& owned)>;
-  /// It also fails if the list no longer has that digest.
-  Result<StoredMarks> change_marks(const Reign& reign, uint64_t digest, const MarksChange& change);
+  /// It also fails if the list no longer has that digest. A site of one node promises no clock above
+  /// `max_clock`, so that a wrong date of its own can be undone (VersionClock::promise()).
+  Result<StoredMarks> change_marks(const Reign& reign, uint64_t digest, const MarksChange& change,
+                                   HlcStamp max_clock = UINT64_MAX);
 
  private:
   /// With `reign` unset, any lineage will do.
@@ -92,6 +134,9 @@ class SiteStore {
   /// It also fails if this edge has got other prefixes since the link began.
   Status commit_for(const LinkTerms& terms, const std::function<Status(Tick&)>& fill);
   Status empty_store();
+  Status check_join(const SiteList& list, bool keeps_keys) const;
+  /// It takes the keyspace's lock.
+  bool may_keep_keys(const SiteList& list) const;
   HlcStamp last_flush() const;
 
   Keyspace& keyspace_;

@@ -1,9 +1,9 @@
 #include "server/sites/site_upkeep.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <utility>
+
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -15,7 +15,7 @@ constexpr TimeMs kMaxGraceMs = 3'600'000;
 
 }  // namespace
 
-SiteUpkeep::SiteUpkeep(const LinkContext& context, const LinkTable& links)
+SiteUpkeep::SiteUpkeep(const LinkContext& context, LinkTable& links)
     : context_(context), links_(links) {
   if (!context.store.home().is_alone()) return;
   purger_.emplace(
@@ -30,14 +30,93 @@ void SiteUpkeep::reset(TimeMs now) {
   calls_.cancel();
   context_.marks.reset();
   began_at_ = round_at_ = now;
+  is_changing_ = false;
   error_.clear();
+}
+
+FormatLevel SiteUpkeep::group_level_of(const Site& site) {
+  if (!links_.reign().slots.intersects(site.is_edge() ? site.scope.read_slots()
+                                                      : SlotRanges::all()))
+    return kNewestFormatLevel;
+  PeerState& peer = links_.peer(site.id);
+  if (!links_.is_linked_with(site)) return peer.group_level;
+  peer.group_level = kNewestFormatLevel;
+  for (const SiteLink* const link : links_.links_with(site.id))
+    peer.group_level =
+        std::min({peer.group_level, link->peer_level(), link->peer_traits().edge_level});
+  return peer.group_level;
+}
+
+LinkTraits SiteUpkeep::traits(const SiteList& list) {
+  LinkTraits traits{kNewestFormatLevel, context_.keyspace().site().has_histories(),
+                    context_.options.evicts && !list.own().is_edge()};
+  if (traits.has_histories) return traits;
+  for (const Site* const site : list.peers()) {
+    if (site->is_edge()) traits.edge_level = std::min(traits.edge_level, group_level_of(*site));
+  }
+  return traits;
+}
+
+// An edge knows only its hub, and a new site may not reach all others. So one peer's beginning is enough.
+bool SiteUpkeep::may_begin_histories(const SiteList& list) {
+  if (!context_.keyspace().formats().allows(FormatLevel::kHistories)) return false;
+  SlotRanges missing = links_.reign().slots.intersection(shared_slots(list.own(), Site()));
+  for (const SiteLink* const link : links_.all_links()) {
+    if (link->peer_traits().has_histories) missing.remove(link->terms().slots);
+  }
+  if (missing.empty()) return true;
+  bool do_all_read = !list.own().is_edge();
+  for (const Site* const site : list.peers())
+    do_all_read = group_level_of(*site) >= FormatLevel::kHistories && do_all_read;
+  return do_all_read;
+}
+
+HlcStamp SiteUpkeep::delivered(const SiteList& list) {
+  for (const Site* const site : list.peers()) {
+    if (site->is_edge() || !links_.is_linked_with(*site)) continue;
+    HlcStamp least = UINT64_MAX;
+    for (const SiteLink* const link : links_.links_with(site->id))
+      least = std::min(least, link->sender().delivered());
+    if (least != UINT64_MAX) delivered_ = std::max(delivered_, least);
+  }
+  return delivered_;
+}
+
+// Only the date of another site shows that this one's is right.
+HlcStamp SiteUpkeep::max_promise(const SiteList& list) {
+  std::optional<uint64_t> date_ms;
+  for (const Site* const site : list.peers()) {
+    if (!site->is_edge()) date_ms = std::max(date_ms.value_or(0), links_.peer(site->id).date_ms);
+  }
+  if (!date_ms) return UINT64_MAX;
+  const TimeMs slack_ms = heartbeat_ms(context_.options, list.own().is_edge());
+  return *date_ms == 0 ? 0 : hlc_stamp(*date_ms + slack_ms, 0);
+}
+
+void SiteUpkeep::change_store(Status (SiteStore::*change)()) {
+  if (std::exchange(is_changing_, true)) return;
+  calls_.change([&store = context_.store, change] { return (store.*change)(); },
+                [this](const Status&) { is_changing_ = false; });  // the next tick finds it again
+}
+
+TimeMs SiteUpkeep::next_deadline() const {
+  const TimeMs own = links_.reign().slots.empty() ? UINT64_MAX : round_at_;
+  return purger_ ? std::min(own, purger_->next_deadline()) : own;
 }
 
 void SiteUpkeep::tick(const SiteList& list, TimeMs now) {
   context_.store.home().announce(context_.options.address, now);
   if (purger_) purge_alone(now);
   if (links_.reign().slots.empty()) return;
-  if (now >= round_at_) begin_round(list);
+  Keyspace& keyspace = context_.keyspace();
+  if (!keyspace.site().has_histories() && may_begin_histories(list))
+    change_store(&SiteStore::begin_histories);
+  if (has_excess_conflicts(keyspace.set_aside(), keyspace.clock().wall_ms()))
+    change_store(&SiteStore::drop_old_conflicts);
+  // A program may close its edge soon after the link. A mark from before that has promised nothing.
+  const bool is_newly_linked =
+      list.own().is_edge() && links_begun_ != links_.links_begun() && round_at_ != UINT64_MAX;
+  if (now >= round_at_ || is_newly_linked) begin_round(list);
   if (now >= list_at_) tend_list(list, now);
 }
 
@@ -50,12 +129,15 @@ void SiteUpkeep::purge_alone(TimeMs now) {
 
 void SiteUpkeep::begin_round(const SiteList& list) {
   round_at_ = UINT64_MAX;
+  links_begun_ = links_.links_begun();
   const MarkBook::Round round = context_.marks.begin(list, links_.reign().slots);
-  const auto job = [&store = context_.store, round, reign = links_.reign(),
-                    digest = list.digest()] {
-    return store.change_marks(reign, digest, [&round](SiteMarks stored, const SlotRanges& owned) {
+  const auto job = [&store = context_.store, round, reign = links_.reign(), digest = list.digest(),
+                    max_clock = max_promise(list), held = purger_ ? delivered(list) : 0] {
+    if (held != 0) (void)store.note_delivered(held);  // if the disk fails, so does the round
+    const auto change = [&round](SiteMarks stored, const SlotRanges& owned) {
       return round.to_store(std::move(stored), owned);
-    });
+    };
+    return store.change_marks(reign, digest, change, max_clock);
   };
   calls_.change(job, [this, round](const Result<SiteStore::StoredMarks>& stored) {
     stored.ok() ? await_shard(round, *stored) : end_round(stored.status());
@@ -85,15 +167,16 @@ void SiteUpkeep::tend_list(const SiteList& list, TimeMs now) {
   const uint64_t wall_ms = context_.keyspace().clock().wall_ms();
   std::vector<Site> changed;
   for (const Site& site : list.sites) {
-    if (site.hub != list.self || !site.is_active() || options.max_absence_ms == 0) continue;
+    const bool holds_back = site.hub == list.self && (site.is_active() || list.awaits(site));
+    if (!holds_back || options.max_absence_ms == 0) continue;
     const uint64_t away_ms = wall_ms - std::min(wall_ms, site.seen_ms);
     if (!links_.links_with(site.id).empty()) {
       if (away_ms > options.max_absence_ms / kNotesPerAbsence)
         changed.emplace_back(site).seen_ms = wall_ms;
     } else if (away_ms > options.max_absence_ms && !site.is_paused &&
                now - began_at_ > std::min(options.max_absence_ms, kMaxGraceMs)) {
-      spdlog::warn("the edge '{}' has been away for longer than 'site-max-absence': retired",
-                   site.name);
+      logger().warn("the edge '{}' has been away for longer than 'site-max-absence': retired",
+                    site.name);
       changed.emplace_back(site).standing = SiteStanding::kRetired;
     }
   }

@@ -2,7 +2,8 @@
 //
 //   - a round of marks (mark_book.h), four times in each anti-entropy-interval
 //   - it notes which edges are linked, retires those that stay away, and lists its site's addresses
-//   - without a cluster, it purges, and counts what is set aside
+//   - it begins with histories once all peers read them, and drops old conflicts
+//   - without a cluster, it purges, counts what is set aside, and stores how far its writes have come
 //
 // Thread safety: the loop of the bus between sites.
 #pragma once
@@ -19,12 +20,19 @@ namespace syntropy {
 class SiteUpkeep {
  public:
   /// Both outlive this; no job of the context's `work` may be left when it goes.
-  SiteUpkeep(const LinkContext& context, const LinkTable& links);
+  SiteUpkeep(const LinkContext& context, LinkTable& links);
 
   /// The reign or the digest is another: all marks are void.
   void reset(TimeMs now);
   /// To be called often.
   void tick(const SiteList& list, TimeMs now);
+
+  /// When tick() has something to do, unless a link or a commit brings work sooner.
+  TimeMs next_deadline() const;
+  /// What this shard tells its peers.
+  LinkTraits traits(const SiteList& list);
+  /// Of a site of one node: a core site holds its writes up to this stamp. 0: none has said so since the start.
+  HlcStamp delivered(const SiteList& list);
 
   /// Why the last round has failed. Empty: it has not.
   const std::string& error() const { return error_; }
@@ -39,13 +47,20 @@ class SiteUpkeep {
   void end_round(const Status& status);
   void tend_list(const SiteList& list, TimeMs now);
   void purge_alone(TimeMs now);
+  FormatLevel group_level_of(const Site& site);
+  bool may_begin_histories(const SiteList& list);
+  HlcStamp max_promise(const SiteList& list);
+  void change_store(Status (SiteStore::*change)());
 
   const LinkContext& context_;
-  const LinkTable& links_;
+  LinkTable& links_;
   LoopCalls calls_{context_};
   TimeMs began_at_ = 0;  // of the last reset()
   TimeMs round_at_ = 0;  // UINT64_MAX: one is under way
   TimeMs list_at_ = 0;
+  uint64_t links_begun_ = 0;  // when the last round began
+  bool is_changing_ = false;  // change_store() is under way
+  HlcStamp delivered_ = 0;
   std::string error_;
   LogApplier applier_{context_.keyspace()};
   std::optional<Purger> purger_;  // unset in a cluster

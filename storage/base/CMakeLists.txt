@@ -11,7 +11,8 @@ syntropy_library(
           slot_stamps.cc
           row_block.cc
           splice.cc
-  LINK syntropy::xxhash)
+          threads/job_threads.cc
+  LINK syntropy::xxhash Threads::Threads)
 
 # Not every system builds xxHash with it.
 include(CheckCXXSymbolExists)

@@ -21,11 +21,13 @@ enum class FormatLevel : uint32_t {
   /// Patches in the replication log, replies of a comparison in LZ4, and streams in one row.
   kPatches = 6,
   kElementPatches = 7,  // in the replication log; no row needs this level
+  /// Rows with histories, and collections with lapses. On a link: publications, uses of keys, lost writes.
+  kHistories = 8,
 };
 
 /// What this version reads.
-inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kElementPatches;
+inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kHistories;
 /// No row needs more. The levels above it add only to the log and to messages.
-inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kPatches;
+inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kHistories;
 
 }  // namespace syntropy

@@ -53,8 +53,9 @@ struct HlcOptions {
   /// How far ahead of the wall clock a remote stamp may be and still be followed. 0: not at all.
   uint64_t max_drift_ms = 60'000;
   /// How far ahead of the wall clock bounds are placed. At least 10. More means fewer bounds to
-  /// store, and a clock further ahead of the wall clock after a crash.
-  uint64_t bound_ahead_ms = 10'000;
+  /// store, and a clock further ahead of the wall clock after a crash. There, its writes would beat later
+  /// ones of other sites, so this is about as long as the quickest restart.
+  uint64_t bound_ahead_ms = 100;
 };
 
 class Hlc {
@@ -82,6 +83,13 @@ class Hlc {
   HlcStamp bound_to_persist(uint64_t wall_ms) const;
   /// Says that `bound` is stored. A bound not above the present one changes nothing.
   void bound_persisted(HlcStamp bound);
+
+  /// Goes back to `stamp`, as if it had started with that bound. The owner answers for invariant 1.
+  void set_back(HlcStamp stamp) { last_ = bound_ = stamp; }
+  /// Whether it is further ahead of the wall clock than a remote stamp may be.
+  bool is_too_far_ahead(uint64_t wall_ms) const {
+    return hlc_ms(last_) > wall_ms + options_.max_drift_ms;
+  }
 
   /// The greatest stamp issued or followed.
   HlcStamp last() const { return last_; }

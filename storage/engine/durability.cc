@@ -11,7 +11,9 @@ namespace syntropy {
 namespace {
 
 constexpr std::chrono::milliseconds kRound{1000};
+constexpr std::chrono::milliseconds kLongestRest{10'000};  // the engine may fail without a write
 constexpr std::chrono::microseconds kPatience{300};
+constexpr uint64_t kRoundsBeforeRest = 5;
 constexpr uint64_t kOverdueUs = 1'500'000;
 constexpr uint64_t kShortSyncUs = 500;
 
@@ -55,6 +57,10 @@ void Durability::note_write() {
   written_.fetch_add(1);
   uint64_t none = 0;
   oldest_unsynced_us_.compare_exchange_strong(none, clock_.monotonic_us());
+  if (!is_resting_.load() || !is_resting_.exchange(false)) return;
+  // Once the lock was taken, the thread sees it or waits to be woken.
+  { std::lock_guard lock(mutex_); }
+  wake_.notify_one();
 }
 
 bool Durability::overdue() const {
@@ -126,12 +132,18 @@ Status Durability::sync_now() {
 void Durability::run() {
   Lock lock(mutex_);
   auto round_ends = std::chrono::steady_clock::now() + kRound;
+  Point written_before = 0;
+  uint64_t quiet_rounds = 0;
   while (!stopping_) {
     wake_.wait_until(lock, round_ends, [this] { return stopping_ || !waiters_.empty(); });
     if (stopping_) return;
     if (std::chrono::steady_clock::now() >= round_ends) {
       heal(lock);
       if (policy() != SyncPolicy::kNever && has_unsynced()) sync(lock);
+      quiet_rounds = std::exchange(written_before, written_.load()) == written_.load() && !degraded_
+                         ? quiet_rounds + 1
+                         : 0;
+      if (quiet_rounds >= kRoundsBeforeRest) rest(lock, written_before);
       round_ends = std::chrono::steady_clock::now() + kRound;
     }
     if (wanted_ > synced_.load()) {
@@ -140,6 +152,13 @@ void Durability::run() {
     }
     answer(lock, synced_.load(), engine_.health());
   }
+}
+
+void Durability::rest(Lock& lock, Point written) {
+  is_resting_.store(true);
+  wake_.wait_for(lock, kLongestRest,
+                 [&] { return stopping_ || !waiters_.empty() || written_.load() != written; });
+  is_resting_.store(false);
 }
 
 void Durability::gather(Lock& lock) {

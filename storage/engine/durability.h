@@ -131,6 +131,7 @@ class Durability {
   bool overdue() const;
   Status wait(Point point);
   void run();
+  void rest(Lock& lock, Point written);
   void gather(Lock& lock);
   void sync(Lock& lock);
   void ask_syncer(Done done);
@@ -164,6 +165,7 @@ class Durability {
   bool stopping_ = false;
 
   bool degraded_ = false;  // the thread's own: what it told health_changed last
+  std::atomic<bool> is_resting_{false};  // the thread has no rounds until the next write
   std::thread thread_;
 };
 

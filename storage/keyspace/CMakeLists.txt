@@ -50,6 +50,7 @@ syntropy_library(
           partial_row.cc
           purge.cc
           shared_state.cc
+          sites/history_writer.cc
           sites/site_state.cc
           size_ledger.cc
           space/database_slots.cc

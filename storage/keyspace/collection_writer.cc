@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <iterator>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/memo/score_ranks.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 
@@ -41,6 +43,53 @@ CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_v
   terms_.keeps_dead = store.shared().merges();
   terms_.has_expiry_versions = store.shared().has_expiry_versions();
   if (store.shared().site.is_linked()) terms_.site_floor = store.shared().site.floor();
+  terms_.has_histories = store.shared().site.has_histories() && !kind_entry(kind).merges_in_parts;
+}
+
+std::optional<RowView> CollectionWriter::own_row() {
+  if (!at_.row || peek_kind(at_.row->value()) != owner_.kind) return std::nullopt;
+  const Result<RowView> row = decode_row(at_.row->value());
+  if (!row.ok() || row->version.stamp <= store_.databases().flush_stamp(at_.db))
+    return std::nullopt;
+  return check_payload(*at_.row.get(), *row).ok() ? std::optional(*row) : std::nullopt;
+}
+
+// What this object writes next is another write.
+void CollectionWriter::rewrite(const std::string& row) {
+  store_.write_encoded(at_, row);
+  terms_.version = store_.next_version(at_);
+}
+
+bool CollectionWriter::let_lapse() {
+  const std::optional<RowView> row = own_row();
+  if (!row || !parse_collection(*row)->head.expiry().has_passed(terms_.now_ms)) return false;
+  rewrite(lapse_collection(*row, terms_.version));
+  return true;
+}
+
+void CollectionWriter::clear() {
+  const RowRef stored = at_.row;
+  const RowView row = *own_row();
+  std::vector<std::string> names;
+  ElementReader reader(encoded_elements(row));
+  for (ElementView element; reader.next(&element);) names.emplace_back(element.name);
+  if (is_spread(row)) {
+    const Parts parts(store_, owner_);
+    for (uint64_t position = 0; position < PartDirectory::kEnd && store_.rows().ok();)
+      std::ranges::move(parts.names_from(&position), std::back_inserter(names));
+  }
+  std::vector<ElementChange> removals;
+  removals.reserve(names.size());
+  for (const std::string& name : names)
+    removals.push_back({name, ElementChange::What::kRemove, {}});
+  const EditTerms usual = terms_;
+  terms_.has_histories = true;
+  terms_.now_ms = 0;  // nothing counts as expired
+  // The later version beats a string that another site has put there before.
+  if (change(removals) == 0 && store_.rows().ok()) rewrite(touch_collection(row, terms_.version));
+  terms_ = usual;
+  store_.rows().look_up(at_);
+  terms_.version = store_.next_version(at_);
 }
 
 // A collection whose elements have gone one by one is still the same: what another node has added to
@@ -59,7 +108,15 @@ std::optional<RowView> CollectionWriter::continued_row() {
 size_t CollectionWriter::change(std::span<ElementChange> changes) {
   terms_.settled = store_.purge_floor(at_);
   terms_.unheard = store_.shared().unheard_up_to();
-  const std::optional<RowView> present = continued_row();
+  std::optional<RowView> present = continued_row();
+  if (!present && store_.shared().site.has_histories()) {
+    const auto removes = [](const ElementChange& change) {
+      return change.what == ElementChange::What::kRemove ||
+             change.what == ElementChange::What::kExpire;
+    };
+    if (std::ranges::all_of(changes, removes)) return 0;
+    if (let_lapse()) present = continued_row();
+  }
   ElementIndex index;
   if (present) {
     if (const Status checked = check_payload(*at_.row.get(), *present); !checked.ok()) {
@@ -104,7 +161,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   CollectionHead head = parse_collection(present)->head;
   const bool merges = std::exchange(terms_.keeps_dead, store_.shared().keeps_dead_parts());
   Parts parts(store_, owner_);
-  if (parts.summary().floor != head.cleared) parts.follow_head();
+  if (parts.summary().floor != head.floor()) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
   std::vector<RowPlace> prefetched;
   if (changes.size() > 1) {
@@ -127,7 +184,8 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
       const HlcStamp newest = *newest_stamp_of(*part);
       if (newest >= terms_.version.stamp) terms_.version.stamp = store_.stamp_above(newest);
     }
-    const std::optional<std::string> after = edit_element(before, &change, head, terms_);
+    const std::optional<std::string> after =
+        edit_element(owner_.kind, before, &change, head, terms_);
     if (!after) continue;
     ++changed;
     if (after->empty()) {
@@ -145,7 +203,9 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   if (parts.summary().listed == 0 && !merges) {
     store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
   } else {
-    store_.write_head(at_, edit_head(present, std::move(head), was_empty, terms_));
+    EditTerms terms = terms_;
+    terms.has_histories = store_.shared().site.has_histories();  // also the head of a stream
+    store_.write_head(at_, edit_head(present, std::move(head), was_empty, terms));
   }
   return changed;
 }
@@ -166,7 +226,35 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
   return true;
 }
 
+// With histories, a value that replaces another one keeps what other sites add meanwhile.
+Version CollectionWriter::continue_head(uint64_t expires_at_ms) {
+  if (has_own_row()) clear();
+  let_lapse();
+  const RowRef stored = at_.row;
+  std::optional<RowView> row = own_row();
+  std::string empty;
+  if (!row) {
+    CollectionHead head;
+    head.cleared = store_.death_at(at_);
+    head.purged = store_.purge_floor(at_);
+    const HlcStamp stamp = store_.stamp_above(std::max(head.cleared, terms_.version).stamp);
+    CollectionBuilder().finish(owner_.kind, {stamp, terms_.version.writer}, head, &empty);
+    row = *decode_row(empty);
+  }
+  if (!is_spread(*row)) spread(*row, terms_.version);
+  terms_.version = store_.next_version(at_);
+  const RowView present = *decode_row(at_.row->value());
+  CollectionHead head = parse_collection(present)->head;
+  ExpiryState expiry = head.expiry();
+  expires_at_ms != 0 ? expiry.set(terms_.version, expires_at_ms)
+                     : expiry.cancel(terms_.version.stamp);
+  head.set_expiry(expiry);
+  store_.write_head(at_, edit_head(present, std::move(head), /*was_empty=*/false, terms_));
+  return terms_.version;
+}
+
 Version CollectionWriter::replace_head(uint64_t expires_at_ms) {
+  if (store_.shared().site.has_histories()) return continue_head(expires_at_ms);
   // Parts may be left of a value whose tombstone is gone, or may have come ahead of their head.
   const PartSummary old = Parts(store_, owner_).summary();
   const HlcStamp newest = std::max(old.floor, old.newest).stamp;
@@ -205,7 +293,7 @@ void CollectionWriter::spread_row(Version version) {
 void CollectionWriter::spread(RowView row, Version min_version) {
   std::string renewed;
   const Version dead = Parts(store_, owner_).summary().floor;
-  if (dead > cleared_of(row)) {
+  if (dead > floor_of(row)) {
     // Parts of a deleted value are left, and its tombstone was gone when this one began.
     const Version version{store_.stamp_above(std::max(dead.stamp, row.version.stamp)),
                           terms_.version.writer};
@@ -227,7 +315,10 @@ void CollectionWriter::spread(RowView row, Version min_version) {
   ElementReader reader(view.elements);
   for (ElementView element; reader.next(&element);) {
     RowPlace at = is_first ? parts.empty_place(element.name) : parts.find(element.name);
-    if (at.known) parts.merge(at, element.name, element.value);
+    // The head's floor hides a part.
+    const std::optional<std::string> revealed =
+        view.head.lapse.at != 0 ? reveal_element(element.row()) : std::nullopt;
+    if (at.known) parts.merge(at, element.name, revealed ? *revealed : element.value);
   }
   parts.save();
 }

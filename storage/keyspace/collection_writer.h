@@ -33,6 +33,15 @@ class CollectionWriter {
   /// Tick::put_elements(). False, and nothing is written, if no element is alive.
   bool replace(std::span<ElementChange> elements, uint64_t expires_at_ms);
 
+  // At a site with histories, for a key whose first row is of this kind (has_own_row()).
+  /// Removes the elements one by one, so that those which other sites add meanwhile stay. Also those of a
+  /// collection that has expired, because another site may have replaced that expiry.
+  void clear();
+  /// Records that the key's own expiry has passed. False, and nothing is written, if it has not.
+  bool let_lapse();
+  /// Whether the place has a checked collection of this kind, dead or alive, that no flush has killed.
+  bool has_own_row() { return own_row().has_value(); }
+
   /// Spreads the checked collection that lies in the place's row. Its elements keep their versions. The
   /// head gets `version`, which is above the row's, and says when the collection was spread.
   void spread_row(Version version);
@@ -44,7 +53,10 @@ class CollectionWriter {
   Version renew_head();
 
  private:
+  std::optional<RowView> own_row();
   std::optional<RowView> continued_row();
+  void rewrite(const std::string& row);
+  Version continue_head(uint64_t expires_at_ms);
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
   void spread(RowView row, Version min_version = {});
 

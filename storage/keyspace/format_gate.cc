@@ -36,11 +36,16 @@ Status write_held_level(Engine& engine, FormatLevel level) {
 
 FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) {
   if (is_library_row(row_key)) {
+    if (row_key == site_marks_row_key()) {
+      const Result<SiteMarks> marks = decode_site_marks(decode_row(row)->payload);
+      if (marks.ok() && marks->has_histories) return FormatLevel::kHistories;
+    }
     if (is_site_row(row_key)) return FormatLevel::kSites;
     return holds_code(row_key) ? FormatLevel::kAllTypes : FormatLevel::kTerms;
   }
-  if (is_stream_in_row(row)) return FormatLevel::kPatches;
   const Result<RowView> decoded = decode_row(row);
+  if (decoded.ok() && has_histories(*decoded)) return FormatLevel::kHistories;
+  if (is_stream_in_row(row)) return FormatLevel::kPatches;
   if (has_expiry_versions(*decoded)) return FormatLevel::kTerms;
   if (!has_subkey(row_key)) return kind_entry(decoded->kind).level;
   const RowKind owner = kind_of_owner(row_key);

@@ -76,10 +76,13 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   if (!clock_bound.ok()) return clock_bound.status();
   Result<uint64_t> ahead = read_number(engine, ahead_record_key());
   if (!ahead.ok()) return ahead.status();
+  Result<uint64_t> promised = read_number(engine, promise_record_key());
+  if (!promised.ok()) return promised.status();
   Result<uint64_t> purged = read_number(engine, purged_record_key());
   if (!purged.ok()) return purged.status();
   std::unique_ptr<Keyspace> keyspace(
-      new Keyspace(engine, clock, purge, options, {*writer, *clock_bound, *ahead}));
+      new Keyspace(engine, clock, purge, options,
+                   {*writer, *clock_bound, *ahead, options.is_alone ? *promised : 0}));
   keyspace->shared_.databases.purged_up_to = *purged;
   keyspace->shared_.databases.purged_keys_up_to = *purged;
   keyspace->shared_.part_limits = options.part_limits;
@@ -298,8 +301,11 @@ void Keyspace::between_commits(const std::function<void()>& call) {
 Status Keyspace::mark_clean() {
   std::unique_ptr<EngineBatch> batch = shared_.engine.new_batch();
   batch->put(clean_record_key(), {});
+  std::unique_lock lock(shared_.lock);
+  shared_.versions.save_last(*batch);
   // In one log with the rest, so it is durable only if all before it is.
   const Status written = shared_.engine.write(*batch);
+  lock.unlock();
   return written.ok() ? shared_.engine.sync() : written;
 }
 

@@ -77,6 +77,8 @@ struct KeyspaceOptions {
   /// on elsewhere, and a counter's total that goes on from an older one in the same name would
   /// replace the newer.
   bool replicated = false;
+  /// The node is in no cluster or replica set, so its clock may go back (VersionClock::promise()).
+  bool is_alone = false;
   ReplicationLogOptions log;
   PartLimits part_limits;
 };

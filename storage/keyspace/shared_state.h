@@ -144,6 +144,10 @@ struct SetAsideTotals {
   std::atomic<uint64_t> rollbacks{0};  // entries with committed writes that a strict shard has lost
   std::atomic<uint64_t> transactions{0};
   std::atomic<uint64_t> bytes{0};
+  // The history of conflicts between sites, which the four above leave out.
+  std::atomic<uint64_t> conflicts{0};
+  std::atomic<uint64_t> conflict_bytes{0};
+  std::atomic<uint64_t> oldest_conflict_ms{0};  // Unix time; 0: there is none
 };
 
 struct SharedState {

@@ -158,6 +158,9 @@ class Tick {
   /// Whether the store belongs to a group of sites.
   bool is_linked() const { return shared_.site.is_linked(); }
 
+  /// Whether a removal takes only what this site has seen (storage/row/sites/history.h).
+  bool has_histories() const { return shared_.site.has_histories(); }
+
   /// Whose rows those of a client's database are.
   uint16_t physical_database(uint16_t db) const { return databases_.physical(db); }
   /// The client's number of a physical database. nullopt: clients don't see that database.
@@ -229,7 +232,7 @@ class Tick {
   /// Has the effects of get(), except that it misses no row that put() can do without. Needs no lock.
   void prepare_put(uint16_t db, std::string_view key);
   /// Deletes the key. False when it wasn't there. That too leaves a tombstone as long as another node
-  /// may hold the key (Keyspace::unheard_up_to()).
+  /// may hold the key (Keyspace::unheard_up_to()). With histories, a collection costs all its elements.
   bool erase(uint16_t db, std::string_view key);
   /// key_expiry() of what get() gives, for a command that may set_expiry() next. nullopt: there is no
   /// such key. Unlike get(), it doesn't copy a long row that the tick has changed once.
@@ -241,6 +244,10 @@ class Tick {
   /// kInvalidArgument when the row isn't an integer string or counter, kUnavailable when the sum
   /// doesn't fit into 64 bits.
   Result<int64_t> increment(uint16_t db, std::string_view key, int64_t delta);
+
+  /// Stores the result of an increment by a fraction. The key is absent, or holds a number, and keeps its
+  /// expiry. At a site with histories, such increments add up.
+  void put_sum(uint16_t db, std::string_view key, std::string_view sum);
 
   /// Changes elements of the collection at the key, in their order, and says how many changes made a
   /// difference. Makes the collection if there is none; without elements the key is gone. The live row
@@ -311,6 +318,10 @@ class Tick {
   void write_key(RowPlace& at, const RowView& row);
   std::optional<PartialRow> get_partial(uint16_t db, std::string_view key);
   void bury_unheard(RowPlace& at);
+  bool spool_removals(uint16_t db, std::string_view key);
+  void erase_with_history(RowPlace& at, std::string_view key);
+  bool clear_collection_at(RowPlace& at, std::string_view key, RowKind kind);
+  void bury_expired(RowPlace& at);
   void note_expired(const RowPlace& at, const RowView& row);
   void note_use(const RowPlace& at, bool is_live);
   void note_overwrite(const RowPlace& at);

@@ -22,7 +22,9 @@ namespace {
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
   if (formats.held() >= kNewestRowLevel) return;
-  if (!is_stream_in_row(row)) {
+  if (!shared.site.is_linked() && at.db != kLibraryDb && formats.held() >= FormatLevel::kPatches)
+    return;
+  if (!is_stream_in_row(row) && !shared.site.is_linked()) {
     // Only a linked store writes other rows of a later level, and it has the list of sites before.
     if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
     if (!shared.has_log() && !has_subkey(at.row_key)) return;
@@ -235,7 +237,7 @@ Version TickStore::death_at(const RowPlace& at) const {
   if (!dead.ok()) return floor;
   const Version expired =
       dead->expired(expiry_.now_ms()) ? Version{hlc_stamp(dead->expires_at_ms, 0), 0} : Version{};
-  return std::max({floor, dead->version, expired});
+  return std::max({floor, floor_under(*dead), expired});
 }
 
 // The overlay's entry of what the tick is about to put into the place of a committed row.

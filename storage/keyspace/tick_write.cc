@@ -7,13 +7,17 @@
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/large/part_expiry.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/large/string_pieces.h"
 #include "storage/keyspace/partial_row.h"
+#include "storage/keyspace/sites/history_writer.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
-#include "storage/keyspace/spool/spool_table.h"
+#include "storage/row/sites/decimal.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -23,7 +27,8 @@ namespace {
 std::string_view write_expiring_head(const SharedState& shared, RowView row, Version version,
                                      uint64_t expires_at_ms, std::string* head) {
   if (is_collection(row.kind)) {
-    ExpiringHead changed = expire_head(row, version, expires_at_ms, shared.has_log());
+    ExpiringHead changed =
+        expire_head(row, version, expires_at_ms, shared.has_log(), shared.site.has_histories());
     *head = std::move(changed.head);
     return changed.elements;
   }
@@ -61,9 +66,15 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
     return;
   }
   if (!key_locks_.allows(key)) return;
-  RowPlace& at = store_.locate_replaced(db, key);
+  // Other sites may add to a number meanwhile. Any other text replaces all that is older.
+  const bool is_number = is_linked() && kind == RowKind::kString && is_decimal(payload);
+  RowPlace& at = is_number ? store_.locate(db, key) : store_.locate_replaced(db, key);
   if (!at.known) return;  // the command will be run again, or fail
   note_overwrite(at);
+  if (is_number && HistoryWriter::applies(shared_, at)) {
+    ++key_changes_;
+    return HistoryWriter(store_to_write(), at).assign(payload, expires_at_ms);
+  }
   if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes &&
       shared_.formats.allows(FormatLevel::kAllTypes)) {
     ++key_changes_;
@@ -96,19 +107,70 @@ bool Tick::bury_expired_keys() {
     const Result<RowPlace*> at = store_.locate_given(row_key);
     if (!at.ok() || !(*at)->row || (*at)->row->value() != found->value()) continue;
     if (shared_.spools->is_locked(decode_row_key(row_key)->key, /*for_writing=*/true)) continue;
-    store_.write_row(**at, RowView{RowKind::kTombstone, store_.next_version(**at), 0, {}});
+    bury_expired(**at);
+  }
+  return true;
+}
+
+// No client has deleted the key, and another site may have replaced its expiry in time.
+void Tick::bury_expired(RowPlace& at) {
+  const RowView row = *decode_row(at.row->value());
+  if (has_histories() && is_collection(row.kind)) {
+    // A hash that has died with its last field has nothing to record.
+    const std::string key(decode_row_key(at.row_key)->key);
+    CollectionWriter(store_, at, key, row.kind).let_lapse();
+  } else if (is_scalar(row.kind) && HistoryWriter::applies(shared_, at)) {
+    HistoryWriter(store_, at).let_lapse();
+  } else {
+    store_.write_row(at, RowView{RowKind::kTombstone, store_.next_version(at), 0, {}});
+  }
+}
+
+// False: there is no collection of that kind at the place, not even a dead one.
+bool Tick::clear_collection_at(RowPlace& at, std::string_view key, RowKind kind) {
+  CollectionWriter writer(store_to_write(), at, key, kind);
+  if (!writer.has_own_row()) return false;
+  if (long_command_.allow_write(store_.part_summary(at.row_key, kind).listed, 0)) writer.clear();
+  return true;
+}
+
+void Tick::erase_with_history(RowPlace& at, std::string_view key) {
+  if (!at.known || !rows_.ok() || !key_locks_.allows(key)) return;
+  ++key_changes_;
+  const RowKind kind = at.row ? peek_kind(at.row->value()) : RowKind::kTombstone;
+  if (!is_collection(kind) || !clear_collection_at(at, key, kind))
+    HistoryWriter(store_to_write(), at).remove();
+}
+
+// A spool has one collection. False: it has one already, or the key is no large one.
+bool Tick::spool_removals(uint16_t db, std::string_view key) {
+  SpoolWriter& spool = *long_command_.spool();
+  const std::optional<RowView> head = get(db, key);
+  if (!head || !is_spread(*head) || spool.has_target()) return false;
+  const Parts parts(store_, {databases_.physical(db), key, head->kind});
+  if (long_command_.fits_tick(parts.summary().listed)) return false;
+  key_changes_ += spool.edit(db, key, head->kind);
+  for (uint64_t position = 0; position < PartDirectory::kEnd && rows_.ok();) {
+    for (const std::string& name : parts.names_from(&position))
+      spool.add({name, ElementChange::What::kRemove, {}});
   }
   return true;
 }
 
 bool Tick::erase(uint16_t db, std::string_view key) {
   if (SpoolWriter* const spool = long_command_.spool()) {
+    if (has_histories() && spool_removals(db, key)) return true;
     const bool is_there = get(db, key).has_value();
     spool->erase(db, key);
     key_changes_ += is_there;
     return is_there;
   }
-  if (!get(db, key)) {
+  const bool is_there = get(db, key).has_value();
+  if (HistoryWriter::applies(shared_, rows_.located())) {
+    erase_with_history(rows_.located(), key);
+    return is_there;
+  }
+  if (!is_there) {
     bury_unheard(rows_.located());
     return false;
   }
@@ -142,6 +204,12 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
     return true;
   }
   RowPlace& at = rows_.located();
+  // A string without a history needs none for its expiry, which has a version of its own.
+  if (is_linked() && !row->history.empty()) {
+    ++key_changes_;
+    HistoryWriter(store_to_write(), at).set_expiry(expires_at_ms);
+    return true;
+  }
   const Version version = store_.next_version(at, *row);
   if (is_collection(row->kind) || row->kind == RowKind::kString) {
     const std::string_view kept = write_expiring_head(shared_, *row, version, expires_at_ms, &buffer_);
@@ -163,6 +231,15 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
 Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta) {
   std::optional<RowView> row = get(db, key);
   if (!rows_.located().known) return int64_t{0};
+  if (HistoryWriter::applies(shared_, rows_.located())) {
+    Result<int64_t> sum = row ? counter_value(*row) : int64_t{0};
+    if (!sum.ok()) return sum;
+    if (__builtin_add_overflow(*sum, delta, &*sum))
+      return Status::unavailable("the counter does not fit into 64 bits");
+    ++key_changes_;
+    HistoryWriter(store_to_write(), rows_.located()).add(std::to_string(delta));
+    return sum;
+  }
   RowView counter{RowKind::kCounter, {}, 0, {}};
   if (row) {
     counter.version = row->version;
@@ -198,6 +275,21 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
   return *value + delta;
 }
 
+void Tick::put_sum(uint16_t db, std::string_view key, std::string_view sum) {
+  const std::optional<RowView> row = get(db, key);
+  RowPlace& at = rows_.located();
+  if (at.known && HistoryWriter::applies(shared_, at) && is_decimal(sum)) {
+    std::optional<std::string> before;
+    if (!row) before = "0";
+    if (row && is_scalar(row->kind)) before = history_of(*row, HistoryUse::kKey).number();
+    if (before) {
+      ++key_changes_;
+      return HistoryWriter(store_to_write(), at).add(subtract_decimals(sum, *before));
+    }
+  }
+  put(db, key, RowKind::kString, sum, row ? row->expires_at_ms : 0);
+}
+
 Version Tick::next_version(uint16_t db, std::string_view key) {
   if (SpoolWriter* const spool = long_command_.spool()) return spool->next_version();
   return store_to_write().next_version(store_.locate(db, key));
@@ -230,6 +322,20 @@ void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
   if (!at.known || !key_locks_.allows(key) || !long_command_.allow_changes(elements)) return;
   note_overwrite(at);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= now_ms();
+  const auto is_alive = [this](const ElementChange& element) {
+    return element.expires_at_ms == 0 || element.expires_at_ms > now_ms();
+  };
+  // With histories, the new value keeps the elements that other sites add meanwhile.
+  if (has_histories() && !is_past && std::ranges::any_of(elements, is_alive)) {
+    if (clear_collection_at(at, key, kind)) {
+      for (ElementChange& element : elements) element.is_unique = false;
+    }
+    const uint64_t changes = key_changes_;
+    if (rows_.ok() && change_elements(db, key, kind, elements) != 0 && expires_at_ms != 0)
+      set_expiry(db, key, expires_at_ms);
+    key_changes_ = changes + 1;
+    return;
+  }
   if (!is_past &&
       CollectionWriter(store_to_write(), at, key, kind).replace(elements, expires_at_ms)) {
     ++key_changes_;

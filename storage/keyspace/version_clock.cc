@@ -20,6 +20,7 @@ VersionClock::VersionClock(Clock& clock, const Stored& stored, uint64_t max_drif
       writer_(stored.writer),
       hlc_(stored.bound, HlcOptions{.max_drift_ms = max_drift_ms}),
       ahead_stamp_(stored.ahead),
+      promised_(stored.promised),
       committed_(highest()),
       committed_last_(last()) {}
 
@@ -27,7 +28,20 @@ uint64_t VersionClock::paced_wall_ms() const {
   return clock_.wall_ms() + (writers_overlap_.load(std::memory_order_relaxed) ? lead_ms_ : 0);
 }
 
+void VersionClock::promise(HlcStamp stamp) {
+  promise_unsaved_ = promise_unsaved_ || stamp > promised_;
+  promised_ = std::max(promised_, stamp);
+}
+
+// The date may as well be wrong now, as on a device without a battery. So the promise stays the floor.
+void VersionClock::mend_lead(uint64_t wall_ms) {
+  if (promised_ == 0 || !hlc_.is_too_far_ahead(std::max(wall_ms, hlc_ms(promised_)))) return;
+  note_ahead(hlc_.last());
+  hlc_.set_back(std::max(promised_, hlc_stamp(wall_ms, 0)));
+}
+
 HlcStamp VersionClock::stamp_above(HlcStamp floor, uint64_t wall_ms) {
+  mend_lead(wall_ms);
   while (true) {
     if (!hlc_.wants_bound(wall_ms)) {
       if (std::optional<HlcStamp> stamp = hlc_.next_above(floor, wall_ms)) {
@@ -112,7 +126,8 @@ void VersionClock::date_unheard() {
 
 void VersionClock::begin_unheard() {
   const HlcStamp now = stamp_above(0);
-  reign_floor_ = ahead_stamp_;
+  // A site of one node has no former writer to beat.
+  reign_floor_ = promised_ != 0 ? 0 : ahead_stamp_;
   unheard_since_.store(now);
   unheard_up_to_.store(std::max(now, ahead_stamp_));
 }
@@ -124,6 +139,7 @@ void VersionClock::refresh(Engine& engine) {
       hlc_.wants_bound(wall_ms) ? hlc_.bound_to_persist(wall_ms) : unsaved_bound_;
   if (bound != 0) {
     const std::unique_ptr<EngineBatch> batch = engine.new_batch();
+    save(*batch);  // a bound that has gone back needs the stamp that is ahead
     batch->put(clock_record_key(), encode_u64(bound));
     if (!engine.write(*batch).ok()) return;
     hlc_.bound_persisted(bound);
@@ -150,11 +166,19 @@ bool VersionClock::all_heard(HlcStamp proved) {
 void VersionClock::save(EngineBatch& batch) const {
   if (unsaved_bound_ != 0) batch.put(clock_record_key(), encode_u64(unsaved_bound_));
   if (ahead_unsaved_) batch.put(ahead_record_key(), encode_u64(ahead_stamp_));
+  if (promise_unsaved_) batch.put(promise_record_key(), encode_u64(promised_));
+}
+
+void VersionClock::save_last(EngineBatch& batch) {
+  // A stamp after this needs a new bound.
+  hlc_.set_back(hlc_.last());
+  unsaved_bound_ = hlc_.last();
+  save(batch);
 }
 
 void VersionClock::saved() {
   unsaved_bound_ = 0;
-  ahead_unsaved_ = false;
+  ahead_unsaved_ = promise_unsaved_ = false;
   committed_.store(highest());
   committed_last_.store(last(), std::memory_order_release);
 }

@@ -4,6 +4,7 @@
 //   1. No stored row, flush or purge has a stamp above highest(), also after a crash: what the clock
 //      counts on goes into the same batch as the rows (save()).
 //   2. The stamps of a new writer are above all that the former one can have given.
+//   3. The clock goes back only if it has a promise(), and never below that.
 //
 // Thread safety: under the keyspace's lock, held exclusively, except where it says "any thread".
 #pragma once
@@ -26,6 +27,7 @@ class VersionClock {
     WriterId writer = 0;
     HlcStamp bound = 0;
     HlcStamp ahead = 0;
+    HlcStamp promised = 0;
   };
 
   /// `clock` must outlive this. `max_drift_ms` as in HlcOptions.
@@ -52,6 +54,12 @@ class VersionClock {
   /// Whether the former writer may go on writing, as after a takeover. If so, this clock keeps pace with
   /// that writer's until all_heard(), up to a second ahead of the date. Any thread.
   void set_writers_overlap(bool overlap) { writers_overlap_ = overlap; }
+  /// For a site of one node: no other site was told that it writes above a later stamp than this. So if a
+  /// wrong date has left the clock far ahead, it goes back, and new writes no longer win every conflict.
+  /// The rows from that time count as stamps that were not followed. It is stored with the next commit.
+  void promise(HlcStamp stamp);
+  /// The last call before a clean shutdown. The next start goes on from last(), and not from the bound.
+  void save_last(EngineBatch& batch);
   /// Moves the clock to the present, as a write does. Nothing happens if its bound can't be stored.
   void refresh(Engine& engine);
 
@@ -92,6 +100,7 @@ class VersionClock {
   void begin_unheard();
   void time_remote(HlcStamp remote);
   void note_ahead(HlcStamp stamp);
+  void mend_lead(uint64_t wall_ms);
 
   Clock& clock_;
   const WriterId writer_;
@@ -99,6 +108,8 @@ class VersionClock {
   HlcStamp unsaved_bound_ = 0;  // the clock counts on it; the next batch must carry it. 0: none
   HlcStamp ahead_stamp_;
   bool ahead_unsaved_ = false;  // the next batch must carry it
+  HlcStamp promised_;           // 0: the clock never goes back
+  bool promise_unsaved_ = false;
   HlcStamp newest_remote_ = 0;  // the greatest stamp of another node that came since the start
   uint64_t newest_remote_at_us_ = 0;    // and when: boot time...
   uint64_t newest_remote_wall_ms_ = 0;  // ...and the date

@@ -13,6 +13,7 @@ syntropy_library(
           value_merger.cc
           bundle.cc
           edge_scope.cc
+          history_conflicts.cc
           late_writes.cc
           set_aside.cc
           site_merger.cc

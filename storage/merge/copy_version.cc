@@ -59,6 +59,7 @@ std::string map_versions(RowView row, const std::function<Version(Version)>& map
       break;
   }
   row.version = version;
+  row.history = {};
   encode_row(row, &encoded);
   return encoded;
 }

@@ -35,6 +35,9 @@ ElementMerger::ElementMerger(TickStore& store, CopyStamps& stamps, StoredKey& ou
   if (!continues_) return;
   const CollectionView view = *parse_collection(*ours.value());
   head_ = view.head;
+  head_.cleared = head_.floor();  // no site will bring back what a lapse has hidden
+  if (head_.expires_at_ms != 0 && head_.expiry_version <= head_.cleared)
+    head_.expiry_version = ours.value()->version;
   const HlcStamp flushed = store.databases().flush_stamp(ours.place().db);
   if (flushed != 0) head_.cleared = std::max(head_.cleared, all_up_to(flushed));
   ElementReader reader(view.elements);

@@ -12,12 +12,14 @@
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/merge/copy_version.h"
+#include "storage/merge/history_conflicts.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/row/counter.h"
 #include "storage/row/joinable.h"
 #include "storage/row/long_string.h"
 #include "storage/row/merge.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -300,6 +302,13 @@ bool LateWrites::has_lost(std::string_view row_key) const {
 
 Status LateWrites::before_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
                                 const RowView& late) {
+  if (!own.history.empty() || !late.history.empty()) {
+    if (is_scalar(own.kind) && is_scalar(late.kind))
+      return before_history(row_key, HistoryUse::kKey, own, late);
+    // A deletion with a history takes nothing from a collection that it hasn't seen.
+    const bool has_deletion = own.kind == RowKind::kTombstone || late.kind == RowKind::kTombstone;
+    if (has_deletion && (is_collection(own.kind) || is_collection(late.kind))) return {};
+  }
   const bool is_alive = !own.expired(now_ms_) && store_.live(own, key.db, row_key);
   if (is_alive && may_add_up(own, late) && counter_last_since(own) == 0)
     return RowMerger(tick_).merge_row(row_key, with_version(own, late.version)).status();
@@ -340,10 +349,53 @@ Status LateWrites::before_linked_value(const RowKeyView& key, std::string_view r
                                     : pass_expiry(row_key, late, own);
 }
 
+Status LateWrites::before_history(std::string_view row_key, HistoryUse use, const RowView& own,
+                                  const RowView& late) {
+  const ValueHistory ours = history_of(own, use);
+  const ValueHistory theirs = history_of(late, use);
+  if (const auto assigned = conflicting_assignments(ours, theirs)) {
+    note_conflict(row_key, assigned->first, assigned->second);
+  } else if (loses_increments(theirs, ours)) {
+    note_loser(row_key, late);
+  }
+  const std::optional<std::string> resolved = resolve_value_expiry(ours, theirs, now_ms_);
+  if (!resolved) return {};
+  return has_subkey(row_key) ? merge_element(row_key, *resolved)
+                             : RowMerger(tick_).merge_row(row_key, *resolved).status();
+}
+
+// An element of a collection in one row is merged by a copy of that row.
+Status LateWrites::merge_element(std::string_view part_key, std::string_view element) {
+  const RowKeyView key = *decode_row_key(part_key);
+  const std::string head_key = owner_of(key).head_key();
+  const std::optional<RowView> first = stored(key.db, head_key);
+  if (!first || has_parts(*first)) return RowMerger(tick_).merge_row(part_key, element).status();
+  const RowView changed = *decode_row(element);
+  CollectionBuilder builder;
+  ElementReader reader(encoded_elements(*first));
+  for (ElementView old; reader.next(&old);) {
+    if (old.name == name_of(key)) old.value = element;
+    builder.add(old.name, old.value, old.row());
+  }
+  std::string row;
+  builder.finish(first->kind, std::max(first->version, changed.version),
+                 parse_collection(*first)->head, &row);
+  return RowMerger(tick_).merge_row(head_key, row).status();
+}
+
 Status LateWrites::before_collection(const PartOwner& owner, const RowView& own,
                                      const RowView& late) {
-  std::optional<Version> deletion = deletion_by_expiry(late, own, now_ms_);
-  if (!deletion) deletion = deletion_by_expiry(own, late, now_ms_);
+  std::optional<Version> deletion;
+  if (tick_.has_histories() || (is_linked_ && (has_histories(late) || has_histories(own)))) {
+    if (const auto resolved = resolve_collection_expiry(own, late, now_ms_)) {
+      if (Status merged = RowMerger(tick_).merge_row(owner.head_key(), *resolved).status();
+          !merged.ok())
+        return merged;
+    }
+  } else {
+    deletion = deletion_by_expiry(late, own, now_ms_);
+    if (!deletion) deletion = deletion_by_expiry(own, late, now_ms_);
+  }
   const Version cleared = std::max(cleared_of(late), deletion.value_or(Version{}));
   Status done = is_linked_ ? rebase_counters(owner, cleared) : renew_counters(owner, cleared);
   if (done.ok() && deletion)
@@ -376,14 +428,22 @@ Status LateWrites::before_element(const PartOwner& owner, std::string_view name,
   const std::optional<RowView> first = stored(owner.db, owner.head_key());
   if (!has_all_rules_ || !first) return store_.rows().outcome();
   const std::string row_key = owner.part_key(name);
+  if (first->kind == owner.kind && is_spread(*first)) {
+    if (Status taken = keep_under_floor(owner.db, row_key, late, floor_of(*first)); !taken.ok())
+      return taken;
+  }
   if (const Version floor = part_floor(*first, owner.kind); late.version <= floor) {
-    const bool is_alive = late.kind != RowKind::kTombstone && !late.expired(now_ms_);
+    const bool has_lapsed =
+        first->kind == owner.kind && is_collection(owner.kind) && late.version > cleared_of(*first);
+    const bool is_alive = late.kind != RowKind::kTombstone && !late.expired(now_ms_) && !has_lapsed;
     if (is_alive && !outlasts(late, floor) && is_apart(last_write(late), floor))
       note_loser(row_key, late);
     return {};
   }
   const std::optional<RowView> own = stored_element(owner, name);
   if (!own || owner.kind == RowKind::kStream) return store_.rows().outcome();
+  if (!own->history.empty() || !late.history.empty())
+    return before_history(row_key, history_use_in(owner.kind), *own, late);
   if (own->kind == RowKind::kCounter && !own->expired(now_ms_) && !is_linked_) {
     if (may_add_up(*own, late) && is_spread(*first))
       return RowMerger(tick_).merge_row(row_key, with_version(*own, late.version)).status();
@@ -395,6 +455,19 @@ Status LateWrites::before_element(const PartOwner& owner, std::string_view name,
   if (own->version != late.version || late.kind == RowKind::kPiece)
     note_conflict(row_key, *own, late);
   return {};
+}
+
+// The merge of a part doesn't know its head. That of a collection in one row does the same by itself.
+Status LateWrites::keep_under_floor(uint16_t db, std::string_view part_key, const RowView& late,
+                                    Version floor) {
+  const std::optional<RowView> own =
+      is_linked_ && floor != Version() ? stored(db, part_key) : std::nullopt;
+  std::string joined;
+  const bool joins = own && (!own->history.empty() || !late.history.empty());
+  if (joins) syntropy::merge(*own, late, &joined);
+  const std::optional<std::string> rest =
+      without_content_under(joins ? *decode_row(joined) : late, floor);
+  return rest ? RowMerger(tick_).merge_row(part_key, *rest).status() : store_.rows().outcome();
 }
 
 // Rule 2 for a hash whose fields up to `deletion` are about to go.
@@ -473,7 +546,9 @@ bool LateWrites::is_apart(Version write, Version other) const {
 void LateWrites::note_conflict(std::string_view row_key, const RowView& own, const RowView& late) {
   const bool own_wins =
       std::pair(own.version, last_write(own)) > std::pair(late.version, last_write(late));
-  if (!own_wins && sender_ == Sender::kOtherSite) return;
+  const bool is_others_task = !own_wins && sender_ == Sender::kOtherSite;
+  // A site that loads sends its rows only afterwards.
+  if (is_others_task && !store_.shared().site.writes_before_loading()) return;
   const RowView& winner = own_wins ? own : late;
   const RowView& loser = own_wins ? late : own;
   const bool clears_winner = loser.kind == RowKind::kTombstone && is_collection(winner.kind);
@@ -489,19 +564,29 @@ void LateWrites::note_conflict(std::string_view row_key, const RowView& own, con
   const Version expiry = key_expiry_version(loser);
   const bool loses_expiry = is_apart(expiry, won) && expiry < winner.version &&
                             (own.kind != late.kind || key_expiry(own) != key_expiry(late));
-  if (loses_value || loses_expiry) note_loser(row_key, loser);
+  if (!loses_value && !loses_expiry) return;
+  if (!is_others_task) return note_loser(row_key, loser);
+  encode_row(loser, &own_losers_.emplace_back(row_key, std::string()).second);
 }
 
 void LateWrites::note_loser(std::string_view row_key, const RowView& row) {
-  encode_row(row, &losers_.rows.emplace_back(row_key, std::string()).second);
+  std::string& encoded = losers_.rows.emplace_back(row_key, std::string()).second;
+  // An operator needs only the value, and an older replica must be able to read the entry.
+  if (std::optional<std::string> plain = without_histories(row)) {
+    encoded = std::move(*plain);
+  } else {
+    encode_row(row, &encoded);
+  }
 }
 
 Status LateWrites::set_aside_losers() {
   earlier_losers_ = 0;
-  const SetAsideTotals& kept = store_.shared().set_aside;
-  const bool is_full = kept.entries >= kMaxSiteEntries || kept.bytes >= kMaxSetAsideBytes / 2;
-  if (sender_ == Sender::kOtherSite && is_full) losers_ = {};
   return losers_.rows.empty() ? Status() : write_set_aside(tick_, std::exchange(losers_, {}));
+}
+
+std::vector<EncodedRow> LateWrites::take_losers() {
+  earlier_losers_ = 0;
+  return std::exchange(losers_, {}).rows;
 }
 
 Status LateWrites::before_flush(uint16_t physical_db, HlcStamp stamp) {

@@ -22,6 +22,7 @@
 //
 // At a linked site, a value that is written anew would erase what other sites add to it meanwhile. There,
 // rule 2 is another one: the increments that have begun after the SET or DEL stay (storage/row/merge.h).
+// Rows with histories need only rule 5, and in place of rule 3 a resolved expiry (history_conflicts.h).
 //
 // Rows of a slot that another shard owns go to that shard later. One that was written anew here would erase
 // the owner's later writes. So there, rule 2 sets the grown value aside instead, and a late flush removes the
@@ -37,21 +38,21 @@
 #include <optional>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/set_aside.h"
 #include "storage/row/part.h"
+#include "storage/row/sites/history.h"
 
 namespace syntropy {
 
 class LateWrites {
  public:
-  /// Another site sets aside those writes of this one that lose, so this one sets aside only the other's.
+  /// Another site keeps those writes of this one that lose, so this one keeps only the other's.
   enum class Sender : uint8_t { kOwnSite, kOtherSite };
-  /// With so many entries, another site's writes that lose are only counted. Its link must go on.
-  static constexpr uint64_t kMaxSiteEntries = 10'000;
 
   /// The tick is the writer's, has begun to write, and outlives this. `parted_at` as in RowSender.
   /// Without it, rule 5 covers only conflicts with a value that has grown. `own_slots`: this shard's.
@@ -76,17 +77,23 @@ class LateWrites {
   Status before_flush(uint16_t physical_db, HlcStamp stamp);
   /// Writes one entry for all rows that have lost.
   Status set_aside_losers();
-  /// How many rows have lost since then.
-  size_t loser_count() const { return losers_.rows.size(); }
+  /// In place of that, gives those rows.
+  std::vector<EncodedRow> take_losers();
+  /// This site's rows that have lost while it loads. The other site will never see them.
+  std::vector<EncodedRow> take_own_losers() { return std::exchange(own_losers_, {}); }
 
  private:
   Status before_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
                       const RowView& late);
   Status before_linked_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
                              const RowView& late);
+  Status before_history(std::string_view row_key, HistoryUse use, const RowView& own,
+                        const RowView& late);
   Status before_collection(const PartOwner& owner, const RowView& own, const RowView& late);
   Status before_part(const RowKeyView& key, std::string_view row_key, const RowView& late);
   Status before_element(const PartOwner& owner, std::string_view name, const RowView& late);
+  Status keep_under_floor(uint16_t db, std::string_view part_key, const RowView& late,
+                          Version floor);
   Status renew_counters(const PartOwner& owner, Version deletion);
   Status renew_counter(const PartOwner& owner, std::string_view name, const RowView& counter);
   Status rebase_counters(const PartOwner& owner, Version cleared);
@@ -102,6 +109,7 @@ class LateWrites {
   std::optional<RowView> stored(uint16_t physical_db, std::string_view row_key);
   std::optional<RowView> stored_element(const PartOwner& owner, std::string_view name);
   Status merge(std::string_view row_key, const RowView& row);
+  Status merge_element(std::string_view part_key, std::string_view element);
 
   Tick& tick_;
   const HlcStamp parted_at_;
@@ -112,6 +120,7 @@ class LateWrites {
   const uint64_t now_ms_ = store_.shared().clock.wall_ms();
   const bool has_all_rules_ = store_.shared().formats.allows(FormatLevel::kTerms);
   SetAsideEntry losers_;
+  std::vector<EncodedRow> own_losers_;
   size_t earlier_losers_ = 0;  // of the rows before the last one given to before_row()
 };
 

@@ -49,6 +49,9 @@ bool part_may_go(HlcStamp watermark, const RowCoverage& coverage, TickStore& sto
     const Result<CollectionView> view = parse_collection(*head);
     if (!view.ok() || view->head.spread > watermark) return false;
   }
+  // Another site may have replaced the expiry that hides the part, and then the part comes back.
+  const bool is_hidden = is_collection(head->kind) && floor_of(*head) > cleared_of(*head);
+  if (is_hidden && floor_of(*head).stamp >= watermark) return false;
   const auto expired = [&](const RowView& row) {
     return row.expires_at_ms != 0 && row.expires_at_ms < hlc_ms(watermark);
   };

@@ -1,5 +1,6 @@
 // What merges and flushes of other nodes do to values in parts (storage/row/part.h).
 #include <algorithm>
+#include <deque>
 #include <set>
 #include <string>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "storage/keyspace/large/parts.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/stream_merge.h"
+#include "storage/row/sites/history_format.h"
 #include "storage/row/stream_elements.h"
 
 namespace syntropy {
@@ -58,8 +60,12 @@ bool RowMerger::merge_elements(const RowKeyView& key, const RowView& small, cons
   bool changed = false;
   const bool has_rules = head.kind == RowKind::kStream && decides();
   std::vector<MergedElement> unfinished;
+  std::deque<std::string> revealed;
   ElementReader reader(parse_collection(small)->elements);
   for (ElementView element; reader.next(&element);) {
+    // The head's floor hides a part.
+    if (auto content = reveal_element(element.row()))
+      element.value = revealed.emplace_back(std::move(*content));
     const RowView row = element.row();
     const HlcStamp newest = *newest_stamp_of(row);
     const std::optional<std::string> rest =

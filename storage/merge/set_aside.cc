@@ -3,6 +3,8 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <functional>
+#include <iterator>
 #include <tuple>
 
 #include "storage/keyspace/checked_row.h"
@@ -19,6 +21,7 @@ using namespace std::string_view_literals;
 constexpr uint8_t kSetAsideFormat = 1;
 constexpr std::string_view kEntryName = "\0entry/"sv;
 constexpr std::string_view kRollbackId = "rollback-";
+constexpr std::string_view kConflictId = "conflict-";
 constexpr std::string_view kLineageName = "\0lineage/"sv;
 
 std::string joined(std::string_view a, std::string_view b) { return std::string(a).append(b); }
@@ -67,6 +70,31 @@ std::string id_of(std::string_view contents) {
   std::string id;
   for (int shift = 60; shift >= 0; shift -= 4) id.push_back(kDigits[hash >> shift & 15]);
   return id;
+}
+
+bool is_conflict(const SetAsideSummary& entry) { return entry.id.starts_with(kConflictId); }
+
+// The entry without its origins, and the name that it has with that kind of id.
+std::pair<std::string, std::string> encode_entry(const SetAsideEntry& entry, std::string_view kind,
+                                                 uint64_t now_ms) {
+  std::string bytes(1, static_cast<char>(kSetAsideFormat));
+  put_fixed64_le(&bytes, now_ms);
+  const size_t header = bytes.size();
+  put_varint64(&bytes, entry.units.size());
+  put_varint64(&bytes, entry.rows.size());
+  put_text(&bytes, first_key_of(entry));
+  for (const Unit& unit : entry.units) encode_unit(unit, &bytes);
+  encode_rows(entry.rows, &bytes);
+  std::string name = joined(kEntryName, kind) + id_of(std::string_view(bytes).substr(header));
+  return {std::move(bytes), std::move(name)};
+}
+
+void note_conflicts(const std::vector<SetAsideSummary>& oldest_first, SetAsideTotals* totals) {
+  uint64_t bytes = 0;
+  for (const SetAsideSummary& entry : oldest_first) bytes += entry.bytes;
+  totals->conflicts = oldest_first.size();
+  totals->conflict_bytes = bytes;
+  totals->oldest_conflict_ms = oldest_first.empty() ? 0 : oldest_first.front().time_ms;
 }
 
 }  // namespace
@@ -133,15 +161,19 @@ Result<std::vector<SetAsideSummary>> list_set_aside(Tick& tick) {
 Status count_set_aside(Keyspace& keyspace) {
   Tick tick(keyspace);
   tick.begin_command(0, ReadTier::kDisk);
-  const Result<std::vector<SetAsideSummary>> list = list_set_aside(tick);
+  Result<std::vector<SetAsideSummary>> list = list_set_aside(tick);
   if (!list.ok()) return list.status();
+  SetAsideTotals& totals = keyspace.shared().set_aside;
+  std::vector<SetAsideSummary> conflicts;
+  std::ranges::copy_if(*list, std::back_inserter(conflicts), is_conflict);
+  note_conflicts(conflicts, &totals);
+  std::erase_if(*list, is_conflict);
   uint64_t transactions = 0;
   uint64_t bytes = 0;
   for (const SetAsideSummary& entry : *list) {
     transactions += entry.units;
     bytes += entry.bytes;
   }
-  SetAsideTotals& totals = keyspace.shared().set_aside;
   totals.entries = list->size();
   totals.rollbacks = static_cast<uint64_t>(std::ranges::count_if(
       *list, [](const SetAsideSummary& entry) { return entry.id.starts_with(kRollbackId); }));
@@ -170,16 +202,8 @@ Result<bool> drop_set_aside(Tick& tick, std::string_view id) {
 
 Status write_set_aside(Tick& tick, const SetAsideEntry& entry) {
   SharedState& shared = tick.store_to_write().shared();
-  std::string bytes(1, static_cast<char>(kSetAsideFormat));
-  put_fixed64_le(&bytes, shared.clock.wall_ms());
-  const size_t header = bytes.size();
-  put_varint64(&bytes, entry.units.size());
-  put_varint64(&bytes, entry.rows.size());
-  put_text(&bytes, first_key_of(entry));
-  for (const Unit& unit : entry.units) encode_unit(unit, &bytes);
-  encode_rows(entry.rows, &bytes);
-  const std::string name = joined(kEntryName, entry.is_rollback ? kRollbackId : "") +
-                           id_of(std::string_view(bytes).substr(header));
+  auto [bytes, name] =
+      encode_entry(entry, entry.is_rollback ? kRollbackId : "", shared.clock.wall_ms());
   const Result<std::optional<std::string>> present = read_shard_row(tick, name);
   if (!present.ok() || *present) return present.status();
   if (shared.set_aside.bytes >= kMaxSetAsideBytes) {
@@ -194,6 +218,57 @@ Status write_set_aside(Tick& tick, const SetAsideEntry& entry) {
     tick.add_unit(unit);
   }
   return write_library(tick, name, bytes);
+}
+
+Status write_conflict(Tick& tick, std::vector<EncodedRow> rows) {
+  SharedState& shared = tick.store_to_write().shared();
+  SetAsideTotals& totals = shared.set_aside;
+  if (totals.conflicts >= 2 * kMaxConflictEntries || totals.conflict_bytes >= 2 * kMaxConflictBytes)
+    return {};
+  SetAsideEntry entry;
+  uint64_t room = kMaxConflictBytes / 16;
+  for (EncodedRow& row : rows) {
+    const uint64_t row_bytes = row.first.size() + row.second.size();
+    if (row_bytes > room) continue;
+    room -= row_bytes;
+    entry.rows.push_back(std::move(row));
+  }
+  if (entry.rows.empty()) return {};
+  const auto [bytes, name] = encode_entry(entry, kConflictId, shared.clock.wall_ms());
+  ++totals.conflicts;
+  totals.conflict_bytes += bytes.size();
+  return write_library(tick, name, bytes);
+}
+
+bool has_excess_conflicts(const SetAsideTotals& totals, uint64_t now_ms) {
+  const uint64_t oldest_ms = totals.oldest_conflict_ms;
+  return totals.conflicts > kMaxConflictEntries || totals.conflict_bytes > kMaxConflictBytes ||
+         (oldest_ms != 0 && oldest_ms + kMaxConflictAgeMs < now_ms);
+}
+
+Status trim_conflicts(Tick& tick) {
+  Result<std::vector<SetAsideSummary>> list = list_set_aside(tick);
+  if (!list.ok()) return list.status();
+  std::erase_if(*list, std::not_fn(is_conflict));
+  SharedState& shared = tick.store_to_write().shared();
+  const uint64_t now_ms = shared.clock.wall_ms();
+  std::vector<SetAsideSummary> kept;
+  uint64_t bytes = 0;
+  std::ranges::reverse(*list);
+  for (const SetAsideSummary& entry : *list) {
+    bytes += entry.bytes;
+    // A tenth below the limits, so that the next conflict needs no new walk.
+    const bool fits =
+        kept.size() < kMaxConflictEntries / 10 * 9 && bytes <= kMaxConflictBytes / 10 * 9;
+    if (fits && entry.time_ms + kMaxConflictAgeMs >= now_ms) {
+      kept.push_back(entry);
+    } else if (Status dropped = drop_set_aside(tick, entry.id).status(); !dropped.ok()) {
+      return dropped;
+    }
+  }
+  std::ranges::reverse(kept);
+  note_conflicts(kept, &shared.set_aside);
+  return {};
 }
 
 Result<uint64_t> read_resolved_offset(Tick& tick, const LineageId& lineage) {

@@ -4,10 +4,13 @@
 // An entry is a row beside the libraries (storage/row/library_row.h), so the shard's nodes all get it.
 //
 //   name  := 00 "entry/" id          id: 16 hex digits, a hash of the units and rows; for a
-//                                    rollback, "rollback-" and those digits
+//                                    rollback "rollback-", and for a conflict "conflict-", and those digits
 //   entry := format:u8=1 time_ms:u64 n:varint m:varint first_key:text unit*n rows (point*n)?
 //   rows  := m:varint (row_key:text row:text)*m
 //   unit, point, text := as in storage/row/unit.h
+//
+// A *conflict* has writes of another site that have lost. That is normal service: such entries are only a
+// history of recent ones, wait for nobody, and don't count in SetAsideTotals.
 //
 // Setting units aside is itself logged as a unit, which writes only the entry. So a primary that is
 // replaced hands the entry over as a bundle (bundle.h), and its successor can decline it.
@@ -41,6 +44,11 @@ namespace syntropy {
 /// At this size of all entries, a node that would add to them can't follow until some are dropped.
 inline constexpr uint64_t kMaxSetAsideBytes = uint64_t{256} << 20;
 
+// The history of conflicts has at most so many entries and bytes, and none that is older.
+inline constexpr uint64_t kMaxConflictEntries = 1000;
+inline constexpr uint64_t kMaxConflictBytes = uint64_t{16} << 20;
+inline constexpr uint64_t kMaxConflictAgeMs = uint64_t{24} * 3'600'000;
+
 /// A row key and its row, both encoded.
 using EncodedRow = std::pair<std::string, std::string>;
 
@@ -72,6 +80,14 @@ Result<bool> drop_set_aside(Tick& tick, std::string_view id);
 /// Gives the entry the present time. Nothing happens if the same entry is there already.
 /// kUnavailable: the last count has reached kMaxSetAsideBytes.
 Status write_set_aside(Tick& tick, const SetAsideEntry& entry);
+
+/// Adds an entry with those of the rows that fit into a sixteenth of kMaxConflictBytes. It adds none while the
+/// history waits for trim_conflicts() with twice its limits.
+Status write_conflict(Tick& tick, std::vector<EncodedRow> rows);
+/// Whether the last count, or a write since, calls for trim_conflicts(). Any thread. `now_ms` is Unix time.
+bool has_excess_conflicts(const SetAsideTotals& totals, uint64_t now_ms);
+/// Drops the oldest conflicts that exceed the limits.
+Status trim_conflicts(Tick& tick);
 
 /// The units of the lineage below this offset are merged or set aside. 0: none are.
 Result<uint64_t> read_resolved_offset(Tick& tick, const LineageId& lineage);

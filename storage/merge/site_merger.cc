@@ -97,9 +97,12 @@ Status SiteMerger::drop(std::string_view row_key, HlcStamp watermark) {
   return RowPurger(tick_).purge_row(row_key, watermark, RowPurger::LiveRow::kRemove).status();
 }
 
-Result<SiteMergeCounts> SiteMerger::finish() {
-  counts_.conflicts = late_.loser_count();
-  if (const Status kept = late_.set_aside_losers(); !kept.ok()) return kept;
+Result<SiteMergeCounts> SiteMerger::finish(SiteLosers* losers) {
+  *losers = {late_.take_losers(), late_.take_own_losers()};
+  counts_.conflicts = losers->theirs.size();
+  std::vector<EncodedRow> all = losers->theirs;
+  all.insert(all.end(), losers->own.begin(), losers->own.end());
+  if (Status kept = write_conflict(tick_, std::move(all)); !kept.ok()) return kept;
   return counts_;
 }
 

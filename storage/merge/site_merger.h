@@ -1,7 +1,8 @@
 // SiteMerger: what a primary's tick does with the rows of another site.
 //
 //   1. A delta is expanded (storage/row/sites/collection_delta.h).
-//   2. LateWrites prepares the stored row, and notes the writes that lose. They are set aside.
+//   2. LateWrites prepares the stored row, and notes the writes that lose. They go into the history
+//      of conflicts (set_aside.h).
 //   3. The row is merged, unless it is as old as its slot's watermark and was purged here.
 //
 // Errors are those of RowMerger::merge_row(). The tick must not be committed after one.
@@ -40,6 +41,12 @@ struct SiteMergeCounts {
   }
 };
 
+/// Rows without histories.
+struct SiteLosers {
+  std::vector<EncodedRow> theirs;
+  std::vector<EncodedRow> own;  // LateWrites::take_own_losers()
+};
+
 class SiteMerger {
  public:
   /// The tick has begun to write, may read the disk, and outlives this. This store has had the other
@@ -51,8 +58,8 @@ class SiteMerger {
   Status merge(const SiteRow& row);
   /// Removes a row that the other site has purged, dead or alive, if nothing in it is newer than `watermark`.
   Status drop(std::string_view row_key, HlcStamp watermark);
-  /// Call it last.
-  Result<SiteMergeCounts> finish();
+  /// Call it last. `losers` gets the rows that have lost.
+  Result<SiteMergeCounts> finish(SiteLosers* losers);
 
  private:
   Result<std::string> expand(const SiteRow& delta);

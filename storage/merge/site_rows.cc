@@ -36,6 +36,12 @@ bool has_keys(Tick& tick) {
   return false;
 }
 
+// The others wait until they have heard from their peers.
+bool begins_with_histories(Tick& tick, const SiteList& list) {
+  return tick.store().shared().formats.allows(FormatLevel::kHistories) &&
+         (list.sites.size() == 1 || list.own().is_awaited_edge());
+}
+
 SiteMarks first_marks(Tick& tick, const SiteList& list) {
   const Site& own = list.own();
   if (own.is_edge())
@@ -77,8 +83,24 @@ Status write_site_list(Tick& tick, const SiteList& list) {
   const Result<std::string> stored = read_site_row(tick, site_list_row_key());
   if (!stored.ok()) return stored.status();
   Status written = write_site_row(tick, site_list_row_key(), payload).status();
-  if (!written.ok() || !stored->empty()) return written;
-  return write_site_marks(tick, first_marks(tick, list)).status();
+  if (!written.ok()) return written;
+  // A store that has loaded nothing may take another invitation.
+  const Result<SiteList> before = decode_site_list(*stored);
+  if (before.ok() && before->self == list.self) return {};
+  SiteMarks marks = first_marks(tick, list);
+  marks.has_histories = begins_with_histories(tick, list);
+  return write_site_marks(tick, marks).status();
+}
+
+void promise_clock(Tick& tick, HlcStamp stamp) { tick.store().shared().versions.promise(stamp); }
+
+Status remove_site_rows(Tick& tick) {
+  TickStore& store = tick.store_to_write();
+  for (const std::string* const row_key : {&site_list_row_key(), &site_marks_row_key()}) {
+    RowPlace& at = store.rows().locate(kLibraryDb, *row_key);
+    if (at.known) store.write_row(at, {RowKind::kTombstone, store.next_version(at), 0, {}});
+  }
+  return tick.error();
 }
 
 Result<SiteMarks> read_site_marks(Tick& tick) {
@@ -100,6 +122,8 @@ Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view
   const Result<RowView> row = decode_row(row_value);
   Status sound = row.ok() ? check_stamp(row->version.stamp, "row") : row.status();
   if (!sound.ok()) return sound;
+  if (row->kind == RowKind::kTombstone)
+    return RowMerger(tick).merge_row(row_key, row_value).status();
   RowMerger(tick).observe(row->version.stamp);
   return row_key == site_list_row_key() ? take_over_list(tick, row->payload)
                                         : take_over_marks(tick, *row);

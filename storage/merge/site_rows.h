@@ -40,4 +40,10 @@ Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view
 /// Nothing if it isn't linked.
 void add_site_rows(Keyspace& keyspace, const SlotRanges& slots, LogRecordBuilder* record);
 
+/// VersionClock::promise(), for the commit of that tick.
+void promise_clock(Tick& tick, HlcStamp stamp);
+
+/// Deletes the list and the marks. After the commit the store is not linked.
+Status remove_site_rows(Tick& tick);
+
 }  // namespace syntropy

@@ -29,6 +29,7 @@ class StreamMerge {
         break;
       case StreamSection::kEntry:
         if (!is_alive(ours) && is_alive(theirs)) entry_came(element.entry);
+        if (is_alive(ours) && went_with_key(read(name))) bury_marks_of(element.entry);
         break;
       case StreamSection::kPending:
         if (acknowledges(ours, theirs) || acknowledges(theirs, ours)) bury(name);
@@ -60,6 +61,11 @@ class StreamMerge {
 
   bool is_alive(const RowView& row) const {
     return row.kind != RowKind::kTombstone && row.version > parts_.summary().floor;
+  }
+
+  // Of a stream's elements, only those get a history that a deletion of the key has removed.
+  bool went_with_key(const RowView& entry) const {
+    return entry.kind == RowKind::kTombstone ? !entry.history.empty() : !is_alive(entry);
   }
 
   // Whether it was written since the group was made or set.
@@ -127,6 +133,14 @@ class StreamMerge {
       check_passed(StreamName(name).group, entry);
   }
 
+  // A mark that the deleting site had not seen would keep the key alive.
+  void bury_marks_of(TaggedId entry) {
+    const std::string marks(1, static_cast<char>(StreamSection::kLate));
+    for (const std::string& name : names_between(marks, kStreamMetaName)) {
+      if (StreamName(name).entry == entry) bury(name);
+    }
+  }
+
   void group_came(std::string_view group, const RowView& ours) {
     const Element row = read(group_name(group));
     if (!is_alive(row)) return;
@@ -169,9 +183,8 @@ class StreamMerge {
 
   void review_late(const StreamName& element, bool was_late) {
     // Nodes that disagree raise a mark's version in turn, so it may be above that of the key's deletion.
-    const Element entry = read(entry_name(element.entry));
-    const bool went_with_key = entry.kind != RowKind::kTombstone && !is_alive(entry);
-    if (went_with_key || was_delivered(element.group, element.entry)) {
+    if (went_with_key(read(entry_name(element.entry))) ||
+        was_delivered(element.group, element.entry)) {
       return bury(entry_name(StreamSection::kLate, element.group, element.entry));
     }
     // A node that had the mark and not yet the entry has dropped the mark.

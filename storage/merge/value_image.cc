@@ -10,6 +10,7 @@
 #include "storage/row/joinable.h"
 #include "storage/row/library_row.h"
 #include "storage/row/long_string.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -42,6 +43,7 @@ class ImageReader {
     } else {
       encode_row(row, &image_.first);
     }
+    if (auto plain = without_histories(*decode_row(image_.first))) image_.first = std::move(*plain);
     if (query_.cursor == 0 && stored_.is_live()) {
       image_.digest = digest_of_row(*decode_row(with_original_versions(row)));
       // The row of a small collection expires with its last element; the key's own expiry counts.
@@ -58,6 +60,7 @@ class ImageReader {
  private:
   void add(std::string_view name, std::optional<std::string> row) {
     if (!row) return;
+    if (auto plain = without_histories(*decode_row(*row))) row = std::move(plain);
     const RowView element = *decode_row(*row);
     if (element.kind != RowKind::kTombstone) {
       const uint64_t seed = digest_of_row(*decode_row(with_original_versions(element)));
@@ -202,7 +205,7 @@ void StoredKey::find_deletion() {
 
 bool StoredKey::counts(const RowView& element) const {
   if (element.kind == RowKind::kPiece) return element.version == value_->version;
-  if (!is_collection(value_->kind) || element.version <= cleared_of(*value_)) return false;
+  if (!is_collection(value_->kind) || element.version <= floor_of(*value_)) return false;
   // A long read has a snapshot, which is older than a flush that came since.
   const HlcStamp flushed =
       store_.rows().is_frozen() ? 0 : store_.databases().flush_stamp(place_.db);

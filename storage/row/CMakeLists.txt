@@ -17,6 +17,10 @@ syntropy_library(
           spool_records.cc
           unit.cc
           sites/collection_delta.cc
+          sites/decimal.cc
+          sites/expiry_state.cc
+          sites/history.cc
+          sites/history_format.cc
           sites/site_list.cc
           counter.cc
           element_index.cc
@@ -24,7 +28,7 @@ syntropy_library(
   PRECOMPILED precompiled_hot)
 # With all files in one lump, GCC 12 wrongly warns of an array's bounds in encode_delivery().
 syntropy_lump(syntropy_row 16)
-syntropy_lump_apart(counter.cc)
+syntropy_lump_apart(counter.cc sites/decimal.cc sites/history.cc sites/history_format.cc)
 if(SYNTROPY_SANITIZE)
   # GCC needs many minutes for a gnu::flatten function whose callees are instrumented.
   set_source_files_properties(collection.cc collection_edit.cc

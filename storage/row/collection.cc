@@ -10,13 +10,14 @@
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
 #include "storage/row/score.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
 
 using namespace collection_detail;
 
-constexpr uint8_t kAllFlags = 2 * kSpread - 1;
+constexpr size_t kLapseBytes = 2 * sizeof(HlcStamp) + sizeof(Version);
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("collection: ") + what);
@@ -24,13 +25,50 @@ Status ill_formed(const char* what) {
 
 bool by_writer(const Version& a, const Version& b) { return a.writer < b.writer; }
 
-// Adds the element, or what of it is newer than `cleared`.
-void add_unless_cleared(const ElementView& element, Version cleared, CollectionBuilder* builder) {
-  const RowView row = element.row();
-  if (row.version > cleared) return builder->add(element.name, element.value, row);
-  if (const auto rest = outlast_clearing(row, cleared))
-    builder->add(element.name, *rest, *decode_row(*rest));
-}
+// Builds a collection of elements that have lain under other heads.
+class ElementsUnder {
+ public:
+  /// `had_lapse`: one of those heads may have hidden elements. `old_floor` is the least of their floors.
+  /// `head` must outlive this.
+  ElementsUnder(RowKind kind, const CollectionHead& head, bool had_lapse, Version old_floor,
+                size_t expected_bytes)
+      : kind_(kind),
+        head_(head),
+        floor_(head.floor()),
+        may_hide_(had_lapse || head.lapse.at != 0),
+        has_risen_(floor_ > old_floor),
+        builder_(expected_bytes) {}
+
+  /// Adds the element, or what of it is newer than `cleared`.
+  void add(const ElementView& element, bool is_merged = false) {
+    const RowView row = element.row();
+    std::optional<std::string> changed;
+    if (row.version <= head_.cleared) {
+      changed = outlast_clearing(row, head_.cleared);
+      if (!changed) return;
+    } else if (has_risen_ || is_merged) {
+      changed = without_content_under(row, floor_);
+    }
+    if (!changed && may_hide_) {
+      const bool is_hidden = *newest_stamp_of(row) <= floor_.stamp && floor_ > head_.cleared;
+      changed = is_hidden ? hide_element(kind_, row) : reveal_element(row);
+    }
+    if (!changed) return builder_.add(element.name, element.value, row);
+    builder_.add(element.name, *changed, *decode_row(*changed));
+  }
+
+  void finish(Version version, std::string* out) const {
+    builder_.finish(kind_, version, head_, out);
+  }
+
+ private:
+  const RowKind kind_;
+  const CollectionHead& head_;
+  const Version floor_;
+  const bool may_hide_;
+  const bool has_risen_;
+  CollectionBuilder builder_;
+};
 
 // The counter that the element is, without what `other` has seen and `its_counter`, the same there,
 // hasn't: increments, and an expiry. It has begun anew there.
@@ -58,10 +96,7 @@ std::string without_dead_parts(const RowView& element, Counter counter, const Co
 CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b) {
   CollectionHead joined = a;
   joined.cleared = std::max(a.cleared, b.cleared);
-  if (std::pair(b.expiry_version, b.expires_at_ms) > std::pair(a.expiry_version, a.expires_at_ms)) {
-    joined.expiry_version = b.expiry_version;
-    joined.expires_at_ms = b.expires_at_ms;
-  }
+  joined.set_expiry(std::max(a.expiry(), b.expiry()));
   joined.purged = std::max(a.purged, b.purged);
   for (const Version& version : b.seen) joined.see(version);
   return joined;
@@ -76,10 +111,12 @@ void join(const RowView& a, const CollectionView& left, const RowView& b,
   if (head.spread != 0) {
     return CollectionBuilder().finish(a.kind, std::max(a.version, b.version), std::move(head), out);
   }
-  CollectionBuilder builder(left.elements.size() + right.elements.size());
+  ElementsUnder elements(a.kind, head, left.head.lapse.at != 0 || right.head.lapse.at != 0,
+                         std::min(left.head.floor(), right.head.floor()),
+                         left.elements.size() + right.elements.size());
   // What only one of them has.
   const auto keep_news = [&](const ElementView& element, const CollectionHead& other) {
-    if (!other.has_seen(element.row())) add_unless_cleared(element, head.cleared, &builder);
+    if (!other.has_seen(element.row())) elements.add(element);
   };
   ElementReader lefts(left.elements);
   ElementReader rights(right.elements);
@@ -92,16 +129,31 @@ void join(const RowView& a, const CollectionView& left, const RowView& b,
     if (order < 0) keep_news(l, right.head);
     if (order > 0) keep_news(r, left.head);
     if (order == 0 && l.value == r.value) {
-      add_unless_cleared(l, head.cleared, &builder);
+      elements.add(l);
     } else if (order == 0) {
       merged.clear();
       join_elements(l.row(), left.head, r.row(), right.head, &merged);
-      add_unless_cleared({l.name, merged}, head.cleared, &builder);
+      elements.add({l.name, merged}, /*is_merged=*/true);
     }
     if (order <= 0) has_left = lefts.next(&l);
     if (order >= 0) has_right = rights.next(&r);
   }
-  builder.finish(a.kind, std::max(a.version, b.version), std::move(head), out);
+  elements.finish(std::max(a.version, b.version), out);
+}
+
+// A deletion with a history has taken a string, or nothing. It has not seen the collection's elements.
+void merge_with_deletion(const RowView& collection, const RowView& deletion, std::string* out) {
+  const Version floor = floor_under(deletion);
+  Result<CollectionView> view = parse_collection(collection);
+  if (!view.ok() || collection.version <= floor) return encode_row(deletion, out);
+  view->head.cleared = std::max(view->head.cleared, floor);
+  // The later version still beats a string that the deletion was made after.
+  replace_collection_head(collection, std::max(collection.version, deletion.version), view->head,
+                          out);
+}
+
+bool is_deletion_with_history(const RowView& row) {
+  return row.kind == RowKind::kTombstone && !row.history.empty();
 }
 
 }  // namespace
@@ -188,6 +240,16 @@ bool CollectionHead::has_seen(Version version) const {
 }
 
 bool CollectionHead::has_seen(const RowView& element) const {
+  if (!element.history.empty()) {
+    const auto is_seen = [this](const WriterHistory& writes) {
+      return writes.writer == 0 || has_seen(Version{writes.seen, writes.writer});
+    };
+    const ValueHistory history = history_of(element, HistoryUse::kMember);
+    // A write without a history leaves only its version. One that is nobody's is no write.
+    const Version plain = history.cleared;
+    const bool has_plain = plain <= cleared || plain.writer == 0 || has_seen(plain);
+    return has_seen(element.version) && has_plain && std::ranges::all_of(history.writers, is_seen);
+  }
   if (!is_counter(element.kind)) return has_seen(expiry_version_of(element));
   // A counter may begin with a version that is nobody's; its increments are somebody's.
   if (element.version.writer != 0 && !has_seen(element.version)) return false;
@@ -217,6 +279,11 @@ Result<CollectionView> parse_collection(const RowView& row) {
     read_version(&reader, &head.expiry_version);
     reader.read_fixed64_le(&head.expires_at_ms);
   }
+  if ((flags & kLapse) != 0) {
+    reader.read_fixed64_le(&head.expiry_since);
+    reader.read_fixed64_le(&head.lapse.at);
+    read_version(&reader, &head.lapse.expiry);
+  }
   if ((flags & kPurged) != 0) reader.read_fixed64_le(&head.purged);
   if ((flags & kSpread) != 0) reader.read_fixed64_le(&head.spread);
   uint32_t seen = 0;
@@ -230,11 +297,11 @@ Result<CollectionView> parse_collection(const RowView& row) {
     head.seen.push_back(version);
   }
   if (!reader.ok()) return ill_formed("too short");
-  if (flags > kAllFlags) return ill_formed("unknown flags; was it written by a newer version?");
   const HlcStamp newest = row.version.stamp;
   const auto is_newer = [&](const Version& version) { return version.stamp > newest; };
   if (is_newer(head.cleared) || is_newer(head.expiry_version) || head.purged > newest ||
-      head.spread > newest || std::any_of(head.seen.begin(), head.seen.end(), is_newer)) {
+      std::max({head.spread, head.expiry_since, head.lapse.at}) > newest ||
+      std::any_of(head.seen.begin(), head.seen.end(), is_newer)) {
     return ill_formed("its head is newer than its row");
   }
   if ((flags & kSeenItself) != 0) head.see(row.version);
@@ -258,6 +325,9 @@ Result<RowView> check_element(const RowView& row, const CollectionHead& head,
   }
   const Result<HlcStamp> newest = newest_stamp_of(*value);
   if (!newest.ok()) return newest.status();
+  if (!value->history.empty()) {
+    if (Status sound = check_layout(*value); !sound.ok()) return sound;
+  }
   if (*newest > row.version.stamp) return ill_formed("an element is newer than its row");
   if (value->version <= head.cleared) return ill_formed("an element that was cleared");
   return value;
@@ -285,7 +355,7 @@ Status check_collection(const RowView& row) {
 
 // One form only per meaning, so that rows that say the same are equal byte for byte.
 bool head_agrees(const RowView& row, CollectionView view, const ElementTally& tally) {
-  boost::container::small_vector<char, 160> room(max_head_bytes(view.head),
+  boost::container::small_vector<char, 192> room(max_head_bytes(view.head),
                                                  boost::container::default_init);
   ByteWriter writer(room.data());
   write_collection_head(&writer, row.kind, row.version, std::move(view.head), tally);
@@ -326,10 +396,10 @@ std::string_view encoded_elements(const RowView& row) {
   const auto bytes_if = [flags](uint8_t flag, size_t bytes) {
     return (flags & flag) != 0 ? bytes : 0;
   };
-  ByteReader reader(row.payload.substr(kFlagsAt + 1 + bytes_if(kCleared, sizeof(Version)) +
-                                       bytes_if(kExpiry, sizeof(Version) + sizeof(uint64_t)) +
-                                       bytes_if(kPurged, sizeof(HlcStamp)) +
-                                       bytes_if(kSpread, sizeof(HlcStamp))));
+  ByteReader reader(row.payload.substr(
+      kFlagsAt + 1 + bytes_if(kCleared, sizeof(Version)) +
+      bytes_if(kExpiry, sizeof(Version) + sizeof(uint64_t)) + bytes_if(kLapse, kLapseBytes) +
+      bytes_if(kPurged, sizeof(HlcStamp)) + bytes_if(kSpread, sizeof(HlcStamp))));
   uint32_t seen = 0;
   if ((flags & kSeen) != 0) reader.read_varint32(&seen);
   return reader.rest().substr(seen * sizeof(Version));
@@ -342,6 +412,28 @@ Version cleared_of(const RowView& row) {
     read_version(&reader, &cleared);
   }
   return cleared;
+}
+
+Version floor_of(const RowView& row) {
+  if (!has_flag(row, kLapse)) return cleared_of(row);
+  const Result<CollectionView> view = parse_collection(row);
+  return view.ok() ? view->head.floor() : cleared_of(row);
+}
+
+Version floor_under(const RowView& row) {
+  return is_deletion_with_history(row) ? history_of(row, HistoryUse::kKey).collection_floor()
+                                       : row.version;
+}
+
+bool has_histories(const RowView& row) {
+  if (!is_collection(row.kind)) return !row.history.empty();
+  if (has_flag(row, kLapse)) return true;
+  const Result<CollectionView> view = parse_collection(row);
+  ElementReader reader(view.ok() ? view->elements : std::string_view());
+  for (ElementView element; reader.next(&element);) {
+    if (element.value.starts_with(static_cast<char>(kHistoryRowFormat))) return true;
+  }
+  return false;
 }
 
 uint64_t key_expiry(const RowView& row) {
@@ -368,16 +460,13 @@ void write_element(ByteWriter* writer, std::string_view name, std::string_view v
 }
 
 size_t max_head_bytes(const CollectionHead& head) {
-  constexpr size_t kFixedBytes = 96;  // with all that a flag can add, but the versions of `seen`
+  constexpr size_t kFixedBytes = 128;  // with all that a flag can add, but the versions of `seen`
   return kFixedBytes + head.seen.size() * sizeof(Version);
 }
 
 void write_collection_head(ByteWriter* writer, RowKind kind, Version version, CollectionHead head,
                            const ElementTally& tally) {
-  if (head.expiry_version <= head.cleared) {
-    head.expiry_version = {};
-    head.expires_at_ms = 0;
-  }
+  head.set_expiry(head.expiry());
   if (head.purged <= head.cleared.stamp) head.purged = 0;
   const bool seen_itself = version.stamp > head.purged && head.has_seen(version);
   std::erase_if(head.seen, [&](const Version& seen) {
@@ -388,6 +477,7 @@ void write_collection_head(ByteWriter* writer, RowKind kind, Version version, Co
   uint8_t flags = 0;
   if (head.cleared != Version{}) flags |= kCleared;
   if (head.expiry_version != Version{}) flags |= kExpiry;
+  if (head.expiry_since != 0 || head.lapse.at != 0) flags |= kLapse;
   if (head.purged != 0) flags |= kPurged;
   if (head.spread != 0) flags |= kSpread;
   if (!head.seen.empty()) flags |= kSeen;
@@ -407,6 +497,11 @@ void write_collection_head(ByteWriter* writer, RowKind kind, Version version, Co
   if ((flags & kExpiry) != 0) {
     write_version(writer, head.expiry_version);
     writer->write_le<uint64_t>(head.expires_at_ms);
+  }
+  if ((flags & kLapse) != 0) {
+    writer->write_le<uint64_t>(head.expiry_since);
+    writer->write_le<uint64_t>(head.lapse.at);
+    write_version(writer, head.lapse.expiry);
   }
   if ((flags & kPurged) != 0) writer->write_le<uint64_t>(head.purged);
   if ((flags & kSpread) != 0) writer->write_le<uint64_t>(head.spread);
@@ -429,15 +524,20 @@ void CollectionBuilder::finish(RowKind kind, Version version, CollectionHead hea
   out->append(elements_);
 }
 
+void replace_collection_head(const RowView& row, Version version, const CollectionHead& head,
+                             std::string* out) {
+  const std::string_view encoded = encoded_elements(row);
+  ElementsUnder elements(row.kind, head, has_flag(row, kLapse), floor_of(row), encoded.size());
+  ElementReader reader(encoded);
+  for (ElementView element; reader.next(&element);) elements.add(element);
+  elements.finish(version, out);
+}
+
 void clear_collection(const RowView& row, Version cleared, std::string* out) {
-  const Result<CollectionView> view = parse_collection(row);
+  Result<CollectionView> view = parse_collection(row);
   if (!view.ok() || cleared <= view->head.cleared) return encode_row(row, out);
-  CollectionHead head = view->head;
-  head.cleared = cleared;
-  CollectionBuilder builder(view->elements.size());
-  ElementReader reader(view->elements);
-  for (ElementView element; reader.next(&element);) add_unless_cleared(element, cleared, &builder);
-  builder.finish(row.kind, row.version, std::move(head), out);
+  view->head.cleared = cleared;
+  replace_collection_head(row, row.version, view->head, out);
 }
 
 void drop_purged(const RowView& row, HlcStamp purged, std::string* out) {
@@ -459,6 +559,8 @@ void drop_purged(const RowView& row, HlcStamp purged, std::string* out) {
 
 void join_elements(const RowView& a, const CollectionHead& left, const RowView& b,
                    const CollectionHead& right, std::string* out) {
+  // A history tells by itself what it has replaced.
+  if (!a.history.empty() || !b.history.empty()) return merge(a, b, out);
   if (a.version != b.version) {
     // What the other side has seen, it has replaced: the other one counts, though it may have a lower
     // version, as a counter has that begins where a forgotten tombstone was.
@@ -484,6 +586,8 @@ void merge_collections(const RowView& a, const RowView& b, std::string* out) {
     if (!left.ok() || !right.ok()) return encode_row(left.ok() ? a : b, out);
     return join(a, *left, b, *right, out);
   }
+  if (is_deletion_with_history(a)) return merge_with_deletion(b, a, out);
+  if (is_deletion_with_history(b)) return merge_with_deletion(a, b, out);
   const bool first = std::pair(a.version, a.kind) > std::pair(b.version, b.kind);
   const RowView& winner = first ? a : b;
   const RowView& loser = first ? b : a;

@@ -4,9 +4,10 @@
 // Each element is a row in itself, with a version of its own. So of two replicas that changed
 // different elements both changes stay, and of one element the newer.
 //
-//   payload := living:u32 count:u32 flags:u8 cleared? expiry? purged? spread? seen? element*count
+//   payload := living:u32 count:u32 flags:u8 cleared? expiry? lapse? purged? spread? seen? element*count
 //   cleared   := version                         flag 1
 //   expiry    := version expires_at_ms:u64       flag 2
+//   lapse     := since:u64 at:u64 version        flag 128; the rest of an ExpiryState
 //   purged    := stamp:u64                       flag 4
 //   spread    := stamp:u64                       flag 64
 //   seen      := n:varint32 version*n            flag 8; one for each writer, ascending by it
@@ -32,6 +33,9 @@
 // Shoker, Baquero: "Delta state replicated data types", 2018: a causal context.) `purged` says the same
 // of everybody: what is as old and missing is dead, for the whole key may have been purged before.
 //
+// What is hidden. At a linked site, the elements that are older than a lapse (sites/expiry_state.h) may
+// come back. In the row, each is a tombstone whose history keeps its content.
+//
 // Spread. When the elements outgrow the row, each becomes a row of its own, with the version that it has
 // (storage/row/part.h). What stays is a head without elements. The join of such a head with a row
 // that has elements is a head as well: whoever stores it merges those elements into the parts.
@@ -39,6 +43,7 @@
 // Thread safety: pure functions and values.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -49,6 +54,7 @@
 #include "storage/base/prefetch.h"
 #include "storage/base/status.h"
 #include "storage/row/row.h"
+#include "storage/row/sites/expiry_state.h"
 #include "storage/row/version.h"
 
 namespace syntropy {
@@ -63,6 +69,7 @@ enum Flag : uint8_t {
   kSeenItself = 16,
   kMayExpire = 32,
   kSpread = 64,
+  kLapse = 128,
 };
 inline constexpr size_t kCountAt = sizeof(uint32_t);
 inline constexpr size_t kFlagsAt = kCountAt + sizeof(uint32_t);
@@ -109,6 +116,14 @@ std::string_view encoded_elements(const RowView& row);
 
 /// CollectionHead::cleared of a row that is_collection().
 Version cleared_of(const RowView& row);
+/// CollectionHead::floor() of a row that is_collection().
+Version floor_of(const RowView& row);
+/// A collection at the key of this checked first row, which is of another kind, has no element up to
+/// this version.
+Version floor_under(const RowView& row);
+
+/// Whether the row, or an element of it, needs FormatLevel::kHistories. It may be cut off behind its head.
+bool has_histories(const RowView& row);
 
 /// What a collection says of itself beside its elements.
 struct CollectionHead {
@@ -118,6 +133,26 @@ struct CollectionHead {
   HlcStamp purged = 0;
   HlcStamp spread = 0;        // when the elements became parts; 0: they are in the row
   std::vector<Version> seen;  // ascending by writer, one for each
+  HlcStamp expiry_since = 0;  // ExpiryState::since; 0: the stamp of `expiry_version`
+  Lapse lapse = {};
+
+  /// The key's own expiry. One that is as old as `cleared` is none.
+  ExpiryState expiry() const {
+    if (expiry_version <= cleared) return {};
+    return {expiry_version, expires_at_ms, expiry_since != 0 ? expiry_since : expiry_version.stamp,
+            lapse};
+  }
+  void set_expiry(const ExpiryState& state) {
+    expiry_version = state.version;
+    expires_at_ms = state.at_ms;
+    expiry_since = state.since == state.version.stamp ? 0 : state.since;
+    lapse = state.lapse;
+  }
+  /// Elements with a version up to it are dead or hidden.
+  Version floor() const {
+    const bool has_lapse = lapse.at != 0 && expiry_version > cleared;
+    return has_lapse ? std::max(cleared, all_up_to(lapse.at - 1)) : cleared;
+  }
 
   /// Notes that what the writer did up to then is in the row.
   void see(Version version);
@@ -303,6 +338,10 @@ void merge_collections(const RowView& a, const RowView& b, std::string* out);
 /// the head of the row that has `a`.
 void join_elements(const RowView& a, const CollectionHead& left, const RowView& b,
                    const CollectionHead& right, std::string* out);
+
+/// Appends the checked row to `out`, with another head and version. The elements follow the head's floor.
+void replace_collection_head(const RowView& row, Version version, const CollectionHead& head,
+                             std::string* out);
 
 /// Appends the row to `out`, without what is as old as `cleared`.
 void clear_collection(const RowView& row, Version cleared, std::string* out);

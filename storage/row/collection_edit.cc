@@ -11,6 +11,8 @@
 #include "storage/row/changes/element_splices.h"
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
+#include "storage/row/sites/decimal.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -26,7 +28,8 @@ HlcStamp newest_stamp(const RowView& element) { return *newest_stamp_of(element)
 // An element while its changes are made: nothing, or an encoded row.
 class Element {
  public:
-  Element(const EditTerms& terms, const CollectionHead& head) : terms_(terms), head_(head) {}
+  Element(RowKind kind, const EditTerms& terms, const CollectionHead& head)
+      : kind_(kind), terms_(terms), head_(head) {}
 
   /// Begins with what is there; nullopt: nothing.
   void begin(std::optional<std::string_view> present) {
@@ -38,7 +41,8 @@ class Element {
 
   bool is_there() const { return is_there_; }
   bool is_alive() const {
-    return is_there_ && row_.kind != RowKind::kTombstone && !row_.expired(terms_.now_ms);
+    return is_there_ && row_.kind != RowKind::kTombstone && !row_.expired(terms_.now_ms) &&
+           !is_hidden();
   }
   bool changed() const { return changed_; }
   std::string_view bytes() const { return bytes_; }
@@ -46,8 +50,12 @@ class Element {
 
   void apply(ElementChange* change) {
     change->was_there = is_alive();
+    if (terms_.site_floor && needs_history(*change)) return apply_with_history(*change);
     switch (change->what) {
       case What::kPut:
+      case What::kSum:
+      case What::kRaise:
+      case What::kLower:
         return put(change->value, change->expires_at_ms);
       case What::kAdd:
         if (!is_alive()) return put(change->value, change->expires_at_ms);
@@ -73,6 +81,83 @@ class Element {
  private:
   using Buffer = boost::container::small_vector<char, 256>;
 
+  bool is_hidden() const { return head_.lapse.at != 0 && row_.version <= head_.floor(); }
+
+  // Nobody else writes an element whose name is new, until it is seen. A stream has merge rules of its
+  // own, so only its deletion as a whole is given these terms.
+  bool needs_history(const ElementChange& change) const {
+    if (terms_.has_histories) return is_there_ || !change.is_unique;
+    return is_there_ && !row_.history.empty() && !kind_entry(kind_).merges_in_parts;
+  }
+
+  // Whether the change, which is made with a history, leaves all as it is.
+  bool changes_nothing(const ElementChange& change) const {
+    switch (change.what) {
+      case What::kRemove:
+      case What::kExpire:
+        return !is_alive();
+      case What::kAdd:
+        // Adding a member again keeps it from a removal elsewhere. HSETNX of a present field is no write.
+        return is_alive() && history_use_in(kind_) == HistoryUse::kField;
+      case What::kPut:
+      case What::kCount:
+      case What::kCountScore:
+      case What::kSum:
+      case What::kRaise:
+      case What::kLower:
+        break;
+    }
+    return false;
+  }
+
+  // An increment from or to what is no decimal, such as an infinite score, is an assignment.
+  void add_up_to(const ElementChange& change, const WriteTerms& terms,
+                 ValueHistory* history) const {
+    const std::optional<std::string> before = is_alive() ? history->number() : "0";
+    std::optional<std::string> after;
+    if (has_scores(kind_)) after = decimal_of(decode_score(change.value));
+    if (!has_scores(kind_) && is_decimal(change.value)) after = change.value;
+    if (before && after) return history->add(terms, subtract_decimals(*after, *before));
+    history->assign(terms, change.value, change.expires_at_ms);
+  }
+
+  void change_history(const ElementChange& change, const WriteTerms& terms,
+                      ValueHistory* history) const {
+    if (change.expires_at_ms != 0 && change.expires_at_ms <= terms_.now_ms)
+      return history->remove(terms);
+    switch (change.what) {
+      case What::kPut:
+      case What::kAdd:
+        return history->assign(terms, change.value, change.expires_at_ms);
+      case What::kRaise:
+        return history->assign(terms, change.value, 0, Precedence::kGreater);
+      case What::kLower:
+        return history->assign(terms, change.value, 0, Precedence::kLess);
+      case What::kRemove:
+        return history->remove(terms);
+      case What::kExpire:
+        return history->set_expiry(terms, change.expires_at_ms);
+      case What::kCount:
+      case What::kCountScore:
+        return history->add(terms, std::to_string(change.delta));
+      case What::kSum:
+        return add_up_to(change, terms, history);
+    }
+  }
+
+  void apply_with_history(const ElementChange& change) {
+    if (changes_nothing(change)) return;
+    const WriteTerms terms{terms_.version, terms_.settled, terms_.now_ms};
+    ValueHistory history{history_use_in(kind_), {}, head_.cleared};
+    if (is_there_) history = history_of(row_, history.use);
+    // The new version lifts the element above the lapse, so what that has hidden must go.
+    if (is_there_ && is_hidden()) history.take_all(terms.version.stamp);
+    change_history(change, terms, &history);
+    std::string encoded;
+    encode_history_row(history, &encoded);
+    write(*decode_row(encoded));
+  }
+
   void write(const RowView& row) {
     Buffer& encoded = owned_[bytes_.data() == owned_[0].data() ? 1 : 0];
     encoded.resize(encoded_bytes(row), boost::container::default_init);
@@ -81,6 +166,7 @@ class Element {
     bytes_ = {encoded.data(), encoded.size()};
     row_ = row;
     row_.payload = bytes_.substr(bytes_.size() - row.payload.size());
+    row_.history = {row_.payload.data() - row.history.size(), row.history.size()};
     is_there_ = true;
     changed_ = true;
   }
@@ -116,12 +202,13 @@ class Element {
 
   // Two nodes that begin a counter apart from each other begin the same one.
   Version origin() const {
+    if (is_there_ && is_hidden()) return {head_.floor().stamp + 1, 0};
     if (!is_there_ && terms_.site_floor)
-      return {std::max({head_.cleared.stamp, terms_.settled, *terms_.site_floor}) + 1, 0};
+      return {std::max({head_.floor().stamp, terms_.settled, *terms_.site_floor}) + 1, 0};
     // A part may have been purged here. Should it come back, it must lose.
     const bool may_be_purged = head_.spread != 0 && head_.spread <= terms_.settled;
-    if (!is_there_ && may_be_purged) return {std::max(head_.cleared.stamp, terms_.settled) + 1, 0};
-    if (!is_there_) return {head_.cleared.stamp + 1, 0};
+    if (!is_there_ && may_be_purged) return {std::max(head_.floor().stamp, terms_.settled) + 1, 0};
+    if (!is_there_) return {head_.floor().stamp + 1, 0};
     if (row_.kind == RowKind::kTombstone) return row_.version;
     // The clock may have been set back since the element expired.
     const HlcStamp expired = std::min(hlc_stamp(row_.expires_at_ms, 0), terms_.version.stamp);
@@ -136,6 +223,7 @@ class Element {
     const bool anew = !is_alive();
     const std::string zero = text_of(0);
     RowView counter = anew ? RowView{RowKind::kString, origin(), 0, zero} : row_;
+    counter.history = {};
     std::string payload;
     const Result<int64_t> sum =
         terms_.site_floor || is_score
@@ -151,6 +239,7 @@ class Element {
     write({RowKind::kString, terms_.version, counter.expires_at_ms, text});
   }
 
+  const RowKind kind_;
   const EditTerms& terms_;
   const CollectionHead& head_;
   bool is_there_ = false;
@@ -165,7 +254,11 @@ class Element {
 void note_edit(const std::optional<RowView>& present, bool was_empty, const EditTerms& terms,
                CollectionHead* head) {
   // The key was gone, and its expiry with it.
-  if (was_empty && head->expires_at_ms != 0) {
+  if (was_empty && head->expires_at_ms != 0 && terms.has_histories) {
+    ExpiryState expiry = head->expiry();
+    expiry.cancel(terms.version.stamp);
+    head->set_expiry(expiry);
+  } else if (was_empty && head->expires_at_ms != 0) {
     head->expiry_version = terms.version;
     head->expires_at_ms = 0;
   }
@@ -200,11 +293,11 @@ std::vector<uint32_t> order_by_name(std::span<const ElementChange> changes) {
 class Edit {
  public:
   /// Changes the head of `view`, which must outlive this.
-  Edit(CollectionView& view, const EditTerms& terms)
+  Edit(RowKind kind, CollectionView& view, const EditTerms& terms)
       : terms_(terms),
         head_(view.head),
         old_elements_(view.elements),
-        element_(terms, head_),
+        element_(kind, terms, head_),
         any_may_be_dead_(view.may_expire || terms.cleared > head_.cleared),
         tombstones_ahead_(view.count - view.living),
         living_before_(view.living) {
@@ -260,7 +353,7 @@ class Edit {
     // A node that still has an older row learns from this that its elements were removed.
     if (terms_.has_log) head_.purged = std::max(head_.purged, forgotten_);
     note_edit(present, living_before_ == 0, terms_, &head_);
-    boost::container::small_vector<char, 160> head(max_head_bytes(head_),
+    boost::container::small_vector<char, 192> head(max_head_bytes(head_),
                                                    boost::container::default_init);
     ByteWriter head_writer(head.data());
     write_collection_head(&head_writer, kind, terms_.version, std::move(head_), tally_);
@@ -318,7 +411,10 @@ class Edit {
   bool stays(const RowView& row) {
     if (!take_out(row)) return false;
     const bool is_alive = row.kind != RowKind::kTombstone && !row.expired(terms_.now_ms);
-    if (!is_alive && (!terms_.keeps_dead || newest_stamp(row) <= terms_.settled)) {
+    // A hidden or expired element may come back, until no site can have replaced that expiry unheard.
+    const bool is_settled = std::max(newest_stamp(row), head_.lapse.at) <= terms_.settled &&
+                            (row.history.empty() || hlc_ms(terms_.settled) > row.expires_at_ms);
+    if (!is_alive && (!terms_.keeps_dead || is_settled)) {
       forget(newest_stamp(row));
       return false;
     }
@@ -352,15 +448,15 @@ class Edit {
                                                   const EditTerms& terms, const RowTaker& take,
                                                   const ElementIndex& index) {
   Result<CollectionView> view = present ? parse_collection(*present) : CollectionView();
-  Edit edit(*view, terms);
+  Edit edit(kind, *view, terms);
   edit.run(changes, index);
   return edit.finish(kind, present, take);
 }
 
-std::optional<std::string> edit_element(std::optional<std::string_view> present,
+std::optional<std::string> edit_element(RowKind kind, std::optional<std::string_view> present,
                                         ElementChange* change, const CollectionHead& head,
                                         const EditTerms& terms) {
-  Element element(terms, head);
+  Element element(kind, terms, head);
   element.begin(present);
   element.apply(change);
   if (!element.changed()) return std::nullopt;
@@ -375,9 +471,10 @@ std::string edit_head(const RowView& present, CollectionHead head, bool was_empt
   return row;
 }
 
-ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms,
-                         bool has_log) {
+ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms, bool has_log,
+                         bool has_histories) {
   CollectionView view = *parse_collection(row);
+  if (has_histories) view.head.expiry_since = view.head.expiry().since;
   view.head.expiry_version = version;
   view.head.expires_at_ms = expires_at_ms;
   if (has_log) {
@@ -401,6 +498,28 @@ std::string expire_collection(const RowView& row, Version version, uint64_t expi
                               bool has_log) {
   ExpiringHead changed = expire_head(row, version, expires_at_ms, has_log);
   return std::move(changed.head.append(changed.elements));
+}
+
+std::string lapse_collection(const RowView& row, Version version) {
+  CollectionHead head = parse_collection(row)->head;
+  ExpiryState expiry = head.expiry();
+  head.cleared = head.floor();
+  expiry.let_lapse(row.version.stamp, version.stamp);
+  head.set_expiry(expiry);
+  head.see(row.version);
+  head.see(version);
+  std::string lapsed;
+  replace_collection_head(row, version, head, &lapsed);
+  return lapsed;
+}
+
+std::string touch_collection(const RowView& row, Version version) {
+  CollectionHead head = parse_collection(row)->head;
+  head.see(row.version);
+  head.see(version);
+  std::string touched;
+  replace_collection_head(row, version, head, &touched);
+  return touched;
 }
 
 std::string renew_collection(const RowView& row, Version version, Version cleared,

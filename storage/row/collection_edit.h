@@ -26,12 +26,16 @@ struct ElementChange {
     kExpire,      // it expires at another time; nothing if it isn't there
     kCount,       // `delta` is added to the integer that it is; absent: 0
     kCountScore,  // the same for a whole score
+    // These three are kPut, unless the element gets a history (storage/row/sites/history.h).
+    kSum,    // an increment has made `value` of the number that the element was; absent: 0
+    kRaise,  // `value` also replaces a lower score that another site has written meanwhile
+    kLower,  // the same for a higher score
   };
 
   std::string_view name;
   What what = What::kPut;
-  std::string_view value;      // kPut, kAdd
-  uint64_t expires_at_ms = 0;  // kPut, kAdd, kExpire; 0: never
+  std::string_view value;      // kPut, kAdd, and the last three
+  uint64_t expires_at_ms = 0;  // of those, and of kExpire; 0: never
   int64_t delta = 0;           // kCount; the sum, which the caller has looked at, fits into 64 bits
   bool is_unique = false;      // no row has the name, not even a dead one: it isn't looked up
   bool was_there = false;      // told by edit_collection(): when its turn came
@@ -51,6 +55,9 @@ struct EditTerms {
   std::optional<HlcStamp> site_floor = {};
   /// A removed element leaves a tombstone until it is settled. Needs `has_log`.
   bool keeps_dead = false;
+  /// Changed elements get histories, and the head an ExpiryState. Needs `site_floor`. At a linked site, an
+  /// element that has a history keeps one without this too.
+  bool has_histories = false;
 };
 
 struct EditedCollection {
@@ -74,7 +81,7 @@ EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& pre
 /// Applies a change to an element of a spread collection with that head. `present`: its checked row, if
 /// it has one that is newer than `head.cleared`. Returns the new row, which is empty if none is to
 /// stay; nullopt: nothing changes.
-std::optional<std::string> edit_element(std::optional<std::string_view> present,
+std::optional<std::string> edit_element(RowKind kind, std::optional<std::string_view> present,
                                         ElementChange* change, const CollectionHead& head,
                                         const EditTerms& terms);
 
@@ -87,10 +94,17 @@ struct ExpiringHead {
   std::string head;
   std::string_view elements;  // those of the row before
 };
-ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms, bool has_log);
+/// `has_histories` as in EditTerms.
+ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms, bool has_log,
+                         bool has_histories = false);
 /// The same in one piece.
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
                               bool has_log);
+
+/// The checked row of a linked site after a write at `version` has found that its expiry has passed.
+std::string lapse_collection(const RowView& row, Version version);
+/// The checked row of a linked site after a write at `version` that changes no element.
+std::string touch_collection(const RowView& row, Version version);
 
 /// The same elements, written anew: for a node that would take them for
 /// flushed. Counters begin again from their sums; those that are dead are left out.

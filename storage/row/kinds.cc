@@ -8,6 +8,7 @@
 #include "storage/row/joinable.h"
 #include "storage/row/long_string.h"
 #include "storage/row/score.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -36,7 +37,7 @@ Status check_layout(const RowView& row) {
     case Layout::kPlain:
       break;
   }
-  return {};
+  return row.history.empty() ? Status() : decode_history(row).status();
 }
 
 Result<HlcStamp> newest_stamp_of(const RowView& row) {
@@ -77,6 +78,7 @@ bool was_changed_by(const RowView& row, WriterId writer) {
     case Layout::kPlain:
       break;
   }
+  if (!row.history.empty()) return history_of(row, HistoryUse::kKey).find(writer) != nullptr;
   return row.has_expiry_version() && is_its(row.expiry_version);
 }
 
@@ -101,6 +103,7 @@ Status set_row_expiry(RowView* row, Version version, uint64_t expires_at_ms, std
     row->payload = decode_row(*buffer)->payload;
   } else {
     assert(layout_of(row->kind) == Layout::kPlain);
+    row->history = {};
     (row->kind == RowKind::kString ? row->expiry_version : row->version) = version;
   }
   row->expires_at_ms = expires_at_ms;

@@ -25,6 +25,10 @@ Status malformed(std::string_view record) {
 std::string writer_record_key() { return meta_key("writer"); }
 std::string clean_record_key() { return meta_key("clean"); }
 std::string clock_record_key() { return meta_key("clock"); }
+
+std::string promise_record_key() { return meta_key("promise"); }
+
+std::string delivered_record_key() { return meta_key("delivered"); }
 std::string ahead_record_key() { return meta_key("ahead"); }
 std::string watermark_record_key() { return meta_key("watermark"); }
 std::string overrun_record_key() { return meta_key("overrun"); }

@@ -7,6 +7,8 @@
 //   clock         stamp:u64                     bound of the hybrid logical clock
 //   ahead         stamp:u64                     not below any row's stamp that the clock did not
 //                                               follow
+//   promise       stamp:u64                     VersionClock::promise() of a site of one node
+//   delivered     stamp:u64                     another site holds such a site's writes up to it
 //   watermark     expires_at_ms:u64 row_key     the expiry index is drained up to here
 //   overrun       until_ms:u64 returns:u8       it once was drained further, by a clock that was
 //                                               ahead; none: it wasn't
@@ -36,6 +38,8 @@ std::string writer_record_key();
 std::string clean_record_key();
 std::string clock_record_key();
 std::string ahead_record_key();
+std::string promise_record_key();
+std::string delivered_record_key();
 std::string watermark_record_key();
 std::string overrun_record_key();
 std::string databases_record_key();

@@ -1,13 +1,14 @@
 #include "storage/row/merge.h"
 
 #include <algorithm>
-#include <utility>
 #include <tuple>
+#include <utility>
 
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/joinable.h"
 #include "storage/row/long_string.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -105,6 +106,8 @@ void merge_versions(const RowView& older, const RowView& newer, std::string* out
 
 void merge(const RowView& a, const RowView& b, std::string* out) {
   if (is_collection(a.kind) || is_collection(b.kind)) return merge_collections(a, b, out);
+  const bool has_history = !a.history.empty() || !b.history.empty();
+  if (has_history && is_scalar(a.kind) && is_scalar(b.kind)) return merge_histories(a, b, out);
   if (a.version < b.version) return merge_versions(a, b, out);
   if (b.version < a.version) return merge_versions(b, a, out);
   if (merge_joinables(a, b, out) || merge_long_strings(a, b, out)) return;

@@ -24,6 +24,9 @@
 // which one is a collection and the other isn't, or is of another kind, the greater version wins; at
 // equal ones the greater kind. A collection that wins loses the elements that are as old as the other.
 //
+// A row with a history is joined with any other string, counter or tombstone: see sites/history.h. Its
+// tombstone takes from a collection only what is as old as ValueHistory::collection_floor().
+//
 // At equal versions, long strings and joinable rows have their own rules: see long_string.h and
 // joinable.h.
 //

@@ -14,6 +14,7 @@ namespace syntropy {
 
 /// The encoded score of a member, or the content of a list's element.
 inline std::string_view ordered_payload(std::string_view element_row) {
+  if (element_row[0] == kHistoryRowFormat) return decode_row(element_row)->payload;
   const bool is_counted = element_row[1] == static_cast<char>(RowKind::kScoreCounter);
   element_row.remove_prefix(encoded_bytes(RowView{}));
   return is_counted ? element_row.substr(0, kScoreBytes) : element_row;

@@ -41,10 +41,11 @@ std::string parts_end(uint16_t slot) {
 }
 
 Version part_floor(const RowView& first_row, RowKind kind) {
-  if (first_row.kind != kind) return first_row.version;
+  if (first_row.kind != kind)
+    return is_collection(kind) ? floor_under(first_row) : first_row.version;
   // Pieces have the very version of their head.
   if (kind == RowKind::kLongString) return {first_row.version.stamp, first_row.version.writer - 1};
-  return cleared_of(first_row);
+  return floor_of(first_row);
 }
 
 Status check_row(const RowKeyView& key, const RowView& row) {

@@ -57,7 +57,7 @@ inline std::optional<RowKind> kind_of_parts(std::string_view row) {
 }
 
 /// Parts of that kind with a version up to this are dead, given the key's first row: they were
-/// deleted or overwritten with the key. No merge lowers it.
+/// deleted or overwritten with the key, or have lapsed. Only a lapse that turns out void lowers it.
 Version part_floor(const RowView& first_row, RowKind kind);
 
 /// kCorruption when the row is ill-formed, or of a kind that has no place at such a key.

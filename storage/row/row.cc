@@ -61,10 +61,31 @@ Result<RowView> row_detail::bad_row(const char* what) {
   return Status::corruption(std::string("row value: ") + what);
 }
 
-Result<RowView> row_detail::bad_format(char format) {
-  return Status::corruption("row value: unknown format " +
-                            std::to_string(static_cast<uint8_t>(format)) +
-                            "; was it written by a newer version?");
+Result<RowView> row_detail::decode_with_history(std::string_view bytes) {
+  if (bytes[0] != kHistoryRowFormat) {
+    return Status::corruption("row value: unknown format " +
+                              std::to_string(static_cast<uint8_t>(bytes[0])) +
+                              "; was it written by a newer version?");
+  }
+  const auto flags = static_cast<uint8_t>(bytes[1]);
+  RowView row;
+  row.kind = static_cast<RowKind>(flags & ~kHasExpiry);
+  if (row.kind != RowKind::kString && flags != 0) return bad_row("this kind has no history");
+  ByteReader reader(bytes.substr(2));
+  read_version(&reader, &row.version);
+  if ((flags & kHasExpiry) != 0 && reader.read_fixed64_le(&row.expires_at_ms) &&
+      row.expires_at_ms == 0) {
+    return bad_row("expiry of zero");
+  }
+  uint64_t history_bytes = 0;
+  if (!reader.read_varint64(&history_bytes) || history_bytes == 0 ||
+      !reader.read_bytes(history_bytes, &row.history)) {
+    return bad_row("too short for history");
+  }
+  row.payload = reader.rest();
+  if (row.kind == RowKind::kTombstone && !row.payload.empty())
+    return bad_row("tombstone with content");
+  return row;
 }
 
 Result<RowView> row_detail::decode_with_expiry_version(std::string_view bytes) {
@@ -88,17 +109,26 @@ void write_row(ByteWriter* writer, const RowView& row) {
   assert(kind_entry(row.kind).is_known);
   assert(row.kind != RowKind::kTombstone || (row.payload.empty() && row.expires_at_ms == 0));
   const bool has_expiry = row.expires_at_ms != 0;
-  writer->write_le<uint8_t>(kRowFormat);
+  writer->write_le<uint8_t>(row.history.empty() ? kRowFormat : kHistoryRowFormat);
   writer->write_le<uint8_t>(static_cast<uint8_t>(row.kind) |
                             (has_expiry ? row_detail::kHasExpiry : 0) |
                             (row.has_expiry_version() ? row_detail::kHasExpiryVersion : 0));
   write_version(writer, row.version);
   if (has_expiry) writer->write_le<uint64_t>(row.expires_at_ms);
   if (row.has_expiry_version()) write_version(writer, row.expiry_version);
+  if (!row.history.empty()) {
+    assert(layout_of(row.kind) == Layout::kPlain && !row.has_expiry_version());
+    writer->write_varint(row.history.size());
+    writer->write_bytes(row.history);
+  }
   writer->write_bytes(row.payload);
 }
 
 void encode_row(const RowView& row, std::string* out) {
+  if (!row.history.empty()) {
+    ByteWriter writer = append_room(out, encoded_bytes(row));
+    return write_row(&writer, row);
+  }
   char header[row_detail::kHeaderBytes + sizeof(uint64_t) + sizeof(Version)];
   ByteWriter writer(header);
   assert(row.kind != RowKind::kTombstone || row.payload.empty());

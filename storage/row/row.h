@@ -8,6 +8,8 @@
 //   row value := format:u8 kind:u8 stamp:u64 writer:u64 expires_at_ms:u64? expiry_version? payload
 //                (integers little-endian; expires_at_ms is there when kind has bit 7 set, and
 //                expiry_version, a stamp and a writer, when a string's kind has bit 6 set)
+//              | format:u8=2 kind:u8 stamp:u64 writer:u64 expires_at_ms:u64? n:varint history payload
+//                (a string or a tombstone with a history of n bytes: storage/row/sites/history.h)
 //
 // `hash` is the lower 32 bits of XXH3-64 of the key. It spreads the keys of a slot evenly over a
 // range that can be cut anywhere, so that a SCAN cursor needs no state on the server, and a leaf of
@@ -31,6 +33,7 @@
 namespace syntropy {
 
 inline constexpr uint8_t kRowFormat = 1;
+inline constexpr uint8_t kHistoryRowFormat = 2;
 /// Stands in the key of a part where other row keys have their database.
 inline constexpr uint16_t kPartsArea = UINT16_MAX;
 
@@ -42,6 +45,9 @@ struct RowView {
   std::string_view payload;
   /// Of a kString: when its expiry was set. It counts only if it is above `version`.
   Version expiry_version = {};
+  /// Of a kString or a kTombstone that a site has written; or empty. It holds only with this version,
+  /// expiry and payload, so whoever changes one of them must drop it.
+  std::string_view history = {};
 
   bool has_expiry_version() const { return kind == RowKind::kString && expiry_version > version; }
   /// Dead from that very millisecond on, as in Redis.
@@ -56,7 +62,8 @@ inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an 
 inline constexpr size_t kPositionBytes = 2 + 2 + 4;               // of a row key
 
 [[gnu::cold]] Result<RowView> bad_row(const char* what);
-[[gnu::cold]] Result<RowView> bad_format(char format);
+/// decode_row() of a whole header of another format than kRowFormat.
+Result<RowView> decode_with_history(std::string_view bytes);
 /// decode_row() of a whole header whose bits 0 to 6 name no kind.
 Result<RowView> decode_with_expiry_version(std::string_view bytes);
 bool ends_in_subkey(std::string_view row_key);
@@ -68,7 +75,7 @@ bool ends_in_subkey(std::string_view row_key);
 [[gnu::always_inline]] inline Result<RowView> decode_row(std::string_view bytes) {
   using row_detail::bad_row, row_detail::kHasExpiry, row_detail::kHeaderBytes;
   if (bytes.size() < kHeaderBytes) return bad_row("too short");
-  if (bytes[0] != kRowFormat) return row_detail::bad_format(bytes[0]);
+  if (bytes[0] != kRowFormat) return row_detail::decode_with_history(bytes);
   const auto flags = static_cast<uint8_t>(bytes[1]);
   RowView row;
   row.kind = static_cast<RowKind>(flags & ~kHasExpiry);
@@ -97,7 +104,9 @@ inline RowKind peek_kind(std::string_view row) {
 /// How long the encoded row is.
 inline size_t encoded_bytes(const RowView& row) {
   return row_detail::kHeaderBytes + (row.expires_at_ms == 0 ? 0 : sizeof(uint64_t)) +
-         (row.has_expiry_version() ? sizeof(Version) : 0) + row.payload.size();
+         (row.has_expiry_version() ? sizeof(Version) : 0) +
+         (row.history.empty() ? 0 : varint_size(row.history.size()) + row.history.size()) +
+         row.payload.size();
 }
 void write_row(ByteWriter* writer, const RowView& row);
 /// Appends the encoded row to `out`. decode_row gives the same row back.

@@ -10,6 +10,7 @@ syntropy_library(
           ordered_reader.cc
           ordered_value.cc
           set.cc
+          sites/offline_work.cc
           sorted_set.cc
           algebra/sorted_set_algebra.cc
           spread_collection.cc

@@ -5,6 +5,15 @@
 #include <map>
 
 namespace syntropy {
+namespace {
+
+ElementChange::What change_under(const AddRules& rules) {
+  if (rules.increments) return ElementChange::What::kSum;
+  if (rules.only_higher) return ElementChange::What::kRaise;
+  return rules.only_lower ? ElementChange::What::kLower : ElementChange::What::kPut;
+}
+
+}  // namespace
 
 std::optional<double> SortedSet::score_of(std::string_view member) const {
   const std::optional<std::string_view> score = find(member);
@@ -44,6 +53,12 @@ Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rule
     added.score = score;
     if (old != score) ++(old ? added.rescored : added.members);
     if (members.size() > 1) pending[member] = score;
+    if (tick().has_histories() && !tick().long_command().spool()) {
+      scores.append(encode_score(score));
+      changes.push_back({member, change_under(rules),
+                         std::string_view(scores).substr(scores.size() - kScoreBytes)});
+      continue;
+    }
     if (rules.increments && tick().is_linked() && !tick().long_command().spool() &&
         whole_score(old.value_or(0))) {
       if (const std::optional<int64_t> step = whole_score(given); step && whole_score(score)) {

@@ -14,6 +14,12 @@ void write_state(Tick& tick, uint16_t db, std::string_view key, RowKind kind,
   TickStore& store = tick.store_to_write();
   RowPlace& at = store.locate(db, key);
   if (!at.known) return;  // the command will be run again, or fail
+  // Two such values are joined only if they have one origin, and this edge doesn't know its hub's.
+  const SiteState& site = store.shared().site;
+  if (site.writes_before_loading() && site.list()->own().scope.may_write(key)) {
+    return store.rows().fail(Status::invalid_argument(
+        "this edge can't add to a HyperLogLog until it has copied its hub"));
+  }
   Joinable value;
   if (!row) {
     value.version = store.origin_version(at);

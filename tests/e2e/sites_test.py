@@ -10,52 +10,15 @@ import time
 
 import redis
 
-from harness.case import E2ETest, main, wait_until
+from harness.case import main
 from harness.certificates import Certificate
 from harness.cli import cli
-from harness.cluster import SETTLE_TIMEOUT_S, Node
+from harness.cluster import Node
 from harness.dashboard import WebNode
 from harness.quick import IS_QUICK, heavy
 from harness.server import free_port, server_under_test
-from harness.sites import Site, await_links, await_writes
-
-
-class SitesCase(E2ETest):
-    def site(self, name, *options, **shape):
-        site = Site(self.new_server, name, *options, **shape)
-        self.addCleanup(site.disconnect)
-        return site.start()
-
-    def pair(self, *options):
-        eu = self.site("eu", *options).create()
-        us = self.site("us", *options).join(eu)
-        await_links(eu, us)
-        return eu, us
-
-    def client(self, site):
-        client = redis.Redis(port=site.port, decode_responses=True)
-        self.addCleanup(client.close)
-        return client
-
-    def eventually(self, condition, what):
-        return wait_until(condition, SETTLE_TIMEOUT_S, what)
-
-    def part(self, one, other):
-        one.do("pause", other.name)
-        other.await_state(one.name, "paused")
-
-    def unite(self, one, other):
-        one.do("resume", other.name)
-        await_links(one, other)
-        await_writes(one, other)
-
-    def assert_refused(self, site, words, reason, given=None):
-        code, _, error = site.cli("site", *words, given=given)
-        self.assertEqual(code, 2, error)
-        self.assertIn(reason, error)
-
-    def problems(self, site):
-        return site.text("INFO", "problems")
+from harness.sites import await_links, await_writes
+from harness.sites_case import SitesCase
 
 
 class Conflicts(SitesCase):
@@ -479,8 +442,8 @@ class BadInput(SitesCase):
         self.eventually(lambda: "site-retired" in self.problems(us), "the site hears of it")
         self.assertEqual((us.text("GET", "deleted"), eu.text("DBSIZE")), ("v", "0"))
         eu.text("SET", "new", "v")
-        said = us.do("rejoin", "-", "--yes", given=eu.do("invite", "us"))
-        saved = said.split(" in ")[1].split(".\n")[0]
+        said = us.do("rejoin", "-", "--discard", given=eu.do("invite", "us"))
+        saved = said.split("saved in ")[1].split(".\n")[0]
         self.assertEqual(self.client(us).keys(), ["new"])
         old, new = f"127.0.0.1:{self.start_server(directory=saved).port}", f"127.0.0.1:{us.port}"
         code, _, error = cli("repair", old, new, "--direction", "push")

@@ -127,6 +127,10 @@ class UpgradeUnderLoad(E2ETest):
                 if site.members and not site.members.shards:
                     site.members.demote(site.members.primary())
                 self.let_write(clients)
+        for site in sites if len(sites) > 1 else ():
+            wait_until(lambda s=site: "site_conflict_rules:seen" in s.text("INFO", "sites"),
+                       SETTLE_TIMEOUT_S, "the new rules for conflicts begin")
+            self.let_write(clients)
         for client in clients:
             client.stop()
 
@@ -184,8 +188,16 @@ class UpgradeUnderLoad(E2ETest):
         west = self.start_old("west").join(east)
         await_links(east, west)
         clients = [Client(east, "east"), Client(west, "west")]
+        # Both sites count in one key, before and after the new rules begin.
+        for site in (east, west):
+            site.text("INCRBY", "shared", 10)
         self.upgrade([east, west], clients)
         await_writes(east, west)
+        for site in (east, west):
+            site.text("INCR", "shared")
+        await_writes(east, west)
+        self.assertEqual([site.text("GET", "shared") for site in (east, west)], ["22"] * 2)
+        self.assertEqual(east.do("compare"), "west: equal\n")
         for site, client in itertools.product((east, west), clients):
             self.assert_holds(site, client)
         self.assert_replicas_equal(east)

@@ -11,7 +11,7 @@ import checks
 TOP_FOLDERS = ("storage", "merkle", "membership", "rpc", "server", "tests", "tools")
 FOLDERS = TOP_FOLDERS + ("docs", ".ci")
 TOP_FILES = ("CMakeLists.txt", "CMakePresets.json", "README.md", "LICENSE", ".clang-tidy", ".clang-format")
-TEXT = (".cc", ".h", ".py", ".js", ".mjs", ".cmake", ".in", ".txt", ".md", ".sh", ".json", ".proto",
+TEXT = (".c", ".cc", ".h", ".py", ".js", ".mjs", ".cmake", ".in", ".txt", ".md", ".sh", ".json", ".proto",
         ".supp", ".conf", ".service", ".svg", ".yml", ".yaml", ".html", ".css")
 PICTURES = (".png",)  # pages link to them; they count as files without text
 NOT_OURS = ("node_modules", "__pycache__")

@@ -48,6 +48,19 @@ set_tests_properties(
   PROPERTIES FIXTURES_REQUIRED package TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package
              ENVIRONMENT "SYNTROPY_E2E_SERVER=${programs}/syntropyd;SYNTROPY_E2E_TOOLS=${programs}")
 
+# Programs in C and in Python. A sanitizer's library can't be loaded into Python.
+if(SYNTROPY_BUILD_C_LIBRARY AND NOT SYNTROPY_SANITIZE)
+  add_custom_target(wheel_for_tests ALL)
+  add_dependencies(wheel_for_tests wheel)
+  add_test(NAME package.languages
+           COMMAND ${SYNTROPY_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/languages_test.py ${prefix}
+                   ${PROJECT_BINARY_DIR})
+  set_tests_properties(
+    package.languages
+    PROPERTIES FIXTURES_REQUIRED package TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package
+               ENVIRONMENT "SYNTROPY_E2E_SERVER=${programs}/syntropyd;SYNTROPY_E2E_TOOLS=${programs}")
+endif()
+
 # The programs by themselves, for who has built no library.
 add_test(NAME package.programs
          COMMAND ${CMAKE_COMMAND} --install ${PROJECT_BINARY_DIR} --component programs --prefix

@@ -74,7 +74,8 @@ TEST(LinkMessageTest, APingOfAnOlderVersionSaysThatItReadsSites) {
   };
   EXPECT_EQ(level_in("\x0B\x07\x01"), FormatLevel::kSites);
   const std::string of_newer = encode_link_message(LinkPing{7, 1, FormatLevel{99}});
-  EXPECT_EQ(of_newer, "\x0B\x07\x01\x63");
+  EXPECT_EQ(of_newer.substr(0, 4), "\x0B\x07\x01\x63");
+  EXPECT_EQ(level_in(of_newer.substr(0, 4)), FormatLevel{99});
   EXPECT_EQ(level_in(of_newer), FormatLevel{99});
 }
 

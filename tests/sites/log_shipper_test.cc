@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 
+#include "storage/row/sites/history_format.h"
 #include "tests/sites/lone_store.h"
 #include "tests/sites/row_text.h"
 #include "tests/support/manual_clock.h"
@@ -150,6 +151,7 @@ TEST_F(LogShipperTest, MergeThatDropsALivingElementIsSentWhole) {
 
 TEST_F(LogShipperTest, DeltaKeepsAFieldThatWasIncrementedAfterADeletion) {
   LinkedStore deleter(clock_, 5);
+  for (LinkedStore* const site : {&eu_, &us_, &deleter}) site->go_by_time();
   clock_.advance_ms(100);
   deleter.run([](Tick& tick) { tick.erase(0, "key"); });
   change(eu_, {"n", What::kCount, {}, 0, 1});
@@ -192,8 +194,10 @@ class TwinnedGroup {
     const WriterId count = 2 + seed % 3;
     const size_t max_row_elements = random_.one_in(5) ? 7 : 100;
     for (WriterId writer = 1; writer <= count; ++writer) {
-      for (auto* const stores : {&sites_, &twins_})
+      for (auto* const stores : {&sites_, &twins_}) {
         stores->emplace_back(clock_, writer, max_row_elements);
+        if (seed % 2 == 0) stores->back().go_by_time();
+      }
     }
     for (WriterId from = 1; from <= count; ++from) {
       for (WriterId to = 1; to <= count; ++to) {
@@ -223,10 +227,11 @@ class TwinnedGroup {
       for (LinkedStore& store : *stores) store.purge_all();
     }
     for (LinkedStore& site : sites_)
-      ASSERT_EQ(site.rows(), sites_[0].rows()) << text_of(site) << text_of(sites_[0]);
+      ASSERT_EQ(plain_rows(site), plain_rows(sites_[0])) << text_of(site) << text_of(sites_[0]);
   }
 
   size_t deltas() const { return deltas_; }
+  size_t misfits() const { return misfits_; }
 
  private:
   struct Link : Shipping {
@@ -272,17 +277,32 @@ class TwinnedGroup {
     }
     LoneStore& site = sites_[link.to - 1];
     LoneStore& twin = twins_[link.to - 1];
-    const Status merged =
-        site.store->merge(terms_with_primary(site, link.from, link.from), rows, {}).status();
+    SCOPED_TRACE("stored:" + text_of(site) + "sent:" + text_of(rows) + "whole:" + text_of(wholes));
+    const LinkTerms terms = terms_with_primary(site, link.from, link.from);
+    Status merged = site.store->merge(terms, rows, {}).status();
+    // A link would now compare.
+    if (!merged.ok() && site.keyspace->site().has_histories()) {
+      ++misfits_;
+      merged = site.store->merge(terms, wholes, {}).status();
+    }
     ASSERT_TRUE(merged.ok()) << merged.message();
     ASSERT_TRUE(twin.store->merge(terms_with_primary(twin, link.from, link.from), wholes, {}).ok());
-    ASSERT_EQ(site.rows(), twin.rows()) << text_of(site) << text_of(twin);
+    ASSERT_EQ(plain_rows(site), plain_rows(twin)) << text_of(site) << text_of(twin);
     note_rows(site);
   }
 
-  static std::string text_of(LoneStore& site) {
+  // A whole row may tell a history of writes that the collection's floor has long taken, and a delta doesn't.
+  static std::vector<SiteRow> plain_rows(LoneStore& site) {
+    std::vector<SiteRow> rows = site.rows();
+    for (SiteRow& row : rows)
+      row.value = without_histories(*decode_row(row.value)).value_or(row.value);
+    return rows;
+  }
+
+  static std::string text_of(LoneStore& site) { return text_of(site.rows()); }
+  static std::string text_of(const std::vector<SiteRow>& rows) {
     std::string text = "\n";
-    for (const SiteRow& row : site.rows()) text += shown_row(row.key, row.value) + "\n";
+    for (const SiteRow& row : rows) text += shown_row(row.key, row.value) + "\n";
     return text;
   }
 
@@ -297,19 +317,23 @@ class TwinnedGroup {
   std::deque<Link> links_;
   std::map<uint64_t, SiteRow> rows_by_hash_;
   size_t deltas_ = 0;
+  size_t misfits_ = 0;
 };
 
 TEST(LogShipperProperty, MergingADeltaEqualsMergingItsWholeRow) {
-  constexpr uint64_t kSeeds = 150;
+  constexpr uint64_t kSeeds = 300;
   size_t deltas = 0;
+  size_t misfits = 0;
   for (uint64_t seed = 1; seed <= kSeeds && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     TwinnedGroup group(seed);
     for (int i = 0; i < 200 && !HasFailure(); ++i) group.step();
     if (!HasFailure()) group.settle();
     deltas += group.deltas();
+    misfits += group.misfits();
   }
   EXPECT_GT(deltas, 20 * kSeeds);
+  EXPECT_LE(misfits, deltas / 1000);
 }
 
 }  // namespace

@@ -56,7 +56,15 @@ struct LoneStore {
   }
   void set_marks(HlcStamp has, HlcStamp watermark) {
     run([&](Tick& tick) {
-      (void)write_site_marks(tick, {SlotStamps(has), SlotStamps(watermark)});
+      (void)write_site_marks(tick, {SlotStamps(has), SlotStamps(watermark), tick.has_histories()});
+    });
+  }
+  // As in a group that still has an older version.
+  void go_by_time() {
+    run([&](Tick& tick) {
+      SiteMarks marks = *read_site_marks(tick);
+      marks.has_histories = false;
+      (void)write_site_marks(tick, marks);
     });
   }
   // Says that all sites have all writes so far, and removes the dead rows.

@@ -6,6 +6,7 @@
 
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/sites/history_format.h"
 #include "tests/simulation/process.h"
 
 namespace syntropy::testing {
@@ -24,10 +25,38 @@ std::string shown_version(Version version) {
   return fmt::format("{}w{:02x}", shown_stamp(version.stamp), version.writer % 256);
 }
 
+std::string shown_expiry(const ExpiryState& expiry) {
+  return fmt::format("expiry {} of {} since {} lapse {} of {}",
+                     shown_stamp(hlc_stamp(expiry.at_ms, 0)), shown_version(expiry.version),
+                     shown_stamp(expiry.since), shown_stamp(expiry.lapse.at),
+                     shown_version(expiry.lapse.expiry));
+}
+
+std::string shown_history(const ValueHistory& history) {
+  std::string text = " {settled " + shown_stamp(history.settled);
+  for (const auto& [name, version] : {std::pair("cleared", history.cleared),
+                                      {"replaced", history.replaced},
+                                      {"held", history.held}}) {
+    if (version != Version()) text += fmt::format(" {} {}", name, shown_version(version));
+  }
+  if (history.expiry != ExpiryState()) text += " " + shown_expiry(history.expiry);
+  for (const auto& [writer, seen, assignment, added] : history.writers) {
+    text += "; " + shown_version({seen, writer});
+    if (assignment.stamp != 0) text += " set at " + shown_stamp(assignment.stamp);
+    if (added.since == 0) continue;
+    text += fmt::format(" added {} from {} to {}, taken {} to {} at {}, lapsed {}", added.all.total,
+                        shown_stamp(added.since), shown_stamp(added.all.stamp), added.taken.total,
+                        shown_stamp(added.taken.stamp), shown_stamp(added.taken_at),
+                        added.lapsed.total);
+  }
+  return text + "}";
+}
+
 std::string shown_value(const RowView& row, size_t max_bytes) {
   std::string text =
       fmt::format("kind {} of {}", static_cast<int>(row.kind), shown_version(row.version));
   if (row.expires_at_ms != 0) text += " until " + shown_stamp(hlc_stamp(row.expires_at_ms, 0));
+  if (!row.history.empty()) text += shown_history(*decode_history(row));
   if (is_counter(row.kind)) {
     const Counter counter = *parse_counter(row);
     text +=
@@ -45,6 +74,7 @@ std::string shown_value(const RowView& row, size_t max_bytes) {
                       shown_version(head.cleared), shown_version(head.expiry_version),
                       shown_stamp(head.purged), shown_stamp(head.spread));
   for (const Version& seen : head.seen) text += " " + shown_version(seen);
+  if (head.expiry_since != 0 || head.lapse.at != 0) text += " " + shown_expiry(head.expiry());
   ElementReader reader(view.elements);
   for (ElementView element; reader.next(&element);)
     text += fmt::format(" [{} {}]", shown_bytes(element.name, 12), shown_value(element.row(), 4));

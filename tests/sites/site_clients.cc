@@ -45,7 +45,7 @@ void SiteFigures::add(const SiteFigures& other) {
         &SiteFigures::troubles, &SiteFigures::failovers, &SiteFigures::moves, &SiteFigures::joins,
         &SiteFigures::retirements, &SiteFigures::old_copies, &SiteFigures::lost_disks,
         &SiteFigures::rescopes, &SiteFigures::rotations, &SiteFigures::long_writes,
-        &SiteFigures::spilled_bytes})
+        &SiteFigures::spilled_bytes, &SiteFigures::with_histories, &SiteFigures::early_writes})
     this->*count += other.*count;
 }
 
@@ -56,7 +56,7 @@ void SiteClients::write_standalone(LinkedNode& node) {
       const std::string& key = site_keys()[world_.random().below(site_keys().size())];
       if (use_of(key) == KeyUse::kLongSet) continue;
       if (std::optional<CellWrite> made = values_.write(tick, key, node))
-        note(node, std::move(*made)).is_durable = true;
+        note(node, std::move(*made), {}).is_durable = true;
     }
   });
 }
@@ -155,9 +155,14 @@ CellWrite* SiteClients::write(LinkedNode& node, const std::string& key) {
 
 CellWrite* SiteClients::write(LinkedNode& node, const std::string& key, const Command& command) {
   std::optional<CellWrite> made;
+  ViewBefore before;
   const auto entry = std::make_shared<CellWrite*>();
   const bool is_done = execute(
-      node, key, [&](Tick& tick) { made = command(tick); },
+      node, key,
+      [&](Tick& tick) {
+        before = view_before(node, tick, key);
+        made = command(tick);
+      },
       [this, entry] {
         if (*entry == nullptr) return;
         (*entry)->is_durable = true;
@@ -165,7 +170,7 @@ CellWrite* SiteClients::write(LinkedNode& node, const std::string& key, const Co
       });
   if (key == world_.options().trace_key && !made) world_.trace("a command at " + node.name());
   if (!is_done || !made) return nullptr;
-  return *entry = &note(node, std::move(*made));
+  return *entry = &note(node, std::move(*made), before);
 }
 
 // Adds new members through a spool, at times in place of the old ones.
@@ -181,18 +186,34 @@ void SiteClients::write_long(LinkedNode& node, const std::string& key) {
     for (const std::string& member : members) writer.put(member);
     writer.finish();
   };
+  Tick reader(node.sim().keyspace());
+  reader.begin_command(node.sim().clock().wall_ms(), ReadTier::kDisk);
+  const ViewBefore before = view_before(node, reader, key);
+  if (!reader.commit().ok() || node.sim().keyspace().spools().pending_count() != 0) return;
   const auto entries = std::make_shared<std::vector<CellWrite*>>();
   const auto durable = [entries] {
     for (CellWrite* const entry : *entries) entry->is_durable = true;
   };
   if (!execute(node, key, command, durable)) return;
   ++figures_.long_writes;
-  if (replaces) entries->push_back(&note(node, {key, std::nullopt, std::nullopt}));
-  for (const std::string& member : members) entries->push_back(&note(node, {key, member, ""}));
+  if (replaces) entries->push_back(&note(node, {key, std::nullopt, std::nullopt}, before));
+  for (const std::string& member : members) entries->push_back(&note(node, {key, member, ""}, {}));
 }
 
-CellWrite& SiteClients::note(LinkedNode& node, CellWrite write) {
+SiteClients::ViewBefore SiteClients::view_before(LinkedNode& node, Tick& tick,
+                                                 const std::string& key) {
+  const SiteState& site = node.sim().keyspace().site();
+  const bool is_current = site.is_linked() && node.site().is_member() && !node.site().is_old_copy;
+  return {site.has_histories(), values_.read(tick, key),
+          is_current ? site.marks()->has.at(slot_of(key)) : 0};
+}
+
+CellWrite& SiteClients::note(LinkedNode& node, CellWrite write, const ViewBefore& before) {
   SimNode& sim = node.sim();
+  write.goes_by_time = !before.has_histories || use_of(write.key) == KeyUse::kString;
+  write.seen = before.cells;
+  write.has = before.has;
+  figures_.with_histories += before.has_histories ? 1 : 0;
   write.node = &node;
   write.life = sim.began();
   write.stamp = std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
@@ -212,7 +233,14 @@ void SiteClients::write_some() {
   std::string key = site_keys()[random.below(site_keys().size())];
   for (int tries = 0; tries < 3 && !site.writes(key); ++tries)
     key = site_keys()[random.below(site_keys().size())];
-  LinkedNode* const node = server_of(site, key);
+  LinkedNode* node = server_of(site, key);
+  if (node == nullptr && site.writes(key)) {
+    node = site.leader_of(slot_of(key));
+    const bool is_early = node != nullptr && site.settings.is_standalone &&
+                          node->sim().keyspace().site().writes_before_loading();
+    if (!is_early) return;
+    ++figures_.early_writes;
+  }
   if (node == nullptr || deleted_for_good_.contains(key)) return;
   if (!site.writes(key)) return write_forbidden(*node, key);
   const CellWrite* const made = write(*node, key);

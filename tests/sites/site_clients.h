@@ -5,6 +5,7 @@
 //     the key
 //   - after SITE AWAIT and SITE WAIT, the other site has the write
 //   - a transaction arrives whole
+//   - a key whose every life has begun with an expiry has one
 //
 // Thread safety: none.
 #pragma once
@@ -34,6 +35,8 @@ struct SiteFigures {
   uint64_t rotations = 0;
   uint64_t long_writes = 0;
   uint64_t spilled_bytes = 0;
+  uint64_t with_histories = 0;  // writes
+  uint64_t early_writes = 0;    // of an edge, before its first link
 
   void add(const SiteFigures& other);
 };
@@ -67,10 +70,18 @@ class SiteClients {
  private:
   using Command = std::function<std::optional<CellWrite>(Tick&)>;
 
+  /// What a node had when it made a write.
+  struct ViewBefore {
+    bool has_histories = false;
+    Cells cells = {};
+    HlcStamp has = 0;
+  };
+
   CellWrite* write(LinkedNode& node, const std::string& key);
   CellWrite* write(LinkedNode& node, const std::string& key, const Command& command);
   void write_long(LinkedNode& node, const std::string& key);
-  CellWrite& note(LinkedNode& node, CellWrite write);
+  ViewBefore view_before(LinkedNode& node, Tick& tick, const std::string& key);
+  CellWrite& note(LinkedNode& node, CellWrite write, const ViewBefore& before);
   bool execute(LinkedNode& node, const std::string& key, const std::function<void(Tick&)>& command,
                std::function<void()> durable);
   LinkedNode* server_of(const SimSite& site, const std::string& key);

@@ -17,11 +17,49 @@ bool is_later(const CellWrite& write, const CellWrite& other) {
   return write.stamp > other.stamp + kStampsOfCommit;
 }
 
-// A deletion takes all increments of a node that had begun to count before it.
-bool may_remove(const CellWrite& removal, const CellWrite& put) {
+bool goes_by_time(const CellWrite& removal, const CellWrite& put) {
+  return removal.goes_by_time || &removal.node->site() == &put.node->site();
+}
+
+// A put that another one hides can't be told from one that has not arrived. Nor can two equal values.
+bool may_have_seen(const CellWrite& removal, const CellWrite& put, const CellWrites& writes) {
+  const auto shown = removal.seen.find(*put.cell);
+  if (removal.number < put.number || shown == removal.seen.end()) return false;
+  return std::ranges::any_of(writes, [&](const CellWrite* other) {
+    return other->value == shown->second && other->number < removal.number &&
+           !is_later(put, *other);
+  });
+}
+
+bool has_seen(const CellWrite& write, const CellWrite& put, const CellWrites& writes) {
+  if (write.number < put.number) return false;
+  if (put.is_durable && put.node->site().is_member() && put.stamp <= write.has) return true;
+  const auto shown = write.seen.find(*put.cell);
+  const auto is_alike = [&](const CellWrite* other) {
+    return other->value == put.value && other->number < write.number;
+  };
+  return shown != write.seen.end() && shown->second == put.value &&
+         std::ranges::count_if(writes, is_alike) == 1;
+}
+
+// By time, a deletion takes all increments of a node that had begun to count before it.
+bool may_remove(const CellWrite& removal, const CellWrite& put, const CellWrites& writes) {
   if (removal.value && !removal.expires) return false;
-  return !is_later(put, removal) ||
-         (put.since != 0 && put.since <= removal.stamp + kStampsOfCommit);
+  if (may_have_seen(removal, put, writes)) return true;
+  return goes_by_time(removal, put) &&
+         (!is_later(put, removal) ||
+          (put.since != 0 && put.since <= removal.stamp + kStampsOfCommit));
+}
+
+// A later put that has not seen `put` hides it only until it is removed itself.
+bool must_replace(const CellWrite& write, const CellWrite& put, const CellWrites& writes) {
+  if (has_seen(write, put, writes)) return true;
+  if (!is_later(write, put)) return false;
+  if (put.cell == "" || (write.node == put.node && write.life == put.life && put.is_durable))
+    return true;
+  return write.value && write.value != put.value &&
+         std::ranges::none_of(
+             writes, [&](const CellWrite* other) { return may_remove(*other, write, writes); });
 }
 
 std::string check_present(const CellWrites& writes, const std::string& value,
@@ -30,7 +68,7 @@ std::string check_present(const CellWrites& writes, const std::string& value,
   for (const CellWrite* const put : writes) {
     if (put->value != value) continue;
     const auto replaces = [&](const CellWrite* other) {
-      return is_due(*other) && is_later(*other, *put);
+      return other != put && is_due(*other) && must_replace(*other, *put, writes);
     };
     const auto later = std::ranges::find_if(writes, replaces);
     if (later != writes.end()) {
@@ -48,8 +86,8 @@ std::string check_present(const CellWrites& writes, const std::string& value,
 std::string check_absent(const CellWrites& writes, const SiteLedger::IsDue& is_due) {
   for (const CellWrite* const put : writes) {
     if (!put->value || !is_due(*put)) continue;
-    if (std::ranges::none_of(writes,
-                             [put](const CellWrite* other) { return may_remove(*other, *put); }))
+    if (std::ranges::none_of(
+            writes, [&](const CellWrite* other) { return may_remove(*other, *put, writes); }))
       return describe(*put) + " is lost";
   }
   return {};

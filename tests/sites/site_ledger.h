@@ -1,7 +1,8 @@
 // SiteLedger: all writes of one simulation, and what a reader may find after them (docs/sites.md).
 //
 // A key is a set of *cells*: a string is one, and so is each field, member, list element, stream entry
-// and increment. Of two writes to a cell, the one with the later stamp decides.
+// and increment. Of two puts to a cell the later one shows. A removal takes what its node had seen. It goes by
+// time only for a string, within one site, and before its site has begun with histories.
 //
 // Thread safety: none.
 #pragma once
@@ -29,6 +30,9 @@ struct CellWrite {
   bool expires = false;              // before the run ends
   /// Of an increment: the stamp of its node's first increment that the counter still had. 0: this is it.
   HlcStamp since = 0;
+  bool goes_by_time = true;
+  Cells seen = {};   // what its node showed before it
+  HlcStamp has = 0;  // its node had all durable writes up to this stamp
 
   LinkedNode* node = nullptr;
   TimeMs life = 0;  // SimNode::began()

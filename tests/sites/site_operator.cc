@@ -128,7 +128,9 @@ void SiteOperator::link(SimSite& site) {
         site.hub != nullptr ? std::optional(site.scope) : std::nullopt;
     return node.store().change_list([&](SiteList* list) {
       const std::string name = site.name + "-" + std::to_string(++invitations_);
-      const Result<std::string> invitation = invite_site(list, name, scope, world_.random());
+      const Result<std::string> invitation = invite_site(
+          list, name, scope, world_.random(),
+          node.sim().keyspace().site().has_histories() ? node.sim().clock().wall_ms() : 0);
       if (invitation.ok()) *given = *read_invitation(*invitation);
       return invitation.status();
     });

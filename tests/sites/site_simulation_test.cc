@@ -8,7 +8,7 @@ namespace syntropy::testing {
 namespace {
 
 TEST(SiteSimulationTest, NothingIsLostNothingComesBackAndAllSitesEndEqual) {
-  constexpr uint64_t kSeeds = 30;
+  constexpr uint64_t kSeeds = 42;
   spdlog::set_level(spdlog::level::off);
   SiteFigures sum;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
@@ -16,9 +16,10 @@ TEST(SiteSimulationTest, NothingIsLostNothingComesBackAndAllSitesEndEqual) {
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_sites --seed " << seed;
     sum.add(simulation.figures());
   }
-  for (const uint64_t count : {sum.durable, sum.checked, sum.awaited, sum.failovers, sum.moves,
-                               sum.joins, sum.retirements, sum.old_copies, sum.lost_disks,
-                               sum.rescopes, sum.rotations, sum.long_writes, sum.spilled_bytes})
+  for (const uint64_t count :
+       {sum.durable, sum.checked, sum.awaited, sum.failovers, sum.moves, sum.joins, sum.retirements,
+        sum.old_copies, sum.lost_disks, sum.rescopes, sum.rotations, sum.long_writes,
+        sum.spilled_bytes, sum.with_histories, sum.early_writes})
     EXPECT_GT(count, 0U);
 }
 

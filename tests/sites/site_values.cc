@@ -1,5 +1,6 @@
 #include "tests/sites/site_values.h"
 
+#include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/long_string.h"
 #include "storage/row/score.h"
@@ -80,7 +81,7 @@ const std::vector<std::string>& site_keys() {
     std::vector<std::string> keys;
     for (const std::string prefix : {"", "{t0}", "{t1}", "p:"}) {
       for (const char* const name : {"s0", "s1", "s2", "n0", "n1", "h0", "h1", "m0", "z0", "z1",
-                                     "l0", "x0", "u0", "c0", "c1", "w1"})
+                                     "l0", "x0", "u0", "c0", "c1", "w1", "e0", "e1"})
         keys.push_back(prefix + name);
     }
     return keys;
@@ -125,6 +126,10 @@ Cells SiteValues::read(Tick& tick, const std::string& key) {
       }
       break;
     }
+    case KeyUse::kExpiring:
+      if (const std::optional<RowView> row = tick.get(0, key); row && key_expiry(*row) == 0)
+        cells["a life without an expiry"];
+      break;
     case KeyUse::kAnyType:
       break;
   }
@@ -154,6 +159,9 @@ std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
       return write_stream(tick, key);
     case KeyUse::kHyperLogLog:
       return observe(tick, key);
+    case KeyUse::kExpiring:
+      write_expiring(tick, key);
+      break;
     case KeyUse::kAnyType:
       write_any_type(tick, key);
   }
@@ -276,6 +284,20 @@ std::optional<CellWrite> SiteValues::observe(Tick& tick, const std::string& key)
   observed_[key].push_back(value);
   (void)observe_elements(tick, 0, key, {&element, 1});
   return CellWrite{key, value, ""};
+}
+
+// As a rate limiter does, or a store of sessions. Before histories, a deletion could take the expiry.
+void SiteValues::write_expiring(Tick& tick, const std::string& key) {
+  if (!tick.has_histories()) return;
+  if (random_.one_in(6)) return static_cast<void>(tick.erase(0, key));
+  const bool is_new = !tick.get(0, key);
+  if (key.ends_with('0')) {
+    (void)tick.increment(0, key, 1);
+  } else {
+    const std::string name(1, static_cast<char>('a' + random_.below(7)));
+    change_element(tick, key, RowKind::kHash, {name, ElementChange::What::kPut, next_value()});
+  }
+  if (is_new || random_.one_in(6)) (void)tick.set_expiry(0, key, next_expiry_ms(tick));
 }
 
 void SiteValues::write_any_type(Tick& tick, const std::string& key) {

@@ -24,7 +24,8 @@ enum class KeyUse : char {
   kList = 'l',
   kStream = 'x',
   kHyperLogLog = 'u',
-  kAnyType = 'c',  // takes any command; the sites must only agree on it
+  kExpiring = 'e',  // a counter or a hash; the write that makes it also gives it an expiry
+  kAnyType = 'c',   // takes any command; the sites must only agree on it
 };
 
 inline KeyUse use_of(const std::string& key) { return static_cast<KeyUse>(key[key.size() - 2]); }
@@ -32,7 +33,8 @@ inline KeyUse use_of(const std::string& key) { return static_cast<KeyUse>(key[ke
 /// Whether clients send DEL for the key. HyperLogLogs are deleted only as keys of any type.
 inline bool may_delete(const std::string& key) {
   const KeyUse use = use_of(key);
-  return key.ends_with('0') && use != KeyUse::kHyperLogLog && use != KeyUse::kAnyType;
+  return key.ends_with('0') && use != KeyUse::kHyperLogLog && use != KeyUse::kExpiring &&
+         use != KeyUse::kAnyType;
 }
 
 /// All keys that clients use.
@@ -57,6 +59,7 @@ class SiteValues {
   std::optional<CellWrite> write_list(Tick& tick, const std::string& key);
   std::optional<CellWrite> write_stream(Tick& tick, const std::string& key);
   std::optional<CellWrite> observe(Tick& tick, const std::string& key);
+  void write_expiring(Tick& tick, const std::string& key);
   void write_any_type(Tick& tick, const std::string& key);
   void use_group(Tick& tick, const std::string& key);
   std::string next_value() { return std::to_string(++values_); }

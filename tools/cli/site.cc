@@ -1,5 +1,8 @@
 // `syntropy site`: links stores that all take writes (docs/sites.md).
+#include <unistd.h>
+
 #include <functional>
+#include <iostream>
 #include <memory>
 #include <string>
 #include <vector>
@@ -18,7 +21,8 @@ constexpr char kSiteFooter[] =
     "same\n"
     "keys once they are linked. An edge holds only some prefixes, and may be offline for days.\n"
     "Name any node of the site that is to act. docs/sites.md has the rules for conflicts.\n\n"
-    "Exit code: 0 done, 1 a core site doesn't follow (status) or rows differed (compare), 2 "
+    "Exit code: 0 done, 1 a core site doesn't follow (status), rows differed (compare) or keys "
+    "are\nunsent, 2 "
     "failed.\n\n"
     "Examples:\n"
     "  syntropy site create eu -h eu1\n"
@@ -37,9 +41,13 @@ struct SiteArguments {
   bool no_wait = false;
   bool is_forced = false;
   bool is_confirmed = false;
+  bool is_dry_run = false;
+  bool discards = false;
 };
 
 using SiteAction = std::function<Result<bool>(SiteAdmin&, const SiteArguments&)>;
+using JoinAction =
+    std::function<Result<bool>(SiteAdmin&, const std::string& invitation, const SiteArguments&)>;
 
 // The node reads any encoding.
 Result<std::string> read_site_file(const std::string& file) {
@@ -68,11 +76,10 @@ class SiteCommands {
     return command;
   }
 
-  CLI::App* add_join(const char* name, const char* what,
-                     Result<bool> (SiteAdmin::*join)(const std::string&, bool)) const {
+  CLI::App* add_join(const char* name, const char* what, const JoinAction& join) const {
     CLI::App* const command = add(name, what, [join](SiteAdmin& admin, const SiteArguments& given) {
       const Result<std::string> invitation = read_site_file(given.file);
-      return invitation.ok() ? (admin.*join)(*invitation, !given.no_wait) : invitation.status();
+      return invitation.ok() ? join(admin, *invitation, given) : invitation.status();
     });
     command
         ->add_option("file", arguments_->file, "What 'invite' has printed; - is the standard input")
@@ -132,6 +139,42 @@ void add_retire_command(const SiteCommands& commands) {
   commands.accept_yes(*retire);
 }
 
+// A script is asked nothing.
+bool agrees_to_merge(const SiteArguments& given) {
+  if (given.is_confirmed || given.file == "-" || ::isatty(STDIN_FILENO) == 0) return true;
+  std::cout << "Merge these changes into the group? Type 'yes': " << std::flush;
+  std::string answer;
+  return std::getline(std::cin, answer) && answer == "yes";
+}
+
+Result<bool> rejoin_site(SiteAdmin& admin, const std::string& invitation,
+                         const SiteArguments& given) {
+  // A node that can't list its work says why when it is asked to rejoin.
+  const Result<bool> has_no_work = admin.unsent();
+  if (given.is_dry_run) return has_no_work.ok() ? Result<bool>(true) : has_no_work;
+  if (has_no_work.ok() && !*has_no_work && !given.discards && !agrees_to_merge(given))
+    return Status::invalid_argument("nothing was changed; --discard rejoins without these changes");
+  return admin.rejoin(invitation, !given.no_wait, !given.discards);
+}
+
+void add_rejoin_command(const SiteCommands& commands) {
+  SiteArguments& arguments = commands.arguments();
+  CLI::App* const rejoin = commands.add_join(
+      "rejoin", "Bring a retired node back, with what it has changed meanwhile", rejoin_site);
+  rejoin->add_flag("--dry-run", arguments.is_dry_run, "Only list the changed keys");
+  rejoin->add_flag("--discard", arguments.discards, "Leave those changes in the saved store");
+  rejoin->add_flag("--yes", arguments.is_confirmed, "Don't ask before the changes are merged");
+}
+
+void add_leave_command(const SiteCommands& commands) {
+  CLI::App* const leave = commands.add(
+      "leave", "Take this site out of its group; it keeps its keys",
+      [](SiteAdmin& admin, const auto& given) { return admin.leave(given.is_forced); });
+  leave->add_flag("--force", commands.arguments().is_forced,
+                  "Also if a peer doesn't answer; then retire this site there");
+  commands.accept_yes(*leave);
+}
+
 void add_prefixes_command(const SiteCommands& commands) {
   CLI::App* const prefixes =
       commands.add("prefixes", "Replace the prefixes of an edge; it keeps those that it writes",
@@ -173,8 +216,11 @@ void add_site_command(CLI::App& app, int* exit_code) {
       ->add_option("name", name, "Name of this site")
       ->required();
   add_invite_command(commands);
-  commands.add_join("join", "Make an empty store the site that an invitation names",
-                    &SiteAdmin::join);
+  commands.add_join(
+      "join", "Make a store the site that an invitation names; only an edge may hold keys",
+      [](SiteAdmin& admin, const std::string& invitation, const SiteArguments& given) {
+        return admin.join(invitation, !given.no_wait);
+      });
   commands.add("status", "Show how this site stands with the others",
                [](SiteAdmin& admin, const auto&) { return admin.status(); });
   commands
@@ -193,8 +239,12 @@ void add_site_command(CLI::App& app, int* exit_code) {
   add_retire_command(commands);
   add_prefixes_command(commands);
   add_rotate_command(commands);
-  commands.accept_yes(*commands.add_join(
-      "rejoin", "Save a retired node's store, empty it, and join again", &SiteAdmin::rejoin));
+  commands.add("tls", "Turn on TLS for this site's links; run it at each site",
+               [](SiteAdmin& admin, const auto&) { return admin.use_tls(); });
+  commands.add("unsent", "List the keys whose changes no other site has confirmed",
+               [](SiteAdmin& admin, const auto&) { return admin.unsent(); });
+  add_rejoin_command(commands);
+  add_leave_command(commands);
   commands
       .add("flush", "Delete all keys at all sites, one by one",
            [](SiteAdmin& admin, const auto&) { return admin.flush(); })

@@ -132,7 +132,8 @@ Result<bool> SiteAdmin::await_site(bool until_loaded) {
   for (uint64_t linked_at_ms = steady_ms();; std::this_thread::sleep_for(kSitePoll)) {
     const Result<SiteView> seen = view();
     if (!seen.ok()) return seen.status();
-    if (seen->are_all_linked && (!until_loaded || seen->state == "serving")) {
+    if (seen->are_all_linked &&
+        (!until_loaded || (seen->state == "serving" && !seen->has_offline_work))) {
       progress.clear();
       fmt::print("This is the site '{}' now{}.\n", seen->name,
                  seen->state == "loading" ? ". It serves keys once it has copied a peer" : "");
@@ -144,7 +145,9 @@ Result<bool> SiteAdmin::await_site(bool until_loaded) {
     for (const auto& [name, peer] : seen->peers) {
       const std::string state = field_text(peer.parts, "state");
       rows += field_number(peer.parts, "merged_rows");
-      if (state == "comparing") linked_at_ms = steady_ms();
+      if (state == "comparing" ||
+          (state == "following" && seen->has_offline_work && seen->errors.empty()))
+        linked_at_ms = steady_ms();
       if (!peer.error.empty() && !is_refused) reason = peer.error;
       is_refused = is_refused || state == "refused" || state == "clock";
     }
@@ -211,11 +214,47 @@ Result<bool> SiteAdmin::join(const std::string& invitation, bool waits) {
   return done.ok() ? await_site(waits) : done.status();
 }
 
-Result<bool> SiteAdmin::rejoin(const std::string& invitation, bool waits) {
-  const Result<std::string> saved = change({"SITE", "REJOIN", invitation});
+Result<bool> SiteAdmin::rejoin(const std::string& invitation, bool waits, bool brings_work) {
+  RespCommand command = {"SITE", "REJOIN", invitation};
+  if (!brings_work) command.emplace_back("DISCARD");
+  const Result<std::string> saved = change(command);
   if (!saved.ok()) return saved.status();
   fmt::print("What the node held is saved in {}.\n", *saved);
   return await_site(waits);
+}
+
+Result<bool> SiteAdmin::unsent() {
+  const Result<RespReply> reply =
+      ask_site_node(primaries_.front(), {"SITE", "UNSENT"}, /*is_long=*/true);
+  if (!reply.ok()) return reply.status();
+  if (reply->elements.size() != 2) return Status::corruption("SITE UNSENT has returned no list");
+  const auto count = static_cast<uint64_t>(reply->elements[0].integer);
+  const std::vector<RespReply>& keys = reply->elements[1].elements;
+  fmt::print("{} keys have changed here since another site last confirmed this one's writes{}\n",
+             with_separators(count), count == 0 ? "." : ":");
+  for (const RespReply& key : keys) {
+    if (key.elements.size() != 3) return Status::corruption("SITE UNSENT has returned no list");
+    fmt::print("  db{} {} {}\n", key.elements[0].integer, key.elements[2].text,
+               quote_arg(key.elements[1].text));
+  }
+  if (count > keys.size()) fmt::print("  and {} more\n", with_separators(count - keys.size()));
+  return count == 0;
+}
+
+Result<bool> SiteAdmin::leave(bool is_forced) {
+  RespCommand command = {"SITE", "LEAVE"};
+  if (is_forced) command.emplace_back("FORCE");
+  if (const Result<std::string> done = change(command); !done.ok()) return done.status();
+  fmt::print("This store has left its group, and keeps its keys.\n");
+  return true;
+}
+
+Result<bool> SiteAdmin::use_tls() {
+  if (const Result<std::string> done = change({"SITE", "TLS"}); !done.ok()) return done.status();
+  fmt::print(
+      "This site links with TLS now. Its links resume when the other sites have run 'syntropy site "
+      "tls' too.\n");
+  return true;
 }
 
 Result<bool> SiteAdmin::status() {

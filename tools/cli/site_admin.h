@@ -26,7 +26,12 @@ class SiteAdmin {
   Result<bool> finish_rotation();
   /// `waits`: until the site serves its keys.
   Result<bool> join(const std::string& invitation, bool waits);
-  Result<bool> rejoin(const std::string& invitation, bool waits);
+  /// With `brings_work`, the unsent writes are merged afterwards.
+  Result<bool> rejoin(const std::string& invitation, bool waits, bool brings_work);
+  /// Lists the keys whose changes no other site has confirmed. False: there are some.
+  Result<bool> unsent();
+  Result<bool> leave(bool is_forced);
+  Result<bool> use_tls();
   /// False: a core site or the hub doesn't follow.
   Result<bool> status();
   /// An empty name stands for all sites.

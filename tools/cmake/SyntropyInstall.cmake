@@ -1,5 +1,5 @@
 # What `cmake --install` puts down, in two components: `programs`, and `library`: libsyntropy.a, its
-# headers and the CMake package that finds them.
+# headers and the CMake package that finds them, and libsyntropy-c.so with its file for pkg-config.
 
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
@@ -21,6 +21,17 @@ install(
   TARGETS libsyntropy
   EXPORT syntropy-targets
   ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library)
+if(SYNTROPY_BUILD_C_LIBRARY)
+  install(TARGETS syntropy-c LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library
+                                     NAMELINK_COMPONENT library)
+  # The file names its prefix by its own place, so an installation can be moved.
+  file(RELATIVE_PATH syntropy_pc_to_prefix ${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig ${CMAKE_INSTALL_PREFIX})
+  configure_file(${PROJECT_SOURCE_DIR}/tools/cmake/syntropy.pc.in syntropy.pc @ONLY)
+  install(
+    FILES ${PROJECT_BINARY_DIR}/syntropy.pc
+    DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig
+    COMPONENT library)
+endif()
 install(
   DIRECTORY ${syntropy_headers}/syntropy
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}

@@ -53,6 +53,8 @@ target_include_directories(syntropy_flags INTERFACE ${PROJECT_SOURCE_DIR})
 # saves a little memory and takes more time.
 target_compile_options(syntropy_flags
                        INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=524288>)
+# The C library is a shared one, and is made of the same objects. It exports none of our C++ symbols.
+target_compile_options(syntropy_flags INTERFACE -fPIC -fno-semantic-interposition)
 # Files of more than 2 GiB on any machine.
 target_compile_definitions(syntropy_flags INTERFACE _FILE_OFFSET_BITS=64)
 

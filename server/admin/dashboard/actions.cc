@@ -1,13 +1,12 @@
 #include "server/admin/dashboard/actions.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <thread>
 
 #include "server/admin/dashboard/logins.h"
 #include "server/admin/step_runner.h"
 #include "server/services/health/health_board.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -92,7 +91,7 @@ void Actions::run(Progress& progress) {
   const auto note = [&](Severity level, std::string_view what) {
     const std::string text =
         fmt::format("Action '{}' by {}: {}", progress.offer.kind->name, progress.offer.user, what);
-    spdlog::warn("dashboard: {}", text);
+    logger().warn("dashboard: {}", text);
     server_.health->note_event({server_.clock.wall_ms(), level, text});
   };
   NodeCalls calls(server_, stopping_);

@@ -1,7 +1,5 @@
 #include "server/admin/dashboard/dashboard.h"
 
-#include <spdlog/spdlog.h>
-
 #include "server/admin/dashboard/actions.h"
 #include "server/admin/dashboard/http_server.h"
 #include "server/admin/dashboard/logins.h"
@@ -12,6 +10,7 @@
 #include "server/commands/server/health_facts.h"
 #include "server/config/bind_host.h"
 #include "server/config/config_store.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -141,7 +140,7 @@ Status DashboardRoutes::listen(const Config& config) {
         fmt::format("cannot listen on {} port {}: {}. Change 'dashboard-port' or 'dashboard-bind'.",
                     bind, port, bound.message()));
   }
-  spdlog::info("dashboard: serving {} on {} port {}", secure ? "HTTPS" : "HTTP", bind, port);
+  logger().info("dashboard: serving {} on {} port {}", secure ? "HTTPS" : "HTTP", bind, port);
   return {};
 }
 
@@ -157,7 +156,7 @@ TlsContext DashboardRoutes::certificate() {
   const bool is_old = server_.clock.monotonic_us() / 1000 - tls_loaded_ms_ > kCertificateKeptMs;
   if (tls_ && (is_old || server_.config.current()->tls.server != tls_settings_)) {
     const Status loaded = load_certificate();
-    if (!loaded.ok()) spdlog::warn("dashboard: keeping the old certificate: {}", loaded.message());
+    if (!loaded.ok()) logger().warn("dashboard: keeping the old certificate: {}", loaded.message());
   }
   return tls_;
 }
@@ -233,7 +232,7 @@ HttpResponse DashboardRoutes::act(const InfoFields& fields, const User& user) {
   for (const ActionKind& kind : action_kinds()) {
     if (kind.name != name) continue;
     if (const std::string refused = action_refusal(kind, user); !refused.empty()) {
-      spdlog::warn("dashboard: refused the action '{}': {}", name, refused);
+      logger().warn("dashboard: refused the action '{}': {}", name, refused);
       return error_response(403, refused);
     }
     if (fields.contains("plan")) {

@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <netdb.h>
-#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -10,6 +9,8 @@
 #include <cerrno>
 #include <cstring>
 #include <numeric>
+
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -108,7 +109,7 @@ bool HttpServer::accept_one() {
     const auto visit = [this, peer, tls = tls_()](Descriptor own) { serve(own.get(), tls, peer); };
     visits_.push_back({peer.network, std::async(std::launch::async, visit, std::move(socket))});
   } catch (const std::system_error& error) {
-    spdlog::warn("dashboard: cannot start a thread: {}", error.what());
+    logger().warn("dashboard: cannot start a thread: {}", error.what());
     return false;
   }
   return true;
@@ -125,7 +126,7 @@ HttpResponse HttpServer::respond(const HttpRequest& request) const {
   try {
     return handler_(request);
   } catch (const std::exception& error) {
-    spdlog::error("dashboard: {}", error.what());
+    logger().error("dashboard: {}", error.what());
     return {500, "Internal error. The node's log has the reason.\n"};
   }
 }

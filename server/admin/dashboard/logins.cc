@@ -1,7 +1,6 @@
 #include "server/admin/dashboard/logins.h"
 
 #include <openssl/evp.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 
@@ -9,6 +8,7 @@
 #include "server/admin/dashboard/http_server.h"
 #include "server/commands/table.h"
 #include "server/execution/access_checks.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -71,7 +71,7 @@ Result<UserPtr> Logins::check_password(const HttpRequest& request, const std::st
   const LoginOutcome outcome = syntropy::log_in(server_, client, name, password);
   // Repeats aren't throttled, so they would flood the log.
   if (outcome == LoginOutcome::kWrongGuess)
-    spdlog::warn("dashboard: wrong user or password from {}", request.peer.host);
+    logger().warn("dashboard: wrong user or password from {}", request.peer.host);
   if (outcome != LoginOutcome::kAccepted)
     return Status::invalid_argument("Wrong user or password.");
   if (client.user->needs_no_password() && !may_omit_password(request)) {

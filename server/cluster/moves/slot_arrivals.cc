@@ -1,10 +1,10 @@
 // What SlotMover does with slots that come, and with rows that are of no use here any more.
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <utility>
 
 #include "server/cluster/moves/slot_mover.h"
+#include "server/system/logger.h"
 #include "storage/merge/purge_scan.h"
 
 namespace syntropy {
@@ -63,7 +63,7 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   migration.target = membership.self();
   migration.state = "importing";
   import.number = add(std::move(migration));
-  spdlog::info("receiving slots {} from {}", slots.text(), events_.name(import.from));
+  logger().info("receiving slots {} from {}", slots.text(), events_.name(import.from));
 }
 
 // False: the session is over.
@@ -115,13 +115,13 @@ void SlotMover::take_grant(const NodeId& from, const SlotGrant& grant) {
   const bool had = membership().epochs().slots.contains(grant.slots);
   const Status taken = membership().take_slots(grant.slots, from, grant.epoch, transport_.now());
   if (!taken.ok()) {
-    spdlog::warn("slots {} were granted by {} and not taken: {}", grant.slots.text(),
-                 events_.name(from), taken.message());
+    logger().warn("slots {} were granted by {} and not taken: {}", grant.slots.text(),
+                  events_.name(from), taken.message());
     return;
   }
   (void)events_.persist();
   if (had) return;
-  spdlog::info("this node now owns slots {}", grant.slots.text());
+  logger().info("this node now owns slots {}", grant.slots.text());
   const std::lock_guard<std::mutex> lock(mutex_);
   for (SlotMigration& migration : log_) {
     if (migration.exports || migration.ended || !grant.slots.contains(migration.slots)) continue;
@@ -164,7 +164,7 @@ void SlotMover::look_for_strays(TimeMs now) {
       strays = strays.difference(own.slots).difference(own.spare).difference(arriving());
       for (const auto& [slot, from] : own.importing) strays.remove({{slot, slot}});
       if (strays.empty()) return events_.pumped();
-      spdlog::info("slots {} belong to another node, but still have rows here", strays.text());
+      logger().info("slots {} belong to another node, but still have rows here", strays.text());
       this->membership().add_spare_slots(strays, transport_.now());
       (void)events_.persist();
       events_.pumped();
@@ -245,15 +245,15 @@ void SlotMover::remove_step() {
       if (removal_.serial != serial || removal_.slots.empty()) return;
       removal_.from = next;
       if (!done.ok()) {
-        spdlog::warn("rows of slots {} can't be removed: {}", SlotRanges{range}.text(),
-                     done.message());
+        logger().warn("rows of slots {} can't be removed: {}", SlotRanges{range}.text(),
+                      done.message());
         removal_ = {};  // they are offered again
       } else if (next.empty()) {
         removal_.slots.remove(range);
         if (removal_.slots.empty()) sweep_at_ = transport_.now();
         membership().remove_spare_slots({range}, transport_.now());
         (void)events_.persist();
-        spdlog::info("slots {} hold no rows here any more", SlotRanges{range}.text());
+        logger().info("slots {} hold no rows here any more", SlotRanges{range}.text());
       }
       const TimeMs now = transport_.now();
       removal_.next_at = now + own_rate().pause_after(0, 0, now - began);

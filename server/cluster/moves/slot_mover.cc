@@ -1,11 +1,10 @@
 #include "server/cluster/moves/slot_mover.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "server/cluster/replication/oldest_reader.h"
+#include "server/system/logger.h"
 #include "storage/merge/purge_scan.h"
 
 namespace syntropy {
@@ -174,8 +173,8 @@ void SlotMover::begin_next(TimeMs now) {
     // Before a restart, or to a successor (membership/given_slots.h).
     next.shard = own.given_to;
     if (next.shard == membership().shard()) {
-      spdlog::warn("this node was replaced, and gives its successor the remaining slots {}",
-                   own.given.text());
+      logger().warn("this node was replaced, and gives its successor the remaining slots {}",
+                    own.given.text());
     }
     SlotMigration migration;
     migration.exports = true;
@@ -265,10 +264,10 @@ void SlotMover::pump_export(Export& moving, TimeMs now) {
 void SlotMover::end_export() {
   const SlotExport& session = *export_->session;
   if (session.stage() == SlotExport::Stage::kDone) {
-    spdlog::info("slots {} have been moved: {} rows in {} rounds", session.slots().text(),
-                 session.rows_moved(), session.rounds());
+    logger().info("slots {} have been moved: {} rows in {} rounds", session.slots().text(),
+                  session.rows_moved(), session.rounds());
   } else {
-    spdlog::warn("slots {} stay: {}", session.slots().text(), session.trouble());
+    logger().warn("slots {} stay: {}", session.slots().text(), session.trouble());
   }
   export_->pipe.close();
   export_.reset();

@@ -1,11 +1,10 @@
 #include "server/cluster/replication/purger.h"
 
-#include <spdlog/spdlog.h>
-
 #include <map>
 #include <utility>
 #include <vector>
 
+#include "server/system/logger.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -170,7 +169,7 @@ void Purger::purged(uint64_t serial, const Step& step, const Status& status) {
 }
 
 void Purger::go_on(const Step& step, const Status& status) {
-  if (!status.ok()) spdlog::warn("dead rows can't be removed: {}", status.message());
+  if (!status.ok()) logger().warn("dead rows can't be removed: {}", status.message());
   from_ = step.next;
   skipped_ = step.skipped;
   held_in_pass_ += step.held_bytes;

@@ -1,11 +1,10 @@
 #include "server/cluster/replication/replication_driver.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 
 #include "rpc/publication.h"
 #include "server/cluster/replication/term_lineage.h"
+#include "server/system/logger.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/upkeep/discard.h"
 
@@ -151,7 +150,7 @@ void ReplicationDriver::change_role() {
 void ReplicationDriver::role_changed(uint64_t serial, const Status& result, uint64_t offset) {
   if (serial != role_serial_ || settled_) return;
   if (!result.ok()) {
-    spdlog::error("replication: the role change failed: {}", result.message());
+    logger().error("replication: the role change failed: {}", result.message());
     role_retry_at_ = transport_.now() + kRoleRetryMs;
     return events_.pumped();
   }
@@ -388,8 +387,8 @@ void ReplicationDriver::pump(Downstream& replica, uint64_t log_end, TimeMs now) 
     if (ready.close) {
       replica.close_at = now + kLingerMs;
       if (!replica.unserved || now >= log_unserved_at_) {
-        spdlog::info("replica {}: {}", events_.name(replica.node),
-                     replica.session->closed_because());
+        logger().info("replica {}: {}", events_.name(replica.node),
+                      replica.session->closed_because());
         if (replica.unserved) log_unserved_at_ = now + kUnservedLogMs;
       }
     }
@@ -398,15 +397,15 @@ void ReplicationDriver::pump(Downstream& replica, uint64_t log_end, TimeMs now) 
   if (const uint64_t mended = replica.session->mended_rows() - replica.mended_rows; mended > 0) {
     replica.mended_rows += mended;
     mended_rows_ += mended;
-    spdlog::warn("replica {} differed in {} rows at the same log offset; they have been repaired",
-                 events_.name(replica.node), mended);
+    logger().warn("replica {} differed in {} rows at the same log offset; they have been repaired",
+                  events_.name(replica.node), mended);
   }
   if (replica.session->following() && !std::exchange(replica.counted, true)) {
     const bool copied = replica.session->copied();
     ++(copied ? full_syncs_ : partial_syncs_);
-    spdlog::info("replica {} {} offset {}", events_.name(replica.node),
-                 copied ? "was compared and follows from" : "continues from",
-                 replica.session->first_offset());
+    logger().info("replica {} {} offset {}", events_.name(replica.node),
+                  copied ? "was compared and follows from" : "continues from",
+                  replica.session->first_offset());
   }
 }
 
@@ -506,7 +505,7 @@ void ReplicationDriver::pump_upstream(TimeMs now) {
     if (session.refusal() != upstream_.logged_refusal) {
       upstream_.logged_refusal = session.refusal();
       if (!session.refusal().empty()) {
-        spdlog::warn("replication: the primary doesn't serve this replica: {}", session.refusal());
+        logger().warn("replication: the primary doesn't serve this replica: {}", session.refusal());
       }
     }
     if (ready.send.empty() && !ready.op) break;
@@ -600,7 +599,7 @@ void ReplicationDriver::stored(uint64_t serial, const StoreOpResult& result) {
   if (upstream_.serial != serial || !upstream_.session) return;
   if (result.missed_patch) {
     ++missed_patches_;
-    spdlog::warn("replication: {}; this replica compares its rows", result.status.message());
+    logger().warn("replication: {}; this replica compares its rows", result.status.message());
   }
   upstream_.session->stored(result, transport_.now());
   pump(transport_.now());

@@ -1,11 +1,11 @@
 #include "server/cluster/sets/direct_link.h"
 
-#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
 #include <cerrno>
 
 #include "server/cluster/sets/batch_frames.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 
@@ -46,7 +46,7 @@ void DirectLink::receive(std::span<char> buffer, bool has_ended) {
     if (got < 0 && errno == EAGAIN) return;
     const size_t bytes = got > 0 ? static_cast<size_t>(got) : 0;
     const Status taken = take({buffer.data(), bytes});
-    if (!taken.ok()) spdlog::warn("a link of the replica set is broken: {}", taken.message());
+    if (!taken.ok()) logger().warn("a link of the replica set is broken: {}", taken.message());
     is_over_ = bytes == 0 || !taken.ok();
     if (is_over_) {
       shut_down();

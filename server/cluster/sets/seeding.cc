@@ -1,13 +1,12 @@
 #include "server/cluster/sets/seeding.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "rpc/host_cache.h"
 #include "server/cluster/broadcasts.h"
 #include "server/cluster/holds_keys.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 
@@ -44,7 +43,7 @@ void Seeding::tick(TimeMs now) {
   std::vector<FormationProblem> found = formation_->problems();
   const std::lock_guard lock(mutex_);
   for (const FormationProblem& problem : found) {
-    if (std::ranges::count(problems_, problem) == 0) spdlog::warn("seeds: {}", problem.text);
+    if (std::ranges::count(problems_, problem) == 0) logger().warn("seeds: {}", problem.text);
   }
   problems_ = std::move(found);
 }

@@ -1,13 +1,12 @@
 #include "server/cluster/sets/succession.h"
 
-#include <spdlog/spdlog.h>
-
 #include <optional>
 #include <tuple>
 
 #include "membership/base/announced_formats.h"
 #include "server/cluster/broadcasts.h"
 #include "server/cluster/node_name.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -38,7 +37,7 @@ Status Succession::begin(const Membership& membership, const LogProgress& progre
   request_ = request;
   request_.to = best_successor(membership, progress, request.to);
   if (!request_.to) return Status::unavailable("no replica can take over");
-  spdlog::warn("cluster: this primary hands over to {}", node_name(membership, request_.to));
+  logger().warn("cluster: this primary hands over to {}", node_name(membership, request_.to));
   is_under_way_ = true;
   give_up_at_ = transport_.now() + request.timeout_ms;
   send(membership, Word::kBegin);

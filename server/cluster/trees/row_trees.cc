@@ -1,7 +1,6 @@
 #include "server/cluster/trees/row_trees.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <cassert>
@@ -10,6 +9,7 @@
 
 #include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/tree_file.h"
+#include "server/system/logger.h"
 #include "storage/base/coding.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/commit/commit_view.h"
@@ -96,6 +96,10 @@ std::vector<uint16_t> RowTrees::databases() const {
 
 void RowTrees::committed(const CommitView& commit, bool stored) {
   if (commit.number() == 0) return;
+  if (is_resting_.load() && is_resting_.exchange(false)) {
+    const std::lock_guard lock(thread_mutex_);
+    wake_.notify_all();
+  }
   bool help = false;
   {
     const std::lock_guard lock(noted_mutex_);
@@ -610,16 +614,22 @@ std::chrono::milliseconds RowTrees::upkeep() {
     done = save();
   }
   if (done.ok()) return reads ? std::chrono::milliseconds(0) : upkeep_interval_;
-  spdlog::warn("cannot update the trees: {}", done.message());
+  logger().warn("cannot update the trees: {}", done.message());
   return kRetryInterval;
 }
 
 void RowTrees::run() {
-  while (true) {
+  constexpr int kIdleRoundsBeforeRest = 30;
+  constexpr std::chrono::milliseconds kLongestRest{5000};
+  for (int idle_rounds = 0;;) {
     const std::chrono::milliseconds pause = upkeep();
+    idle_rounds = pause == kMostIdleInterval ? std::min(idle_rounds + 1, kIdleRoundsBeforeRest) : 0;
+    const bool rests = idle_rounds == kIdleRoundsBeforeRest;
     std::unique_lock lock(thread_mutex_);
     if (stopping_) return;
-    wake_.wait_for(lock, pause, [this] { return stopping_; });
+    is_resting_ = rests;
+    wake_.wait_for(lock, rests ? kLongestRest : pause,
+                   [&] { return stopping_ || is_resting_ != rests; });
   }
 }
 

@@ -285,6 +285,7 @@ class RowTrees final : private CommitListener {
 
   std::mutex thread_mutex_;
   std::condition_variable wake_;
+  std::atomic<bool> is_resting_{false};  // the thread pauses long, and a commit wakes it
   bool stopping_ = false;
   std::thread thread_;
 };

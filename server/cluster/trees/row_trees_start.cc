@@ -1,15 +1,15 @@
 // The start of the trees: from their file and journal, or from nothing.
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <set>
 
+#include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/tree_file.h"
+#include "server/system/logger.h"
 #include "storage/base/thread_role.h"
 #include "storage/engine/private_files.h"
 #include "storage/row/local_keys.h"
-#include "server/cluster/trees/covered_rows.h"
 
 namespace syntropy {
 namespace {
@@ -56,7 +56,7 @@ Status RowTrees::load() {
   clear(/*stale=*/rows);
   if (rows) {
     if (options_.background) {
-      spdlog::info("rebuilding the trees from the rows in the background");
+      logger().info("rebuilding the trees from the rows in the background");
     }
     return {};
   }
@@ -68,16 +68,16 @@ bool RowTrees::load_file(uint64_t stored) {
   const std::string path = file();
   Result<std::string> bytes = read_tree_file(path);
   if (!bytes.ok()) {
-    if (!bytes.status().is(StatusCode::kNotFound)) spdlog::warn("{}", bytes.status().message());
+    if (!bytes.status().is(StatusCode::kNotFound)) logger().warn("{}", bytes.status().message());
     return false;
   }
   Result<StoredTree> file = decode_tree(*bytes);
   if (!file.ok()) {
-    spdlog::warn("{}: {}", path, file.status().message());
+    logger().warn("{}: {}", path, file.status().message());
     return false;
   }
   if (file->commit > stored) {
-    spdlog::warn("{} is ahead of the store", path);
+    logger().warn("{} is ahead of the store", path);
     return false;
   }
   has_file_ = true;
@@ -97,7 +97,7 @@ bool RowTrees::load_file(uint64_t stored) {
     changes_since_save_ += commit.changes.size();
   });
   if (!replayed.ok()) {
-    spdlog::warn("{}", replayed.message());
+    logger().warn("{}", replayed.message());
     return false;
   }
   correct_leaves(unhashed);

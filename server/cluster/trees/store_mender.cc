@@ -1,12 +1,12 @@
 #include "server/cluster/trees/store_mender.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "server/system/logger.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
 
@@ -41,7 +41,7 @@ void StoreMender::tend() {
   for (const DamagedFile& file : files) {
     if (!known_.insert(file.path).second) continue;
     more = true;
-    spdlog::error(
+    logger().error(
         "{} is damaged; other data is still served: {}. See 'When a file is damaged' in "
         "docs/durability.md",
         file.path, file.error);
@@ -83,7 +83,7 @@ uint64_t StoreMender::mend() {
   for (const DamagedFile& file : engine_.damaged_files()) done += mend(file);
   if (stopping_ || !engine_.damaged_files().empty()) return done;
   const Status settled = verifier_->settle_adopted();
-  if (!settled.ok()) spdlog::warn("keys have not been recounted yet: {}", settled.message());
+  if (!settled.ok()) logger().warn("keys have not been recounted yet: {}", settled.message());
   return done;
 }
 
@@ -105,7 +105,7 @@ uint64_t StoreMender::mend(const DamagedFile& file) {
     }
   }
   if (count.mended != 0) {
-    spdlog::warn("{}: {} rows were restored from other nodes", file.path, count.mended);
+    logger().warn("{}: {} rows were restored from other nodes", file.path, count.mended);
   }
   if (count.wrong_leaves != 0) {
     tell(file, "no other node of the shard has supplied the missing rows");
@@ -123,7 +123,7 @@ uint64_t StoreMender::mend(const DamagedFile& file) {
     tell(file, std::string(replaced.message()));
     return count.mended;
   }
-  spdlog::warn("{} is replaced, and nothing is missing", file.path);
+  logger().warn("{} is replaced, and nothing is missing", file.path);
   return count.mended + 1;
 }
 
@@ -131,7 +131,7 @@ uint64_t StoreMender::mend(const DamagedFile& file) {
 void StoreMender::tell(const DamagedFile& file, const std::string& obstacle) {
   std::string& told = hinders_[file.path];
   if (std::exchange(told, obstacle) == obstacle) return;
-  spdlog::warn("{} can't be replaced yet: {}", file.path, obstacle);
+  logger().warn("{} can't be replaced yet: {}", file.path, obstacle);
 }
 
 Status StoreMender::mend_rows(const SlotRange& range, Count* count) {
@@ -162,7 +162,7 @@ void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
       if (!adopted.is(StatusCode::kUnavailable)) mended = adopted;
     }
     if (!mended.ok()) {
-      spdlog::debug("cannot repair rows from {}: {}", peer, mended.status().message());
+      logger().debug("cannot repair rows from {}: {}", peer, mended.status().message());
     }
   }
 }

@@ -58,9 +58,46 @@ void site_join_command(Call& call, Sites& sites) {
   reply_site_status(call, sites.join(call.args[2]));
 }
 
+// Whether that word follows the first `argc` arguments. Unset: something else does, which is answered.
+std::optional<bool> has_last_word(Call& call, size_t argc, std::string_view word) {
+  if (call.argc() == argc) return false;
+  if (call.argc() == argc + 1 && equals_ignoring_case(call.args[argc], word)) return true;
+  reply_syntax_error(call);
+  return std::nullopt;
+}
+
 void site_rejoin_command(Call& call, Sites& sites) {
-  const Result<std::string> saved = sites.rejoin(call.args[2]);
+  const std::optional<bool> discards = has_last_word(call, 3, "discard");
+  if (!discards) return;
+  const Result<std::string> saved = sites.rejoin(call.args[2], !*discards);
   saved.ok() ? call.reply.bulk(*saved) : reply_site_error(call, saved.status());
+}
+
+void site_leave_command(Call& call, Sites& sites) {
+  if (const std::optional<bool> is_forced = has_last_word(call, 2, "force"))
+    reply_site_status(call, sites.leave(*is_forced));
+}
+
+void site_tls_command(Call& call, Sites& sites) { reply_site_status(call, sites.use_tls()); }
+
+void site_unsent_command(Call& call, Sites& sites) {
+  constexpr int64_t kDefaultKeys = 100;
+  if (call.argc() > 3) return reply_wrong_arity(call);
+  const std::optional<int64_t> max_keys = call.argc() == 3 ? int64_argument(call, 2) : kDefaultKeys;
+  if (!max_keys) return;
+  if (*max_keys < 0) return call.reply.error("ERR value is out of range, must be positive");
+  const Result<UnsentKeys> unsent = sites.unsent(static_cast<size_t>(*max_keys));
+  if (!unsent.ok()) return reply_site_error(call, unsent.status());
+  const std::vector<uint16_t> physical = call.server.keyspace.database_mapping();
+  call.reply.array(2);
+  reply_count(call, unsent->count);
+  call.reply.array(unsent->first.size());
+  for (const UnsentKey& key : unsent->first) {
+    call.reply.array(3);
+    call.reply.integer(std::ranges::find(physical, key.db) - physical.begin());
+    call.reply.bulk(key.key);
+    call.reply.bulk(key.is_deleted ? "deleted" : "changed");
+  }
 }
 
 // The arguments from `first` on. Unset: they are not pairs of READ or WRITE and a prefix.
@@ -81,7 +118,8 @@ void site_invite_command(Call& call, Sites& sites) {
   if (call.argc() > 3 && !scope) return reply_syntax_error(call);
   Result<std::string> invitation = std::string();
   const Status stored = sites.change_list([&](SiteList* list, Random& random) {
-    invitation = invite_site(list, call.args[2], scope, random);
+    const bool may_await = call.server.keyspace.site().has_histories();
+    invitation = invite_site(list, call.args[2], scope, random, may_await ? call.now_ms : 0);
     return invitation.status();
   });
   stored.ok() ? call.reply.bulk(*invitation) : reply_site_error(call, stored);
@@ -109,10 +147,10 @@ void site_rotate_command(Call& call, Sites& sites) {
 }
 
 void site_retire_command(Call& call, Sites& sites) {
-  const bool is_forced = call.argc() == 4 && equals_ignoring_case(call.args[3], "force");
-  if (call.argc() > 3 && !is_forced) return reply_syntax_error(call);
+  const std::optional<bool> is_forced = has_last_word(call, 3, "force");
+  if (!is_forced) return;
   const auto retire = [&](SiteList* list, Random&) {
-    return retire_site(list, call.args[2], !is_forced && sites.is_site_loading());
+    return retire_site(list, call.args[2], !*is_forced && sites.is_site_loading());
   };
   reply_site_status(call, sites.change_list(retire));
 }
@@ -236,15 +274,17 @@ constexpr auto kSiteSubcommands = std::to_array<CommandSpec>({
                  "Returns the invitation with which a new site joins the group.", "O(1)",
                  "name [EDGE [READ prefix|WRITE prefix ...]]"),
     keyless_spec("join", 3, kSiteChange, with_sites<site_join_command>, kSiteSince,
-                 "Makes this empty store the site that an invitation names.", "O(1)", "invitation"),
+                 "Makes this store the site that an invitation names.", "O(1)", "invitation"),
+    keyless_spec("leave", -2, kSiteChange, with_sites<site_leave_command>, kSiteSince,
+                 "Takes this site out of its group. It keeps its keys.", "O(1)", "[FORCE]"),
     keyless_spec("pause", -2, kSiteChange, with_sites<site_pause_command<true>>, kSiteSince,
                  "Stops the link with a site, or with all sites.", "O(1)", "[name]"),
     keyless_spec("prefixes", -5, kSiteChange, with_sites<site_prefixes_command>, kSiteSince,
                  "Replaces the prefixes of an edge of this site.", "O(1)",
                  "name READ prefix|WRITE prefix [READ prefix|WRITE prefix ...]"),
-    keyless_spec("rejoin", 3, kSiteChange, with_sites<site_rejoin_command>, kSiteSince,
-                 "Saves this store, empties it, and joins with a new invitation.",
-                 "O(N) where N is the number of rows", "invitation"),
+    keyless_spec("rejoin", -3, kSiteChange, with_sites<site_rejoin_command>, kSiteSince,
+                 "Saves this store, joins with a new invitation, and merges its unsent writes.",
+                 "O(N) where N is the number of rows", "invitation [DISCARD]"),
     keyless_spec("resume", -2, kSiteChange, with_sites<site_pause_command<false>>, kSiteSince,
                  "Ends the pause of the link with a site, or with all sites.", "O(1)", "[name]"),
     keyless_spec("retire", -3, kSiteChange, with_sites<site_retire_command>, kSiteSince,
@@ -254,9 +294,15 @@ constexpr auto kSiteSubcommands = std::to_array<CommandSpec>({
                  "O(N) where N is the number of sites", "BEGIN secret|FINISH"),
     keyless_spec("status", 2, kAdminFlags, site_status_command, kSiteSince,
                  "Returns the section 'sites' of INFO.", "O(N) where N is the number of sites"),
+    keyless_spec("tls", 2, kSiteChange, with_sites<site_tls_command>, kSiteSince,
+                 "Turns on TLS for the links of this site.", "O(1)"),
     with_routing_key(keyless_spec("token", 3, kFast | kNoScript, site_token_command, kSiteSince,
                                   "Returns a token for all writes to a key so far, for SITE AWAIT.",
                                   "O(1)", "key")),
+    keyless_spec(
+        "unsent", -2, kSiteChange, with_sites<site_unsent_command>, kSiteSince,
+        "Counts the keys whose changes no other site has confirmed, and lists the first ones.",
+        "O(N) where N is the number of rows", "[count]"),
     keyless_spec("wait", 4, kNoScript | kNoMulti | kNoRows, with_sites<site_wait_command>,
                  kSiteSince, "Waits for other sites to hold earlier writes, and counts them.",
                  "O(1)", "numsites timeout"),
@@ -299,6 +345,9 @@ void info_sites(const Call& call, InfoSection& out) {
   out.field("site_held_bytes", report->held_bytes);
   out.field("site_log_bytes", report->log_bytes);
   out.field("site_secrets", report->secrets);
+  out.field("site_conflict_rules", report->has_histories ? "seen" : "time");
+  out.field("site_tls", report->has_tls ? 1 : 0);
+  out.field("site_offline_work", sites->has_offline_work() ? 1 : 0);
   if (!report->shard_error.empty()) out.text("site_shard_error", report->shard_error);
   out.field("sites", report->peers.size());
   for (size_t i = 0; i < report->peers.size(); ++i) info_peer(i, report->peers[i], out);

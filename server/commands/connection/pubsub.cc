@@ -15,6 +15,7 @@
 #include "server/config/glob.h"
 #include "server/execution/context.h"
 #include "server/services/scripts/script_attempt.h"
+#include "server/sites/sites.h"
 
 namespace syntropy {
 namespace {
@@ -69,9 +70,11 @@ void unsubscribe_command(Call& call) {
 constexpr std::string_view kTooLargeForBus =
     "ERR channel and message are too large for the cluster's bus (1 MiB)";
 
-/// Sends the message to this node's own listeners, and returns their number.
-size_t publish_here(PubSub& pubsub, std::string_view channel, std::string_view message,
+/// Sends the message to this node's own listeners, and to its other sites. Returns the number of the former.
+size_t publish_here(ServerContext& server, std::string_view channel, std::string_view message,
                     bool to_shard) {
+  if (const Sites* const sites = server.sites) sites->publish(channel, message, to_shard);
+  PubSub& pubsub = server.pubsub;
   return to_shard ? pubsub.publish_to_shard(channel, message) : pubsub.publish(channel, message);
 }
 
@@ -90,7 +93,7 @@ void publish_later(Call& call, bool to_shard) {
   auto send = [&server, what = std::move(what)] {
     if (server.has_slots())
       server.cluster->publish(what.channel, what.message, what.to_shard);
-    publish_here(server.pubsub, what.channel, what.message, what.to_shard);
+    publish_here(server, what.channel, what.message, what.to_shard);
   };
   call.client.attempt->publish(std::move(send), call.args[1].size() + call.args[2].size());
 }
@@ -115,7 +118,7 @@ void publish_command(Call& call) {
       !cluster->publish(std::string(call.args[1]), std::string(call.args[2]), to_shard)) {
     return call.reply.error(kTooLargeForBus);
   }
-  reply_count(call, publish_here(call.server.pubsub, call.args[1], call.args[2], to_shard));
+  reply_count(call, publish_here(call.server, call.args[1], call.args[2], to_shard));
 }
 
 template <Listening kind>

@@ -139,6 +139,7 @@ void hincrbyfloat_command(Call& call) {
   LongDoubleText text;
   ElementChange change;
   change.name = call.args[2];
+  change.what = ElementChange::What::kSum;
   change.value = format_long_double(sum, &text);
   change.expires_at_ms = field ? field->expires_at_ms : 0;
 

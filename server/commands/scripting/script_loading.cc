@@ -1,10 +1,9 @@
 #include "server/commands/scripting/script_loading.h"
 
-#include <spdlog/spdlog.h>
-
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/protocol/resp/dialect.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/libraries.h"
 
@@ -69,7 +68,7 @@ std::shared_ptr<const Library> reload(const ServerContext& server, const StoredL
   const auto library = std::make_shared<Library>(Library{stored.name, stored.code, {}});
   const Status loaded = Loading(server, /*is_first=*/false).load(library);
   if (!loaded.ok()) {
-    spdlog::error("the library '{}' can't be loaded: {}", stored.name, loaded.message());
+    logger().error("the library '{}' can't be loaded: {}", stored.name, loaded.message());
     library->functions.clear();
   }
   return library;
@@ -155,7 +154,7 @@ void write_script_log(ScriptLogLevel level, std::string_view message) {
   constexpr size_t kMostBytes = 1024;
   constexpr std::array kLevels = {spdlog::level::debug, spdlog::level::debug, spdlog::level::info,
                                   spdlog::level::warn};
-  spdlog::log(kLevels[static_cast<size_t>(level)], "{}", message.substr(0, kMostBytes));
+  logger().log(kLevels[static_cast<size_t>(level)], "{}", message.substr(0, kMostBytes));
 }
 
 }  // namespace syntropy

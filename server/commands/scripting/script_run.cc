@@ -1,7 +1,5 @@
 #include "server/commands/scripting/script_run.h"
 
-#include <spdlog/spdlog.h>
-
 #include "server/commands/scripting/script_loading.h"
 #include "server/commands/scripting/script_rules.h"
 #include "server/commands/table.h"
@@ -10,6 +8,7 @@
 #include "server/execution/context.h"
 #include "server/execution/unknown_command.h"
 #include "server/services/scripts/script_attempt.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -126,7 +125,7 @@ class ScriptRun final : public ScriptHost {
     if (attempt_.mode != Mode::kFinal) return give_up();
     attempt_.deadline_us = 0;
     if (!has_warned_ && !gate_.busy_error(now_us, limits_.busy_reply_threshold_ms).empty()) {
-      spdlog::warn("the script {} has run for 'busy-reply-threshold': clients get BUSY", name_);
+      logger().warn("the script {} has run for 'busy-reply-threshold': clients get BUSY", name_);
       has_warned_ = true;
     }
     return true;

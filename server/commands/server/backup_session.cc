@@ -24,9 +24,10 @@ constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what
 constexpr uint64_t kMostClockStepBackMs = 1000;
 
 static_assert(
-    kNewestRowLevel == FormatLevel::kPatches,
-    "A tool that names kPatchingBackupFormat reads rows up to this level. If the new level "
-    "adds rows, add a format of backups, and keep them from older tools");
+    kNewestRowLevel == FormatLevel::kHistories,
+    "A tool that names kPatchingBackupFormat reads rows up to FormatLevel::kPatches, and no backup "
+    "has histories. If the new level adds rows, add a format of backups, and keep them from older "
+    "tools");
 
 bool exceeds_first_format(std::string_view row_key, std::string_view row) {
   return decode_row(row).ok() && format_level_of_row(row_key, row) > FormatLevel::kAllTypes;
@@ -192,6 +193,8 @@ void BackupSession::close_rows() {
 // Empty: the row is left out.
 Result<std::string_view> BackupSession::row_for_client(std::string_view row_key,
                                                        std::string_view row) {
+  if (std::optional<std::string> plain = RowRecorder::plain_row(row))
+    row = plain_row_ = std::move(*plain);
   if (older_rows_) return older_rows_->convert(row_key, row);
   if (needs_whole_commands_ && exceeds_first_format(row_key, row))
     return Status::invalid_argument(std::string(kUpgradeTheTool));
@@ -320,6 +323,7 @@ void BackupSession::stage_rows(const CommitView& commit) {
   std::optional<std::string_view> followed;
   if (!is_log_writer(keyspace_)) followed = keyspace_.replication_log()->staged_records();
   if (followed && !is_abreast_) recorder_.keep_slots({});
+  if (keyspace_.formats().held() >= FormatLevel::kHistories) recorder_.expect_histories();
   recorder_.begin_commit(commit.latest_stamp(), followed);
   commit.for_each_as_written([&](const Overlay::Entry& entry) {
     const std::string_view key = entry.current->key();

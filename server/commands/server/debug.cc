@@ -1,5 +1,4 @@
 // DEBUG: what test suites of clients and applications ask of a server.
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <chrono>
@@ -12,6 +11,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/execution/unknown_command.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -52,7 +52,7 @@ void debug_sleep(Call& call) {
 void debug_error(Call& call) { call.reply.error(call.args[2]); }
 
 void debug_log(Call& call) {
-  spdlog::warn("DEBUG LOG: {}", call.args[2]);
+  logger().warn("DEBUG LOG: {}", call.args[2]);
   call.reply.ok();
 }
 

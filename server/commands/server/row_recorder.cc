@@ -7,6 +7,7 @@
 #include "storage/log/backup_item.h"
 #include "storage/log/log_record.h"
 #include "storage/row/library_row.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -49,6 +50,18 @@ void RowRecorder::begin_commit(HlcStamp latest, std::optional<std::string_view> 
   if (followed) list_patched_rows(*followed, &patched_in_log_);
 }
 
+std::optional<std::string> RowRecorder::plain_row(std::string_view row) {
+  const Result<RowView> decoded = decode_row(row);
+  if (!decoded.ok() || !has_histories(*decoded) || !check_layout(*decoded).ok())
+    return std::nullopt;
+  return without_histories(*decoded, /*marks_sums=*/true);
+}
+
+std::optional<std::string> RowRecorder::plain_row_of(const RowBlock& row) const {
+  if (!expects_histories_) return std::nullopt;
+  return row.is_partial() ? plain_row(row.make_whole()->value()) : plain_row(row.value());
+}
+
 bool RowRecorder::may_patch(const Overlay::Entry& entry) const {
   const RowBlock& row = *entry.current.get();
   if (!entry.base || entry.base->is_ghost() || is_library_row(row.key())) return false;
@@ -72,8 +85,11 @@ bool RowRecorder::has_base(const RowBlock& base, HlcStamp flushed) const {
 void RowRecorder::add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items) {
   const RowBlock& row = *entry.current.get();
   const RowBlock* const base = entry.base.get();
-  if (may_patch(entry) && has_base(*base, flushed) &&
-      patcher_.add(*base, row, row.value_bytes() / 2)) {
+  const bool is_there = row.is_partial() || removed_up_to(entry) == 0;
+  if (const std::optional<std::string> plain = is_there ? plain_row_of(row) : std::nullopt) {
+    put_backup_row(items, row.key(), *plain);
+  } else if (may_patch(entry) && has_base(*base, flushed) && !plain_row_of(*base) &&
+             patcher_.add(*base, row, row.value_bytes() / 2)) {
     const BackupItem::Kind kind =
         takes_element_patch(row) ? BackupItem::Kind::kElementPatch : BackupItem::Kind::kRangePatch;
     put_backup_item(items, {kind, backup_row_name(*base), row.key(), patcher_.patches()});

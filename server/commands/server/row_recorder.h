@@ -48,8 +48,13 @@ class RowRecorder {
   /// Appends an item for the row to `items`. `flushed`: the flush stamp of the row's database. The entry's
   /// row may be partial.
   void add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items);
+  /// From now on, rows may have histories. Such a row is recorded whole, as plain_row() makes it.
+  void expect_histories() { expects_histories_ = true; }
+  /// A backup holds no part of a site's group, and so no histories. Unset: the row has none.
+  static std::optional<std::string> plain_row(std::string_view row);
 
  private:
+  std::optional<std::string> plain_row_of(const RowBlock& row) const;
   bool may_patch(const Overlay::Entry& entry) const;
   bool has_base(const RowBlock& base, HlcStamp flushed) const;
 
@@ -60,6 +65,7 @@ class RowRecorder {
   bool follows_log_ = false;                      // in the commit at hand
   std::vector<std::string_view> patched_in_log_;  // row keys of that commit, ascending
   RowPatcher patcher_;
+  bool expects_histories_ = false;
 };
 
 }  // namespace syntropy

@@ -13,7 +13,6 @@
 //   another replica      Redis 7.0 and 7.4 can't be told apart. The dump has plain hashes, and
 //                        HPEXPIREAT follows in the stream
 //   a file; or too many such fields for the replica's output buffer      the format of Redis 7.4
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <atomic>
@@ -34,6 +33,7 @@
 #include "server/execution/execution.h"
 #include "server/protocol/resp/request_writer.h"
 #include "server/services/replica_feed.h"
+#include "server/system/logger.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/types/collection_reader.h"
 
@@ -135,11 +135,11 @@ Result<RdbDialect> settle_dialect(Call& call, const StoreDump& dump, bool has_st
   const auto expiring = dump.expiring_fields(room, [&] { return sender.show_life(); });
   if (!expiring.ok()) return expiring.status();
   if (!expiring->hashes.empty()) {
-    spdlog::warn("hashes have fields that expire, and client {} doesn't say its version: {}",
-                 call.client.address,
-                 expiring->has_more ? "only Redis 7.4 or later can read its dump"
-                                    : "Redis before 7.4 and Valkey before 9 get these fields "
-                                      "without their expiry");
+    logger().warn("hashes have fields that expire, and client {} doesn't say its version: {}",
+                  call.client.address,
+                  expiring->has_more ? "only Redis 7.4 or later can read its dump"
+                                     : "Redis before 7.4 and Valkey before 9 get these fields "
+                                       "without their expiry");
   }
   if (expiring->has_more) return RdbDialect::kRedis74;
   for (const StoreDump::ExpiringFields::Hash& hash : expiring->hashes) {
@@ -208,10 +208,11 @@ void transfer_dump(Call& call, Transfer transfer) {
   const Status sent = send_dump(call, transfer);
   sending = false;
   if (!sent.ok())
-    spdlog::warn("the dump for client {} was interrupted: {}", call.client.address, sent.message());
+    logger().warn("the dump for client {} was interrupted: {}", call.client.address,
+                  sent.message());
   if (!sent.ok() || transfer == Transfer::kDumpOnly || call.client.dump_options.dump_only)
     return call.client.request_close();
-  spdlog::info("replica {} has its dump", call.client.address);
+  logger().info("replica {} has its dump", call.client.address);
   call.server.feed->dump_sent(call.client);
 }
 

@@ -128,16 +128,15 @@ void reply_number(Call& call, long double number) {
 }
 
 // These two keep the expiry. False after replying with an error.
-bool store_sum(Call& call, int64_t, int64_t applied, uint64_t) {
+bool store_sum(Call& call, int64_t, int64_t applied) {
   const Result<int64_t> sum = call.tick.increment(call.db(), call.args[1], applied);
   if (!sum.ok()) call.reply.error(kOverflow);
   if (sum.ok()) notify(call, kStringEvent, "incrby");
   return sum.ok();
 }
-bool store_sum(Call& call, long double sum, long double, uint64_t expires_at_ms) {
+bool store_sum(Call& call, long double sum, long double) {
   LongDoubleText text;
-  call.tick.put(call.db(), call.args[1], RowKind::kString, format_long_double(sum, &text),
-                expires_at_ms);
+  call.tick.put_sum(call.db(), call.args[1], format_long_double(sum, &text));
   notify(call, kStringEvent, "incrbyfloat");
   return true;
 }
@@ -178,7 +177,7 @@ void increment_within(Call& call, const IncrementRequest& request) {
   if (sum && expires && *expiry <= call.tick.now_ms()) {
     if (call.tick.erase(call.db(), call.args[1])) notify(call, kGenericEvent, "del");
   } else if (sum) {
-    if (!store_sum(call, *sum, applied, present_expiry)) return;
+    if (!store_sum(call, *sum, applied)) return;
     if (expires || (request.persists && present_expiry != 0)) {
       call.tick.set_expiry(call.db(), call.args[1], *expiry);
       notify(call, kGenericEvent, expires ? "expire" : "persist");

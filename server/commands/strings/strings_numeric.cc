@@ -57,7 +57,7 @@ void incrbyfloat_command(Call& call) {
   if (!std::isfinite(sum)) return call.reply.error("ERR increment would produce NaN or Infinity");
   LongDoubleText text;
   const std::string_view shown = format_long_double(sum, &text);
-  call.tick.put(call.db(), call.args[1], RowKind::kString, shown, string.expires_at_ms());
+  call.tick.put_sum(call.db(), call.args[1], shown);
   notify(call, kStringEvent, "incrbyfloat");
   call.reply.bulk(shown);
 }

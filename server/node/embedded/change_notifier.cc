@@ -1,5 +1,6 @@
 #include "server/node/embedded/change_notifier.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "storage/base/thread_role.h"
@@ -12,9 +13,31 @@ void ChangeNotifier::set_listener(Keyspace& keyspace, Node::ChangeListener liste
   if (is_stopping_) return;
   if (listener) ++keyspace.interest().in_events;
   if (std::exchange(listener_, std::move(listener))) --keyspace.interest().in_events;
-  if (thread_.joinable()) return;
-  keyspace.listeners().add(this);
-  thread_ = std::thread([this] { run(); });
+  if (!std::exchange(hears_commits_, true)) keyspace.listeners().add(this);
+  start();
+}
+
+void ChangeNotifier::set_conflict_listener(Node::ConflictListener listener) {
+  const std::lock_guard lock(mutex_);
+  if (is_stopping_) return;
+  conflict_listener_ = std::move(listener);
+  start();
+}
+
+void ChangeNotifier::start() {
+  if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+}
+
+void ChangeNotifier::note_conflicts(std::vector<Conflict> conflicts) {
+  const std::lock_guard lock(mutex_);
+  for (Conflict& conflict : conflicts) {
+    if (!conflict_listener_ || conflict_bytes_ >= kMaxWaitingBytes) break;
+    conflict_bytes_ += sizeof(Conflict) + conflict.key.size();
+    for (const auto* const text : {&conflict.element, &conflict.value})
+      conflict_bytes_ += *text ? (*text)->size() : 0;
+    conflicts_.push_back(std::move(conflict));
+  }
+  wake_.notify_one();
 }
 
 void ChangeNotifier::stop() {
@@ -52,14 +75,20 @@ void ChangeNotifier::run() {
   name_this_thread("changes");
   while (true) {
     std::unique_lock lock(mutex_);
-    wake_.wait(lock, [this] { return is_stopping_ || any_ || !keys_.empty(); });
-    if (is_stopping_) return;
+    wake_.wait(lock,
+               [this] { return is_stopping_ || any_ || !keys_.empty() || !conflicts_.empty(); });
+    // Unlike a change, a conflict can't be looked up later. So those that wait are told before the end.
+    const bool is_last = is_stopping_;
     const std::set<std::string> keys = std::exchange(keys_, {});
     const bool any = std::exchange(any_, false);
+    const std::vector<Conflict> conflicts = std::exchange(conflicts_, {});
     const Node::ChangeListener listener = listener_;
-    bytes_ = 0;
+    const Node::ConflictListener conflict_listener = conflict_listener_;
+    bytes_ = conflict_bytes_ = 0;
     lock.unlock();
-    if (listener) listener({{keys.begin(), keys.end()}, any});
+    if (conflict_listener) std::ranges::for_each(conflicts, conflict_listener);
+    if (is_last) return;
+    if (listener && (any || !keys.empty())) listener({{keys.begin(), keys.end()}, any});
   }
 }
 

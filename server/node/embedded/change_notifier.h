@@ -1,4 +1,4 @@
-// ChangeNotifier: tells a program which keys of its embedded node have changed.
+// ChangeNotifier: tells a program which keys of its embedded node have changed, and which writes have lost.
 //
 // A commit only notes the keys, and a thread calls the listener. So a slow listener delays no write,
 // and the listener may use the node.
@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "server/public/syntropy/node.h"
 #include "storage/keyspace/commit/commit_listener.h"
@@ -28,6 +29,9 @@ class ChangeNotifier final : public CommitListener {
 
   /// As Node::on_change(). Always with the same keyspace.
   void set_listener(Keyspace& keyspace, Node::ChangeListener listener);
+  /// As Node::on_conflict().
+  void set_conflict_listener(Node::ConflictListener listener);
+  void note_conflicts(std::vector<Conflict> conflicts);
   /// Waits for the call that is under way. No other one follows.
   void stop();
 
@@ -35,6 +39,7 @@ class ChangeNotifier final : public CommitListener {
   void rows_reset(KilledRows killed) override;
 
  private:
+  void start();
   void run();
 
   std::mutex mutex_;  // guards all below
@@ -43,6 +48,10 @@ class ChangeNotifier final : public CommitListener {
   std::set<std::string> keys_;
   size_t bytes_ = 0;  // of keys_, with the set's overhead
   bool any_ = false;
+  bool hears_commits_ = false;
+  Node::ConflictListener conflict_listener_;
+  std::vector<Conflict> conflicts_;
+  size_t conflict_bytes_ = 0;
   bool is_stopping_ = false;
   std::thread thread_;  // started with the first listener
 };

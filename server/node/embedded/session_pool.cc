@@ -1,5 +1,6 @@
 #include "server/node/embedded/session_pool.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -126,11 +127,23 @@ Result<CommandReply> NodeSession::pipeline(const std::vector<CommandWords>& comm
 }
 
 Result<NodeSession> SessionPool::open(bool readonly) {
+  const Result<int> socket = open_socket(readonly, /*is_listed=*/false);
+  if (!socket.ok()) return socket.status();
+  return NodeSession(std::make_unique<NodeConnection>(ClientSocket(*socket), "", kWaitForEver));
+}
+
+Result<int> SessionPool::open_socket(bool readonly, bool is_listed) {
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0)
     return Status::unavailable(std::string("cannot open a session: ") + std::strerror(errno));
-  serve_(Descriptor(ends[1]), readonly);
-  return NodeSession(std::make_unique<NodeConnection>(ClientSocket(ends[0]), "", kWaitForEver));
+  serve_(Descriptor(ends[1]), readonly, is_listed);
+  return ends[0];
+}
+
+Result<int> SessionPool::connect() {
+  Result<int> socket = open_socket(/*readonly=*/false, /*is_listed=*/true);
+  if (socket.ok()) ::fcntl(*socket, F_SETFL, 0);
+  return socket;
 }
 
 Result<CommandReply> SessionPool::execute(const CommandWords& command) {

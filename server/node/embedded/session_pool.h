@@ -21,7 +21,8 @@ namespace syntropy {
 class SessionPool {
  public:
   /// Takes over a socket that doesn't block. `readonly`: as after READONLY.
-  using Serve = std::function<void(Descriptor socket, bool readonly)>;
+  /// `is_listed`: it is for a client library, and counts as a client.
+  using Serve = std::function<void(Descriptor socket, bool readonly, bool is_listed)>;
 
   SessionPool(Serve serve, bool reads_own_copy)
       : serve_(std::move(serve)), reads_own_copy_(reads_own_copy) {}
@@ -29,10 +30,12 @@ class SessionPool {
   /// A session of the caller's own. kUnavailable: there are no descriptors left.
   Result<NodeSession> open(bool readonly = false);
   /// As the functions of Node with these names.
+  Result<int> connect();
   Result<CommandReply> execute(const CommandWords& command);
   Result<CommandReply> transact(const std::vector<CommandWords>& commands);
 
  private:
+  Result<int> open_socket(bool readonly, bool is_listed);
   Result<CommandReply> borrow(const std::function<Result<CommandReply>(NodeSession&)>& use);
 
   const Serve serve_;

@@ -91,6 +91,24 @@ struct SiteStatus {
   std::vector<PeerSite> peers;
 };
 
+/// The result of Node::unsent().
+struct UnsentChanges {
+  uint64_t count = 0;             // of keys
+  std::vector<std::string> keys;  // the first ones, of all databases; some may have been deleted
+};
+
+/// A write that has lost against one that another site made meanwhile.
+struct Conflict {
+  std::string site;     // the linked site; the other write was made there, or came through it
+  bool is_own = false;  // whether the write that has lost was this node's
+  std::string key;
+  std::optional<std::string> element;  // the field or member, if the conflict is about one
+  /// The string, field value or score that has lost. Unset: it was a deletion, or another kind of value.
+  std::optional<std::string> value;
+};
+
+enum class LogSeverity : uint8_t { kInfo, kWarning, kError };
+
 /// Changes that are applied atomically: either all of them survive a crash, or none.
 class WriteBatch {
  public:
@@ -219,6 +237,9 @@ class Node {
   Result<CommandReply> transact(const std::vector<CommandWords>& commands);
   /// It may outlive the node, and then fails with kUnavailable.
   Result<NodeSession> session();
+  /// Returns a blocking socket on which the node speaks the Redis protocol, with all rights. It is for a
+  /// Redis client library, and the caller closes it.
+  Result<int> connect();
 
   // These run as commands, and have the errors of execute().
 
@@ -236,6 +257,15 @@ class Node {
   /// not throw or close it. A call that is under way goes on; close() waits for that.
   using ChangeListener = std::function<void(const ChangedKeys& changed)>;
   Status on_change(ChangeListener listener);
+  /// Sets the one listener for conflicts with other sites; empty: none. It is called as on_change()'s is.
+  /// Each conflict is told at most once: none after a crash, and none while 16 MiB of them wait.
+  using ConflictListener = std::function<void(const Conflict& conflict)>;
+  Status on_conflict(ConflictListener listener);
+  /// Sets the one listener for the log of all nodes of this process. It is called on their threads, one call
+  /// at a time, and must not use a node. Without one, warnings go to the standard error stream, unless the
+  /// program has replaced spdlog's default logger.
+  using LogListener = std::function<void(LogSeverity severity, std::string_view line)>;
+  static void on_log(LogListener listener);
 
   /// Calls `visit` for the string keys that begin with `prefix`, in no particular order, until it
   /// returns false. A key that exists throughout the scan is visited once. A key that is added or
@@ -275,17 +305,22 @@ class Node {
   /// a free port is chosen.
   uint16_t bus_port() const;
 
-  /// Makes this empty node the site that the invitation names: the text that `syntropy site invite`
-  /// prints. It links in the background, also after each later open(). An edge needs no port. Keys are
-  /// served once it has copied its peer, so call sync() next. kInvalidArgument: the text is no invitation,
-  /// or the node holds keys, or it is a site already.
+  /// Makes this node the site that the invitation names: the text that `syntropy site invite` prints.
+  /// It links in the background, also after each later open(). A second call with that text does nothing.
+  /// An edge needs no port, may hold keys, and serves the keys that it may write at once. Other keys are
+  /// served once the node has copied its peer, so call sync() next. kInvalidArgument: the text is no
+  /// invitation, or a core site holds keys, or the node is another site already.
   Status join_site(std::string_view invitation);
   /// Returns when the peers hold all that was written here before the call, and this node holds all that
   /// they had then. kUnavailable, with the reason: that is not so within `timeout`, or the node is no site.
   Status sync(std::chrono::milliseconds timeout);
   Result<SiteStatus> site_status();
+  /// The keys whose changes no other site has confirmed. It reads all keys that the node may write.
+  /// kInvalidArgument: the node is no site, or is a member of a replica set or cluster.
+  Result<UnsentChanges> unsent(size_t max_keys = 100);
   /// For a site that is retired, or was opened from an old copy. Saves the store in a directory, which it
-  /// returns. Then it removes all keys, and joins with a new invitation. Errors as join_site().
+  /// returns. Then it joins with a new invitation, copies its peer, and merges what unsent() has listed.
+  /// sync() waits for all that. Errors as join_site().
   Result<std::string> rejoin(std::string_view invitation);
 
   /// Makes everything durable, disconnects clients and releases the directory. Later calls of any

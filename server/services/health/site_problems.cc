@@ -63,7 +63,17 @@ std::vector<HealthProblem> site_problems(const SiteReport& report, uint64_t purg
                      "site-retired",
                      {},
                      fmt::format("The site '{}' was retired, and serves alone", report.name),
-                     "Get a new invitation, and run 'syntropy site rejoin'."});
+                     "Get a new invitation, and run 'syntropy site rejoin'. To stay alone, run "
+                     "'syntropy site leave'."});
+  }
+  if (report.stamps_ahead_ms != 0) {
+    found.push_back(
+        {Severity::kWarning,
+         "site-clock",
+         {},
+         fmt::format("The writes of the site '{}' are dated {} s ahead, because a clock was wrong",
+                     report.name, report.stamps_ahead_ms / 1000),
+         "Check the clock. Until that time has passed, this site's writes win conflicts."});
   }
   if (report.is_loading) {
     found.push_back(

@@ -45,6 +45,7 @@ void SiteView::add_primary(const std::string& address, const InfoFields& info) {
   name = field_text(info, "site_name");
   if (state.empty() || state == "serving") state = field_text(info, "site_state");
   watermark_age_ms = std::max(watermark_age_ms, field_number(info, "site_watermark_age_ms"));
+  has_offline_work = has_offline_work || field_number(info, "site_offline_work") != 0;
   held_bytes += field_number(info, "site_held_bytes");
   for (size_t i = 0; info.contains(fmt::format("site{}", i)); ++i) {
     const InfoFields parts = parse_info_parts(field_text(info, fmt::format("site{}", i)));

@@ -24,6 +24,7 @@ struct SiteView {
   std::string name;  // empty: no primary is linked
   bool are_all_linked = true;
   std::string state;  // "serving", "loading" or "retired"
+  bool has_offline_work = false;
   int64_t watermark_age_ms = 0;
   int64_t held_bytes = 0;
   std::vector<std::string> errors;  // each begins with the address of its primary

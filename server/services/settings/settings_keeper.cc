@@ -1,12 +1,11 @@
 #include "server/services/settings/settings_keeper.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <cassert>
 
 #include "server/services/access/user_files.h"
 #include "server/services/clients/client.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -33,7 +32,7 @@ UserPtr parse_user(const std::string& name, std::string_view rules, const Comman
   if (rules.empty()) return nullptr;
   const Result<User> user = User(name).with(split_words(rules), catalog);
   if (user.ok()) return std::make_shared<const User>(*user);
-  spdlog::warn("user {} is off on this node: {}", shown(name), shown(user.status().message()));
+  logger().warn("user {} is off on this node: {}", shown(name), shown(user.status().message()));
   return std::make_shared<const User>(name);
 }
 
@@ -245,7 +244,7 @@ void SettingsKeeper::store_last() {
 void SettingsKeeper::store_if_due() {
   const Status stored = table_.state().is_stored && are_digests_stored_ ? Status() : store({});
   if (std::exchange(last_failure_, stored.message()) != stored.message() && !stored.ok())
-    spdlog::warn("the settings can't be stored yet: {}", stored.message());
+    logger().warn("the settings can't be stored yet: {}", stored.message());
 }
 
 void SettingsKeeper::apply() {
@@ -334,7 +333,7 @@ std::vector<std::string> SettingsKeeper::apply_options(const SettingTable& in_fo
     if (set.ok()) continue;
     refused.push_back(option_key(*find_option(pair.first)));
     if (std::ranges::count(differing_keys(), refused.back()) == 0)
-      spdlog::warn("this node can't take an option of its set: {}", set.message());
+      logger().warn("this node can't take an option of its set: {}", set.message());
   }
   return refused;
 }

@@ -1,13 +1,13 @@
 #include "server/services/upkeep/descriptors.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 
+#include "server/system/logger.h"
 #include "storage/engine/rocks/rocks_engine.h"
 
 namespace syntropy {
@@ -65,7 +65,7 @@ DescriptorShares settle_descriptors(Config* config) {
   needs.max_clients = config->clients.max_clients;
   const DescriptorShares shares = share_descriptors(limit, needs);
   if (needs.max_clients > shares.clients) {
-    spdlog::warn(
+    logger().warn(
         "{} open files are allowed, so 'maxclients' is {} instead of {}: for more, raise {}", limit,
         shares.clients, needs.max_clients, kHowToRaise);
     config->clients.max_clients = static_cast<uint32_t>(shares.clients);

@@ -1,7 +1,6 @@
 #include "server/services/upkeep/disk_keeper.h"
 
 #include <fcntl.h>
-#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -12,6 +11,7 @@
 
 #include "server/services/health/info_fields.h"
 #include "server/system/descriptor.h"
+#include "server/system/logger.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -96,9 +96,10 @@ bool DiskKeeper::measure(const StorageConfig& config) {
                                      std::max(config.target_file_size, write_buffer_bytes_)};
   reserve_.measure(*use, options);
   if (const bool is_full = reserve_.is_full(); std::exchange(was_full_, is_full) != is_full) {
-    spdlog::warn("the disk of {} {}: {} MiB are free, and the reserve is {} MiB", dir_,
-                 is_full ? "is nearly full, so writes that add data are refused" : "has room again",
-                 (use->free_bytes + use->ballast_bytes) >> 20, reserve_.reserve_bytes() >> 20);
+    logger().warn(
+        "the disk of {} {}: {} MiB are free, and the reserve is {} MiB", dir_,
+        is_full ? "is nearly full, so writes that add data are refused" : "has room again",
+        (use->free_bytes + use->ballast_bytes) >> 20, reserve_.reserve_bytes() >> 20);
   }
   const std::lock_guard lock(mutex_);
   last_ = {*use, options};
@@ -165,7 +166,7 @@ bool DiskKeeper::is_held_by_snapshots() {
   const auto shared_bytes = static_cast<int64_t>(shared_table_bytes(dir_));
   const bool is_held = shared_bytes > std::max<int64_t>(reserve_.room_bytes(), 0);
   if (is_held && !has_named_snapshots_) {
-    spdlog::warn(
+    logger().warn(
         "snapshots share {} MiB of table files with the store, so deleted keys keep their "
         "space: move or remove the folders in {}/snapshots",
         shared_bytes >> 20, dir_);

@@ -1,12 +1,11 @@
 #include "server/services/upkeep/evictor.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "server/config/config_store.h"
 #include "server/services/stats/latency.h"
+#include "server/system/logger.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/keyspace.h"
@@ -109,7 +108,7 @@ bool Evictor::evict(const Admission& admit) {
     found_nothing_ = !gone.ok() && !gone.status().is(StatusCode::kUnavailable);
     const bool failed = found_nothing_ && !gone.status().is(StatusCode::kNotFound);
     if (!std::exchange(has_warned_, failed) && failed)
-      spdlog::warn("eviction: {}", gone.status().message());
+      logger().warn("eviction: {}", gone.status().message());
     if (!gone.ok() || *gone == 0) break;
     progressed = true;
   }
@@ -122,7 +121,7 @@ bool Evictor::tend(const Admission& admit) {
     const Result<bool> counts = census_.advance(kCensusRows);
     if (counts.ok() && *counts) return true;
     if (!counts.ok()) {
-      spdlog::warn("the stored bytes can't be counted: {}", counts.status().message());
+      logger().warn("the stored bytes can't be counted: {}", counts.status().message());
       census_resumes_us_ = clock_.monotonic_us() + kCensusPauseUs;
     }
   }

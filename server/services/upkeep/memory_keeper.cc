@@ -1,10 +1,9 @@
 #include "server/services/upkeep/memory_keeper.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 
 #include "server/config/config.h"
+#include "server/system/logger.h"
 #include "server/system/process_limits.h"
 #include "server/system/process_stats.h"
 #include "storage/engine/engine.h"
@@ -59,8 +58,8 @@ void MemoryKeeper::tend(uint64_t tree_bytes) {
   const uint64_t after = sizes.rows + sizes.blocks;
   set(sizes);
   if (after >= before) return;
-  spdlog::info("the machine has {} MiB of memory left: the caches give back {} MiB",
-               available / kMiB, (before - after) / kMiB);
+  logger().info("the machine has {} MiB of memory left: the caches give back {} MiB",
+                available / kMiB, (before - after) / kMiB);
   (void)release_free_pages();
 }
 

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include <ctime>
 #include <system_error>
 
+#include "server/system/logger.h"
 #include "storage/base/text.h"
 #include "storage/engine/private_files.h"
 
@@ -142,7 +142,7 @@ Status Snapshots::run() {
   if (made.ok()) {
     prune();
   } else {
-    spdlog::warn("snapshot failed: {}", made.message());
+    logger().warn("snapshot failed: {}", made.message());
   }
   std::lock_guard lock(mutex_);
   info_.last_ok = made.ok();
@@ -179,7 +179,7 @@ Status Snapshots::make_one() {
     fs::remove_all(temporary, ignored);
     return named;
   }
-  spdlog::info("snapshot {} made", (folder_ / name).string());
+  logger().info("snapshot {} made", (folder_ / name).string());
   return {};
 }
 
@@ -196,12 +196,12 @@ void Snapshots::prune() {
     // Renamed first, so that a removal that is interrupted doesn't leave half a snapshot.
     const fs::path doomed = folder_ / (std::string(kTemporary) + "removed-" + name);
     if (Status renamed = rename_durably(folder_ / name, doomed); !renamed.ok()) {
-      spdlog::warn("cannot remove an old snapshot: {}", renamed.message());
+      logger().warn("cannot remove an old snapshot: {}", renamed.message());
       continue;
     }
     std::error_code error;
     fs::remove_all(doomed, error);
-    if (error) spdlog::warn("{}", io_error("remove", doomed, error).message());
+    if (error) logger().warn("{}", io_error("remove", doomed, error).message());
   }
 }
 

@@ -1,6 +1,6 @@
 #include "server/services/upkeep/store_rewriter.h"
 
-#include <spdlog/spdlog.h>
+#include "server/system/logger.h"
 
 namespace syntropy {
 
@@ -23,7 +23,7 @@ bool StoreRewriter::start() {
 void StoreRewriter::rewrite() {
   Status done = engine_.flush();
   if (done.ok()) done = engine_.compact({}, {}, &cancelled_);
-  if (!done.ok() && !cancelled_) spdlog::warn("BGREWRITEAOF: {}", done.message());
+  if (!done.ok() && !cancelled_) logger().warn("BGREWRITEAOF: {}", done.message());
   const std::lock_guard lock(mutex_);
   info_.in_progress = false;
   info_.last_ok = done.ok();

@@ -30,7 +30,7 @@ Result<uint32_t> next_site_number(const SiteList& list) {
   uint32_t number = 0;
   std::set<uint32_t> taken;
   for (const Site& site : list.sites) {
-    number = std::max(number, site.number + 1);
+    if (!site.is_edge()) number = std::max(number, site.number + 1);
     if (!site.is_edge() && !site.is_retired()) taken.insert(site.number % kMaxCoreSites);
   }
   if (taken.size() == kMaxCoreSites)
@@ -101,7 +101,8 @@ Result<SiteList> found_group(std::string_view name, std::string secret, const Si
 }
 
 Result<std::string> invite_site(SiteList* list, std::string_view name,
-                                const std::optional<KeyScope>& scope, Random& random) {
+                                const std::optional<KeyScope>& scope, Random& random,
+                                uint64_t awaited_ms) {
   if (list->own().is_edge())
     return Status::invalid_argument("an edge invites no sites: ask its hub");
   if (list->own().is_retired()) return Status::invalid_argument("this site was retired");
@@ -116,6 +117,10 @@ Result<std::string> invite_site(SiteList* list, std::string_view name,
   Site guest{draw_site_id(scope.has_value(), random), std::string(name), scope ? list->self : 0,
              *number};
   guest.scope = scope.value_or(KeyScope());
+  if (scope && awaited_ms != 0) {
+    guest.number = Site::kAwaitedEdge;
+    guest.seen_ms = awaited_ms;
+  }
   guest.secret_check = newest_secret_check(*list);
   list->join(guest, /*is_own_view=*/true);
   return write_invitation(*list, guest);
@@ -193,7 +198,8 @@ void accept_invitation(SiteList* list, const SiteFacts& facts, Random& random) {
   own.nonce = random.next() | 1;
   own.databases = facts.databases;
   own.is_standalone = facts.is_standalone;
-  own.seen_ms = own.addressed_ms = facts.wall_ms;
+  own.addressed_ms = facts.wall_ms;
+  if (!own.is_awaited_edge()) own.seen_ms = facts.wall_ms;  // its hub waits from that time on
   if (!facts.address.empty()) own.addresses = {facts.address};
 }
 

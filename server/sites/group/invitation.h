@@ -39,8 +39,11 @@ Status check_scope(const KeyScope& scope);
 SiteList list_for_guest(const SiteList& list, const Site& guest);
 /// Adds an invited site to the list, and returns its invitation. With a scope, it is an edge of this site.
 /// kInvalidArgument or kAlreadyExists say why that can't be.
+/// With `awaited_ms`, the present Unix time, an edge is awaited (Site::is_awaited_edge()). The hub must
+/// have histories then.
 Result<std::string> invite_site(SiteList* list, std::string_view name,
-                                const std::optional<KeyScope>& scope, Random& random);
+                                const std::optional<KeyScope>& scope, Random& random,
+                                uint64_t awaited_ms = 0);
 
 /// The site of that name, which is not the list's own. kInvalidArgument: there is none.
 Result<const Site*> find_other_site(const SiteList& list, std::string_view name);

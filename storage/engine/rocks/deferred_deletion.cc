@@ -9,16 +9,11 @@ namespace syntropy {
 
 DeferredDeletion::DeferredDeletion(const std::shared_ptr<rocksdb::FileSystem>& base,
                                    size_t max_files)
-    : FileSystemWrapper(base), max_files_(max_files), thread_([this] { close_descriptors(); }) {}
+    : FileSystemWrapper(base),
+      max_files_(max_files),
+      closer_(1, [] { name_this_thread("deletion"); }) {}
 
-DeferredDeletion::~DeferredDeletion() {
-  {
-    const std::lock_guard lock(mutex_);
-    is_stopping_ = true;
-  }
-  changed_.notify_one();
-  thread_.join();
-}
+DeferredDeletion::~DeferredDeletion() { closer_.finish(); }
 
 rocksdb::IOStatus DeferredDeletion::DeleteFile(const std::string& path,
                                                const rocksdb::IOOptions& options,
@@ -31,25 +26,15 @@ rocksdb::IOStatus DeferredDeletion::DeleteFile(const std::string& path,
 }
 
 bool DeferredDeletion::hand_over(int descriptor) {
-  const std::lock_guard lock(mutex_);
-  if (descriptors_.size() >= max_files_) return false;
-  descriptors_.push_back(descriptor);
-  changed_.notify_one();
-  return true;
-}
-
-void DeferredDeletion::close_descriptors() {
-  name_this_thread("deletion");
-  std::unique_lock lock(mutex_);
-  while (true) {
-    changed_.wait(lock, [this] { return is_stopping_ || !descriptors_.empty(); });
-    if (descriptors_.empty()) return;
-    const int descriptor = descriptors_.front();
-    lock.unlock();
-    ::close(descriptor);
-    lock.lock();
-    descriptors_.pop_front();
+  if (files_++ >= max_files_) {
+    --files_;
+    return false;
   }
+  closer_.post([this, descriptor] {
+    ::close(descriptor);
+    --files_;
+  });
+  return true;
 }
 
 }  // namespace syntropy

@@ -12,12 +12,11 @@
 
 #include <rocksdb/file_system.h>
 
-#include <condition_variable>
-#include <deque>
+#include <atomic>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <thread>
+
+#include "storage/base/threads/job_threads.h"
 
 namespace syntropy {
 
@@ -34,15 +33,10 @@ class DeferredDeletion final : public rocksdb::FileSystemWrapper {
 
  private:
   bool hand_over(int descriptor);
-  void close_descriptors();
 
   const size_t max_files_;
-  std::mutex mutex_;  // guards the next block
-  std::condition_variable changed_;
-  std::deque<int> descriptors_;  // of deleted files
-  bool is_stopping_ = false;
-
-  std::thread thread_;
+  std::atomic<size_t> files_{0};  // that wait to be freed
+  JobThreads closer_;
 };
 
 }  // namespace syntropy

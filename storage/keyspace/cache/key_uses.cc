@@ -134,10 +134,25 @@ uint8_t KeyUses::raised(uint8_t frequency) const {
 }
 
 void KeyUses::touch(uint64_t hash, uint64_t now_ms) {
+  if (!record(hash, now_ms) || !lists_.load(std::memory_order_relaxed)) return;
+  if (listed_count_.load(std::memory_order_relaxed) >= kMaxListed) return;
+  const uint64_t place = listed_count_.fetch_add(1, std::memory_order_relaxed);
+  if (place < kMaxListed) listed_[place].store(hash, std::memory_order_relaxed);
+}
+
+std::vector<uint64_t> KeyUses::take_listed() {
+  const size_t count = std::min<uint64_t>(listed_count_, kMaxListed);
+  std::vector<uint64_t> hashes(listed_.begin(), listed_.begin() + count);
+  listed_count_ = 0;
+  return hashes;
+}
+
+bool KeyUses::record(uint64_t hash, uint64_t now_ms) {
   Word* const place = find(hash);
   if (place == nullptr) {
-    return insert(set_of(hash),
-                  use_word(hash, now_ms, counts_ ? raised(kNewFrequency) : kNewFrequency), now_ms);
+    insert(set_of(hash), use_word(hash, now_ms, counts_ ? raised(kNewFrequency) : kNewFrequency),
+           now_ms);
+    return true;
   }
   const uint64_t old = *place;
   auto frequency = static_cast<uint8_t>(old);
@@ -145,6 +160,7 @@ void KeyUses::touch(uint64_t hash, uint64_t now_ms) {
   // Threads that read a hot key share its cache line as long as none of them writes.
   const uint64_t word = use_word(hash, now_ms, frequency);
   if (word != old) place->store(word, std::memory_order_relaxed);
+  return word != old;
 }
 
 void KeyUses::forget(uint64_t hash) {

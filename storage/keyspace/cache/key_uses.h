@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <vector>
 
 #include "storage/base/prefetch.h"
 
@@ -47,7 +48,16 @@ class KeyUses {
 
   void prefetch(uint64_t hash) const { prefetch_line(set_of(hash)); }
   void touch(uint64_t hash, uint64_t now_ms);
+  /// touch() for a use at another site, which is not listed.
+  void touch_unlisted(uint64_t hash, uint64_t now_ms) { record(hash, now_ms); }
   void forget(uint64_t hash);
+
+  /// While it is on, touch() lists each key whose word it changes, for sites that evict.
+  void set_listing(bool lists) { lists_.store(lists, std::memory_order_relaxed); }
+  /// The hashes that were listed since the last call, up to kMaxListed. One thread at a time.
+  std::vector<uint64_t> take_listed();
+  static constexpr size_t kMaxListed = 4096;
+
   /// False: a write needs neither touch() nor forget(), because its row tells all.
   bool follows_writes() const { return follows_writes_.load(std::memory_order_relaxed); }
 
@@ -76,6 +86,8 @@ class KeyUses {
     return sets == 0 ? nullptr : &set_at(hash & (sets - 1));
   }
   Word* find(uint64_t hash) const;
+  /// False: the key's word was up to date.
+  bool record(uint64_t hash, uint64_t now_ms);
   void insert(Set* set, uint64_t word, uint64_t now_ms);
   void keep_if_warmer(Set& set, uint64_t word, uint64_t now_ms);
   Word& coldest_in(Set& set, uint64_t now_ms) const;
@@ -88,7 +100,10 @@ class KeyUses {
   std::atomic<bool> follows_writes_{false};
   std::atomic<uint32_t> log_factor_{Options().log_factor};
   std::atomic<uint32_t> decay_minutes_{Options().decay_minutes};
+  std::atomic<bool> lists_{false};
   std::mutex resize_mutex_;
+  alignas(64) std::atomic<uint64_t> listed_count_{0};  // it goes on beyond kMaxListed
+  std::array<Word, kMaxListed> listed_{};
   // A reader may still look into a segment that the table has left, so none is ever freed.
   std::array<std::unique_ptr<Segment>, 1024> segments_;
 };

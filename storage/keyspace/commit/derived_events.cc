@@ -12,6 +12,7 @@
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/counter.h"
 #include "storage/row/joinable.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -52,6 +53,16 @@ bool was_written(const RowView& before, const RowView& after) {
       break;  // its elements or pieces cause the events
   }
   return false;
+}
+
+// Whether the row has a history, and its last write has added to it.
+bool is_increment(const RowView& row) {
+  if (row.history.empty()) return false;
+  const ValueHistory history = history_of(row, HistoryUse::kKey);
+  const HlcStamp assigned = history.base().version.stamp;
+  return std::ranges::any_of(history.writers, [assigned](const WriterHistory& writes) {
+    return writes.increments.all.stamp > assigned;
+  });
 }
 
 class Deriver {
@@ -179,7 +190,9 @@ class Deriver {
     const RowRef copy = block.is_partial() ? block.make_whole() : RowRef();
     const RowView after = row_of(copy ? copy->value() : block.value());
     const ChangeEvents& events = kind_entry(after.kind).events;
-    if (was_written(before, after)) add(events.type, events.written);
+    if (!was_written(before, after)) return;
+    add(events.type,
+        is_increment(after) ? kind_entry(RowKind::kCounter).events.written : events.written);
   }
 
   // `first` is the key's new first row. It is a tombstone unless clients see that row change.
@@ -198,7 +211,7 @@ class Deriver {
   // dead, or go with their head.
   bool was_alive(const WrittenElement& part, const RowView& before, const RowView& head) const {
     if (before.expired(store_.expiry().now_ms())) return false;
-    if (is_spread(head)) return part.owner == head.kind && before.version > cleared_of(head);
+    if (is_spread(head)) return part.owner == head.kind && before.version > floor_of(head);
     // A long write has written its head in an earlier commit.
     const SharedState& shared = store_.shared();
     return shared.parts.has_locks && shared.spools->is_locked(key_.key, /*for_writing=*/false);

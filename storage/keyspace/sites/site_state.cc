@@ -1,5 +1,6 @@
 #include "storage/keyspace/sites/site_state.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "storage/keyspace/stored_records.h"
@@ -15,6 +16,15 @@ std::optional<std::string_view> site_row_payload(std::string_view row) {
   return decoded->payload;
 }
 
+// Whatever its date says, an awaited edge writes above the watermark that waits for it. Once it has
+// loaded, it knows the watermark, and its values must begin with the same versions as at other sites.
+HlcStamp floor_of_site(const SiteList* list, bool is_loading) {
+  if (list == nullptr) return 0;
+  const Site& own = list->own();
+  const bool is_early = is_loading && own.is_awaited_edge() && own.scoped_ms == 0;
+  return std::max(list->flushed, is_early ? hlc_stamp(own.seen_ms + 1, 0) : 0);
+}
+
 }  // namespace
 
 Status SiteState::load(Engine& engine) {
@@ -23,6 +33,10 @@ Status SiteState::load(Engine& engine) {
     if (!row.ok()) return row.status();
     const std::optional<std::string>& stored = *row;
     if (!stored) continue;
+    // The site has left its group.
+    if (const Result<RowView> dead = decode_row(*stored);
+        dead.ok() && dead->kind == RowKind::kTombstone)
+      continue;
     const std::string_view payload = site_row_payload(*stored).value_or("");
     Status sound = row_key == &site_list_row_key() ? decode_site_list(payload).status()
                                                    : decode_site_marks(payload).status();
@@ -44,13 +58,15 @@ void SiteState::note_row(std::string_view row_key, std::string_view row) {
         (*watermarks_)[slot].store(run.stamp, std::memory_order_relaxed);
     }
     has_unloaded_ = !marks_->unloaded().empty();
+    has_histories_ = marks_->has_histories;
+    floor_ = floor_of_site(list_.get(), has_unloaded_);
     return;
   }
   list_ = payload ? std::make_shared<SiteList>(*decode_site_list(*payload)) : nullptr;
   is_edge_ = list_ && list_->own().is_edge();
   has_third_core_ = list_ && list_->has_third_core();
   number_ = list_ ? list_->own().number : 0;
-  floor_ = list_ ? list_->flushed : 0;
+  floor_ = floor_of_site(list_.get(), has_unloaded_);
   is_linked_.store(list_ != nullptr, std::memory_order_release);
 }
 
@@ -62,6 +78,20 @@ std::shared_ptr<const SiteList> SiteState::list() const {
 std::shared_ptr<const SiteMarks> SiteState::marks() const {
   const std::lock_guard lock(mutex_);
   return marks_;
+}
+
+// Under later prefixes the hub may have purged beyond this edge's clock.
+bool SiteState::writes_before_loading() const {
+  const std::shared_ptr<const SiteList> sites = is_edge() && is_loading() ? list() : nullptr;
+  return sites && sites->own().is_awaited_edge() && sites->own().scoped_ms == 0;
+}
+
+bool SiteState::serves_before_loading(std::span<const std::string_view> keys) const {
+  const std::shared_ptr<const SiteList> sites = writes_before_loading() ? list() : nullptr;
+  return sites && !keys.empty() &&
+         std::ranges::all_of(keys, [&scope = sites->own().scope](std::string_view key) {
+           return scope.may_write(key) || !scope.may_read(key);
+         });
 }
 
 Status SiteState::check_write(std::string_view row_key) const {

@@ -10,6 +10,7 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string_view>
 
 #include "storage/engine/engine.h"
@@ -26,6 +27,8 @@ class SiteState {
 
   bool is_linked() const { return is_linked_.load(std::memory_order_acquire); }
   bool is_edge() const { return is_edge_.load(std::memory_order_relaxed); }
+  /// Whether the store is linked, and its writes have histories (storage/row/sites/history.h).
+  bool has_histories() const { return has_histories_.load(std::memory_order_relaxed); }
   /// SiteList::has_third_core().
   bool has_third_core() const { return has_third_core_.load(); }
   /// Site::number of this site.
@@ -39,6 +42,10 @@ class SiteState {
   /// Whether the store is linked, and the rows of any slot, or of that one, have yet to be copied.
   bool is_loading() const { return is_linked() && has_unloaded_.load(std::memory_order_relaxed); }
   bool is_loading(uint16_t slot) const { return is_loading() && marks()->has.at(slot) == 0; }
+  /// Whether this edge has yet to copy its hub for the first time, and takes writes meanwhile.
+  bool writes_before_loading() const;
+  /// Whether it does, and serves these keys meanwhile: there are some, and it only reads none of them.
+  bool serves_before_loading(std::span<const std::string_view> keys) const;
 
   /// Null unless is_linked(). A change makes a new object.
   std::shared_ptr<const SiteList> list() const;
@@ -57,6 +64,7 @@ class SiteState {
 
   std::atomic<bool> is_linked_{false};
   std::atomic<bool> is_edge_{false};
+  std::atomic<bool> has_histories_{false};
   std::atomic<bool> has_third_core_{false};
   std::atomic<bool> has_unloaded_{true};
   std::atomic<uint32_t> number_{0};

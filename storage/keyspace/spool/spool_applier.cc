@@ -26,6 +26,24 @@ RowRef head_of_spool(TickStore& store, const SpoolHeader& header, const PartOwne
   return {};
 }
 
+// The merge keeps a chunk that is applied twice from undoing a later write.
+void apply_with_history(TickStore& store, Parts& parts, RowPlace& at, ElementChange change,
+                        Version version, const CollectionHead& head) {
+  const EditTerms terms{.version = version,
+                        .cleared = {},
+                        .has_log = true,
+                        .settled = std::min(store.purge_floor(at), version.stamp - 1),
+                        .site_floor = store.shared().site.floor(),
+                        .keeps_dead = true,
+                        .has_histories = true};
+  const std::optional<RowView> part = parts.row_at(at);
+  std::optional<std::string_view> before;
+  if (part && part->version > head.cleared) before = at.row->value();
+  const RowKind kind = kind_of_owner(at.row_key);
+  if (const auto after = edit_element(kind, before, &change, head, terms))
+    parts.merge(at, change.name, *after);
+}
+
 // Returns whether it has changed `head`.
 bool apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& change,
                           Version version, CollectionHead* head) {
@@ -39,6 +57,11 @@ bool apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& c
   }
   if (const Status sound = check_row(*decode_row_key(at.row_key), row); !sound.ok()) {
     store.rows().fail(sound);
+    return false;
+  }
+  if (store.shared().site.has_histories() &&
+      !kind_entry(kind_of_owner(at.row_key)).merges_in_parts) {
+    apply_with_history(store, parts, at, change, version, *head);
     return false;
   }
   std::string encoded;

@@ -70,6 +70,8 @@ class SpoolWriter {
 
   /// `live_row` is empty if the key is absent.
   void note_read(uint16_t db, std::string_view key, RowRef live_row);
+  /// Whether replace() or edit() was called.
+  bool has_target() const { return target_.has_value(); }
   void replace(uint16_t db, std::string_view key, RowKind kind, uint64_t expires_at_ms);
   /// What the command puts in place is the collection at this key, with all its contents and its expiry.
   void note_copy(uint16_t physical_db, std::string_view key);

@@ -8,6 +8,7 @@
 
 #include "storage/row/changes/element_patch.h"
 #include "storage/row/counter.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -17,6 +18,19 @@ bool may_be_left_out(const RowView& element) {
 }
 
 bool is_known_element(const RowView& element, const IsKnownWrite& is_known) {
+  if (!element.history.empty()) {
+    const auto has_writes = [&](const WriterHistory& writes) {
+      return is_known({writes.seen, writes.writer});
+    };
+    if (!is_known(element.version)) return false;
+    const ValueHistory history = history_of(element, HistoryUse::kMember);
+    // A merge may have resolved the expiry, and that has no writer.
+    const bool is_resolved =
+        history.expiry.version.writer == 0 && history.expiry.version.stamp != 0;
+    // A write without a history leaves only its version.
+    const bool knows_cleared = history.cleared == Version() || is_known(history.cleared);
+    return !is_resolved && knows_cleared && std::ranges::all_of(history.writers, has_writes);
+  }
   if (!is_counter(element.kind))
     return is_known(element.version) && is_known(expiry_version_of(element));
   const Counter counter = *parse_counter(element);
@@ -103,11 +117,21 @@ ExpandedDelta expand_delta(const RowView& delta, const std::optional<RowView>& s
   // Adds the stored elements that were left out, up to that name.
   const auto put_back = [&](std::optional<std::string_view> before) {
     for (; has_own && (!before || kept.name <= *before); has_own = owns.next(&kept)) {
-      const RowView value = kept.row();
-      const bool was_left_out = kept.name != before && may_be_left_out(value) &&
-                                value.version > sent.head.cleared && sent.head.has_seen(value) &&
+      // The sender may know nothing of the lapse that hides the element here.
+      const std::optional<std::string> revealed =
+          own.head.lapse.at != 0 ? reveal_element(kept.row()) : std::nullopt;
+      const std::string_view encoded = revealed ? std::string_view(*revealed) : kept.value;
+      const RowView value = *decode_row(encoded);
+      // A history is joined, whichever of its other writes the sender has seen.
+      const bool is_seen =
+          value.history.empty() ? sent.head.has_seen(value) : sent.head.has_seen(value.version);
+      // What has killed it here may be unknown to the sender.
+      const bool may_live_there =
+          may_be_left_out(value) || (!value.history.empty() && !sent.head.has_seen(value));
+      const bool was_left_out = kept.name != before && may_live_there &&
+                                value.version > sent.head.floor() && is_seen &&
                                 *newest_stamp_of(value) <= delta.version.stamp;
-      if (was_left_out) builder.add(kept.name, kept.value, value);
+      if (was_left_out) builder.add(kept.name, encoded, value);
     }
   };
   ElementReader sents(sent.elements);
@@ -119,7 +143,8 @@ ExpandedDelta expand_delta(const RowView& delta, const std::optional<RowView>& s
   builder.finish(delta.kind, delta.version, sent.head, &expanded.row);
   const auto is_seen = [&](Version version) { return sent.head.has_seen(version); };
   expanded.is_exact = is_seen(stored->version) && std::ranges::all_of(own.head.seen, is_seen) &&
-                      own.head.cleared <= sent.head.cleared;
+                      own.head.cleared <= sent.head.cleared &&
+                      own.head.expiry() <= sent.head.expiry();
   return expanded;
 }
 

@@ -87,6 +87,8 @@ bool read_site(ByteReader* reader, Site* site) {
          standalone <= 1 && paused <= 1 && site->databases <= kLibraryDb;
 }
 
+constexpr std::string_view kHasHistories = "\1";
+
 std::string site_row_key(std::string_view name) {
   std::string row_key;
   encode_row_key(kLibraryDb, (std::string(kLibraryPrefix) + '\0').append(name), {}, &row_key);
@@ -194,6 +196,7 @@ void SiteList::join(const Site& site, bool is_own_view) {
 
 void SiteList::join(const SiteList& other) {
   flushed = std::max(flushed, other.flushed);
+  if (other.self == self && authority.empty()) authority = other.authority;
   if (other.self == self && std::tie(other.keyed_ms, other.keys) > std::tie(keyed_ms, keys))
     std::tie(keyed_ms, keys) = std::tie(other.keyed_ms, other.keys);
   for (const Site& site : other.sites) {
@@ -234,6 +237,7 @@ std::string encode_site_marks(const SiteMarks& marks) {
   std::string bytes(1, static_cast<char>(kSiteRowFormat));
   marks.has.encode(&bytes);
   marks.watermark.encode(&bytes);
+  if (marks.has_histories) bytes.append(kHasHistories);
   return bytes;
 }
 
@@ -242,8 +246,9 @@ Result<SiteMarks> decode_site_marks(std::string_view bytes) {
   SiteMarks marks;
   uint8_t format = 0;
   if (reader.read_u8(&format) && format == kSiteRowFormat && marks.has.decode(&reader) &&
-      marks.watermark.decode(&reader) && reader.at_end() && are_times(marks.has) &&
-      are_times(marks.watermark)) {
+      marks.watermark.decode(&reader) && (reader.at_end() || reader.rest() == kHasHistories) &&
+      are_times(marks.has) && are_times(marks.watermark)) {
+    marks.has_histories = !reader.at_end();
     return marks;
   }
   return Status::corruption("the marks of a site are ill-formed, or of a newer version");

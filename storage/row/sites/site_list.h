@@ -11,7 +11,9 @@
 //   texts := n:varint text*n                text as in storage/row/unit.h
 //
 //   name  := 00 "marks"
-//   marks := format:u8=1 has watermark      as in storage/base/slot_stamps.h
+//   marks := format:u8=1 has watermark 01?      stamps as in storage/base/slot_stamps.h
+//
+// The last byte is SiteMarks::has_histories, and needs FormatLevel::kHistories.
 //
 // Thread safety: values and pure functions.
 #pragma once
@@ -56,16 +58,19 @@ struct KeyScope {
 
 /// A site only moves down this list.
 enum class SiteStanding : uint8_t {
-  kInvited = 0,  // it has never linked, and holds back nothing
+  kInvited = 0,  // it has never linked
   kActive = 1,   // a peer has let it in
   kRetired = 2,  // it is refused for good
 };
 
 struct Site {
+  static constexpr uint32_t kAwaitedEdge = 1;
+
   SiteId id = 0;
   std::string name = {};
   SiteId hub = 0;  // 0: it is a core site
   /// Of a core site; the founder has 0. Of two core sites, the one with the greater number dials.
+  /// Of an edge, kAwaitedEdge or 0.
   uint32_t number = 0;
   SiteStanding standing = SiteStanding::kInvited;
   uint64_t nonce = 0;          // drawn by the store that has used the invitation; 0: none has
@@ -79,11 +84,13 @@ struct Site {
   uint64_t secret_ms = 0;     // Unix time at which it got that; 0: with its invitation
 
   // What the list's own site says about that one. Other sites don't take it over.
-  uint64_t seen_ms = 0;    // Unix time at which an edge was linked; renewed only now and then
+  uint64_t seen_ms = 0;    // Unix time at which an edge was invited or linked; renewed now and then
   uint64_t paused_ms = 0;  // Unix time at which `is_paused` was set
   bool is_paused = false;
 
   bool is_edge() const { return hub != 0; }
+  /// Whether its hub holds back the watermark for it from the invitation on. So it may write before it links.
+  bool is_awaited_edge() const { return is_edge() && number == kAwaitedEdge; }
   bool is_active() const { return standing == SiteStanding::kActive; }
   bool is_retired() const { return standing == SiteStanding::kRetired; }
   bool operator==(const Site&) const = default;
@@ -95,7 +102,8 @@ struct SiteList {
   /// At a core site the group's secret, and the next ones during a rotation. At an edge its own key.
   std::vector<std::string> keys = {};
   std::string authority = {};  // the certificate that a peer's must be signed with (PEM); or empty
-  HlcStamp flushed = 0;        // no shard of the founder has a later flush
+  HlcStamp flushed =
+      0;  // no shard of the founder has a later flush; an awaited edge's invitation is as old
   std::vector<Site> sites = {};
   uint64_t keyed_ms = 0;  // Unix time at which `keys` were changed; 0: never
 
@@ -108,6 +116,10 @@ struct SiteList {
   /// The active sites that this one links with. A retired site keeps only its edges.
   std::vector<const Site*> peers() const;
   bool is_peer(const Site& site) const;
+  /// Whether that is an awaited edge of this site which has yet to link.
+  bool awaits(const Site& site) const {
+    return site.is_awaited_edge() && site.hub == self && site.standing == SiteStanding::kInvited;
+  }
   /// Whether this site has two core peers or more. It then holds rows that it doesn't send to one of
   /// them, because the other one does.
   bool has_third_core() const;
@@ -135,12 +147,17 @@ struct SiteMarks {
   SlotStamps has;
   /// All nodes of all sites hold them. Dead rows up to these stamps may be purged.
   SlotStamps watermark;
+  /// All peers read histories (history.h), so this shard writes them. Links tell that by their heartbeats.
+  bool has_histories = false;
 
   SlotRanges unloaded() const { return has.below(SlotStamps(kLoaded)); }
-  SiteMarks only(const SlotRanges& slots) const { return {has.only(slots), watermark.only(slots)}; }
+  SiteMarks only(const SlotRanges& slots) const {
+    return {has.only(slots), watermark.only(slots), has_histories};
+  }
   void raise(const SiteMarks& other) {
     has.raise(other.has);
     watermark.raise(other.watermark);
+    has_histories = has_histories || other.has_histories;
   }
   bool operator==(const SiteMarks&) const = default;
 };

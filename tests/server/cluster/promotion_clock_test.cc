@@ -35,8 +35,13 @@ class PromotionClockTest : public ClusterScene {
 TEST_F(PromotionClockTest, WritesWinOverALeadThatCameWithSlotsAndNeverReachedTheReplica) {
   const SlotRanges slots{{6000, 6099}};
   const std::string moved_key = keys_in(slots, 1).front();
+  other().kill();
+  other().clock().jump_to_ms(10'000);
+  other().start();
+  ASSERT_TRUE(run_until([&] { return at_rest() && other().log().writer(); }, kLongMs));
   ASSERT_TRUE(put(other(), moved_key).ok());
   other().kill();
+  other().clock().jump_to_ms(0);
   other().start();
   ASSERT_TRUE(run_until([&] { return at_rest() && other().log().writer(); }, kLongMs));
   const HlcStamp lead = stamp_of_a_write(other(), moved_key);

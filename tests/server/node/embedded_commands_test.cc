@@ -195,7 +195,9 @@ TEST_F(EmbeddedCommands, AnEdgeWithoutAPortHearsOfChangesAndRejoins) {
   EXPECT_FALSE(edge.sync(1s).ok());
   const Result<std::string> saved = edge.rejoin(invite());
   ASSERT_TRUE(saved.ok() && edge.sync(30s).ok());
-  EXPECT_EQ(show(edge.get("{t}k")) + " " + show(edge.get("{t}unsent")), "v absent");
+  EXPECT_EQ(show(edge.get("{t}k")) + " " + show(edge.get("{t}unsent")), "v v");
+  EXPECT_EQ(show(hub.get("{t}unsent")), "v");
+  EXPECT_EQ(edge.unsent()->count, 0U);
   EXPECT_EQ(
       show(open("edge/" + std::filesystem::path(*saved).filename().string()).get("{t}unsent")),
       "v");

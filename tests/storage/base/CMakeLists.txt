@@ -3,6 +3,7 @@ syntropy_test(
   SOURCES coding_test.cc
           compare_short_test.cc
           hlc_test.cc
+          job_threads_test.cc
           random_test.cc
           sectioned_search_test.cc
           slot_ranges_test.cc

@@ -107,11 +107,11 @@ TEST(Hlc, AsksForANewBoundAheadOfNeed) {
   Owner owner;
   owner.store(kNow);
   EXPECT_FALSE(owner.clock().wants_bound(kNow));
-  EXPECT_FALSE(owner.clock().wants_bound(kNow + 4'000));
-  EXPECT_TRUE(owner.clock().wants_bound(kNow + 6'000));
-  EXPECT_TRUE(owner.clock().next(kNow + 6'000).has_value());
-  owner.store(kNow + 6'000);
-  EXPECT_FALSE(owner.clock().wants_bound(kNow + 6'000));
+  EXPECT_FALSE(owner.clock().wants_bound(kNow + 40));
+  EXPECT_TRUE(owner.clock().wants_bound(kNow + 60));
+  EXPECT_TRUE(owner.clock().next(kNow + 60).has_value());
+  owner.store(kNow + 60);
+  EXPECT_FALSE(owner.clock().wants_bound(kNow + 60));
 }
 
 TEST(Hlc, NewBoundIsAlwaysAboveTheOldOneWhenItIsWanted) {
@@ -128,6 +128,13 @@ TEST(Hlc, NewBoundIsAlwaysAboveTheOldOneWhenItIsWanted) {
     }
     EXPECT_TRUE(owner.clock().next(wall).has_value()) << "step " << i;
   }
+}
+
+// Otherwise its next writes would beat later ones of other sites.
+TEST(Hlc, IsHardlyAheadOfTheDateAfterACrash) {
+  Owner first;
+  first.next(kNow);
+  EXPECT_EQ(hlc_ms(Owner(first.stored()).next(kNow + 101)), kNow + 101);
 }
 
 // A process that is killed over and over starts above the bound each time.
@@ -147,7 +154,7 @@ TEST(Hlc, StoresFewBoundsUnderLoad) {
     if (owner.clock().wants_bound(kNow + ms)) owner.store(kNow + ms);
     for (int i = 0; i < 10; ++i) owner.next(kNow + ms);
   }
-  EXPECT_LE(owner.stores(), 22);
+  EXPECT_LE(owner.stores(), 2'000);  // each goes with a commit that is made anyway
 }
 
 TEST(Hlc, StampsAreAboveEveryObservedOne) {

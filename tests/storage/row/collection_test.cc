@@ -256,7 +256,8 @@ std::string edit_plainly(const std::string& row, std::vector<ElementChange> chan
     const std::string name(*named.emplace(change.name).first);
     std::optional<std::string_view> before;
     if (elements.contains(name)) before = elements[name];
-    const std::optional<std::string> after = edit_element(before, &change, head, terms);
+    const std::optional<std::string> after =
+        edit_element(RowKind::kHash, before, &change, head, terms);
     if (!after) continue;
     changed = true;
     after->empty() ? void(elements.erase(name)) : void(elements[name] = *after);

@@ -57,6 +57,10 @@ void ShardSimulation::check_log(Node& node) {
         canonical_.try_emplace(lineage.id, CanonicalLog{lineage.start, {}}).first->second;
     const std::string_view part = std::string_view(*bytes).substr(begin - from, end - begin);
     const uint64_t at = begin - log.start;
+    // A commit may outgrow its writer's backlog. Nobody can have read those bytes, so none match.
+    const bool has_outgrown =
+        node.writer() && i + 1 == position.history.size() && begin == node.log().backlog_begin();
+    if (has_outgrown && at > log.bytes.size()) log.bytes.resize(at);
     if (log.start != lineage.start || at > log.bytes.size()) return fail("bytes out of nowhere");
     const std::string_view known = std::string_view(log.bytes).substr(at, part.size());
     if (known != part.substr(0, known.size())) {

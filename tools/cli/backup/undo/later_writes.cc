@@ -8,6 +8,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 namespace {
@@ -80,7 +81,8 @@ void note_change(KeyHistory& history, const RowKeyView& key, const BackupItem& i
 // An increment leaves a counter's version alone. Any other write gives the row a new one.
 void CounterHistory::note_write(const RowView& row) {
   if (first) {
-    only_increments = only_increments && row.kind == RowKind::kCounter && row.version == *first;
+    const bool is_same_counter = row.kind == RowKind::kCounter && row.version == *first;
+    only_increments = only_increments && (is_same_counter || is_marked_sum(row));
     return;
   }
   first = row.version;

@@ -1,0 +1,52 @@
+#include "server/node/store_options.h"
+
+#include <string>
+
+namespace syntropy {
+namespace {
+
+std::string compression_name(Compression compression) {
+  switch (compression) {
+    case Compression::kNone:
+      return "none";
+    case Compression::kSnappy:
+      return "snappy";
+    case Compression::kLz4:
+      return "lz4";
+    case Compression::kZstd:
+      break;
+  }
+  return "zstd";
+}
+
+}  // namespace
+
+SyncPolicy sync_policy(FsyncPolicy policy) {
+  switch (policy) {
+    case FsyncPolicy::kAlways:
+      return SyncPolicy::kAlways;
+    case FsyncPolicy::kEverySecond:
+      return SyncPolicy::kEverySecond;
+    case FsyncPolicy::kNever:
+      break;
+  }
+  return SyncPolicy::kNever;
+}
+
+RocksOptions rocks_options(const StorageConfig& storage) {
+  RocksOptions options;
+  options.dir = storage.dir;
+  const StoreMemory memory = storage.memory();
+  options.block_cache_bytes = memory.block_cache;
+  options.max_background_jobs = static_cast<uint32_t>(storage.max_background_jobs);
+  options.compression = compression_name(storage.compression);
+  options.bottommost_compression = compression_name(storage.effective_bottommost_compression());
+  options.bloom_bits_per_key = storage.bloom_bits_per_key;
+  options.block_bytes = storage.block_size;
+  options.target_file_bytes = storage.target_file_size;
+  options.bytes_per_sync = storage.bytes_per_sync;
+  options.wal_recovery = storage.wal_recovery;
+  return options;
+}
+
+}  // namespace syntropy
