@@ -62,7 +62,7 @@ foreach(
 endforeach()
 
 include(SyntropyLibrary)
-if(SYNTROPY_BUILD_C_LIBRARY)
+if(SYNTROPY_BUILD_C_LIBRARY AND NOT SYNTROPY_BUILD_FUZZERS)
   include(SyntropyCLibrary)
 endif()
 if(SYNTROPY_BUILD_PROGRAMS)

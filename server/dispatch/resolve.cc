@@ -80,6 +80,12 @@ uint64_t added_bytes(const Request& request, const Client& client) {
   return bytes;
 }
 
+// With histories, that removes each element of a collection, and so it may be a long write.
+bool deletes_one_key(const Request& request) {
+  return request.args.size() == 2 &&
+         (request.spec->name == "del" || request.spec->name == "unlink");
+}
+
 NodeState state_in_turn(const ServerContext& server, const Client& client, const Request& request,
                         Turn& turn) {
   NodeState node = node_state(server, turn.config, request, turn.now_ms);
@@ -124,7 +130,7 @@ Request resolve(const ServerContext& server, const Client& client,
     if (request.denial) return request;
   }
 
-  if ((request.flags & kDeletes) != 0 && args.size() == 2 && server.keyspace.site().has_histories())
+  if (server.keyspace.site().has_histories() && deletes_one_key(request))
     request.all_flags |= kSpools;
   request.writes = request.may_write = (request.all_flags & kWrite) != 0;
   request.needs_room = (request.all_flags & kDenyOom) != 0;

@@ -64,10 +64,9 @@ enum CommandFlag : uint32_t {
   kAsking = 1u << 18,
   kNoMandatoryKeys = 1u << 23,
   // Ours, not reported.
-  kExec = 1u << 20,       // EXEC, which the dispatcher executes itself
-  kNotQueued = 1u << 21,  // runs at once between MULTI and EXEC
-  kCountsAsWrite =
-      1u << 22,            // like kWrite: held by a pause of writes, refused in a read-only script
+  kExec = 1u << 20,           // EXEC, which the dispatcher executes itself
+  kNotQueued = 1u << 21,      // runs at once between MULTI and EXEC
+  kCountsAsWrite = 1u << 22,  // like kWrite: held by a pause of writes, refused in a read-only script
   kRunsScript = 1u << 31,  // calls other commands (server/services/scripts/script_attempt.h)
   kManyRows = 1u << 24,    // a read that must see several rows as of one moment
   kWorker = 1u << 25,      // may take long or touch the disk: runs on a worker thread
@@ -78,8 +77,6 @@ enum CommandFlag : uint32_t {
   /// Its handler names all keys that its writes depend on, changes one collection, and never reads what
   /// it has written.
   kSpools = 1u << 30,
-  /// It only deletes its keys. With histories that removes each element, so for one key it is as kSpools.
-  kDeletes = 1u << 31,
 };
 
 /// The flags of most commands for administrators.

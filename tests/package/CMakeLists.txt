@@ -49,7 +49,7 @@ set_tests_properties(
              ENVIRONMENT "SYNTROPY_E2E_SERVER=${programs}/syntropyd;SYNTROPY_E2E_TOOLS=${programs}")
 
 # Programs in C and in Python. A sanitizer's library can't be loaded into Python.
-if(SYNTROPY_BUILD_C_LIBRARY AND NOT SYNTROPY_SANITIZE)
+if(TARGET syntropy-c AND NOT SYNTROPY_SANITIZE)
   add_custom_target(wheel_for_tests ALL)
   add_dependencies(wheel_for_tests wheel)
   add_test(NAME package.languages

@@ -21,7 +21,7 @@ install(
   TARGETS libsyntropy
   EXPORT syntropy-targets
   ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library)
-if(SYNTROPY_BUILD_C_LIBRARY)
+if(TARGET syntropy-c)
   install(TARGETS syntropy-c LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library
                                      NAMELINK_COMPONENT library)
   # The file names its prefix by its own place, so an installation can be moved.

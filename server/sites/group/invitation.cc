@@ -70,6 +70,7 @@ SiteList list_for_guest(const SiteList& list, const Site& guest) {
     if (is_told) given.join(site, /*is_own_view=*/false);
   }
   given.find(guest.id)->secret_check = newest_secret_check(list);
+  if (guest.is_awaited_edge()) given.find(guest.id)->seen_ms = guest.seen_ms;
   return given;
 }
 

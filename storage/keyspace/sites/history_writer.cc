@@ -1,21 +1,30 @@
 #include "storage/keyspace/sites/history_writer.h"
 
+#include <algorithm>
 #include <string>
 
 #include "storage/row/sites/history_format.h"
 
 namespace syntropy {
+namespace {
+
+// A row that a wrong clock has drained is dead for clients, so its expiry counts as passed.
+uint64_t time_of_write(TickStore& store, const RowPlace& at) {
+  const Result<RowView> row = at.row ? decode_row(at.row->value()) : RowView();
+  const bool is_drained = at.row && row.ok() && store.expiry().stays_dead(*row, at.row_key);
+  return std::max(store.expiry().now_ms(), is_drained ? row->expires_at_ms : 0);
+}
+
+}  // namespace
 
 HistoryWriter::HistoryWriter(TickStore& store, RowPlace& at)
     : store_(store),
       at_(at),
       stored_(at.row),
-      terms_{store.next_version(at), store.purge_floor(at), store.expiry().now_ms()} {
+      terms_{store.next_version(at), store.purge_floor(at), time_of_write(store, at)} {
   const Result<RowView> row = stored_ ? decode_row(stored_->value()) : RowView();
   if (!row.ok() || row->version.stamp <= store.databases().flush_stamp(at.db)) return;
-  // A row that a wrong clock has drained is dead for clients, whatever its expiry says.
-  const bool continues = is_scalar(row->kind) && !store.expiry().stays_dead(*row, at.row_key);
-  if (continues) {
+  if (is_scalar(row->kind)) {
     history_ = history_of(*row, HistoryUse::kKey);
   } else {
     const Result<HlcStamp> newest = newest_stamp_of(*row);

@@ -22,12 +22,18 @@ bool was_replaced_in_time(const Lapse& lapse, const ExpiryState& other) {
   return other.version > lapse.expiry && other.since < lapse.at && outlasts;
 }
 
+bool has_lapsed_at(const ExpiryState& state, const ExpiryState& other) {
+  return state.at_ms != 0 && other.lapse.at != 0 && other.lapse.expiry == state.version;
+}
+
 // The last lapse of `row` that holds although `other` is known. It may be one that no write has recorded.
 Lapse lapse_in_force(const ExpiringRow& row, const ExpiringRow& other, uint64_t now_ms) {
   const ExpiryState& state = row.expiry;
   const Lapse unrecorded{lapse_stamp(state, row.newest), state.version};
   // While nothing is newer than it, the expiry itself keeps the value dead.
-  const bool has_later_write = state.has_passed(now_ms) && unrecorded.at <= other.newest;
+  // A site whose date is ahead of this one's may have recorded that it has passed.
+  const bool has_passed = state.has_passed(now_ms) || has_lapsed_at(state, other.expiry);
+  const bool has_later_write = has_passed && unrecorded.at <= other.newest;
   if (has_later_write && !was_replaced_in_time(unrecorded, other.expiry)) return unrecorded;
   return was_replaced_in_time(state.lapse, other.expiry) ? Lapse() : state.lapse;
 }
@@ -60,12 +66,15 @@ std::optional<ExpiryState> resolve_expiries(const ExpiringRow& a, const Expiring
   const ExpiryState& loser = b.expiry;
   ExpiryState resolved = winner;
   resolved.lapse = std::max(lapse_in_force(a, b, now_ms), lapse_in_force(b, a, now_ms));
-  if (resolved.lapse == winner.lapse) return std::nullopt;
+  // The loser's last write was under the expiry that has lapsed, but its stamp is above the lapse.
+  const bool outlives_expiry = winner.at_ms == 0 && winner.version.writer == 0 &&
+                               has_lapsed_at(loser, winner) && b.newest >= resolved.lapse.at;
+  if (resolved.lapse == winner.lapse && !outlives_expiry) return std::nullopt;
   const bool is_void = resolved.lapse < winner.lapse;
   // What was written after the winner's time, or after a void lapse, is under the other side's expiry.
   const bool is_spent = resolved.lapse.at != 0 && resolved.lapse.expiry == winner.version;
   const bool was_only_cancelled = is_void && winner.version.writer == 0 && winner.at_ms == 0;
-  if (is_spent || was_only_cancelled) resolved.at_ms = loser.at_ms;
+  if (is_spent || was_only_cancelled || outlives_expiry) resolved.at_ms = loser.at_ms;
   resolved.since = std::max(is_void ? loser.since : winner.since, resolved.lapse.at);
   resolved.version = std::max(successor_of(winner), successor_of(loser));
   return resolved;
