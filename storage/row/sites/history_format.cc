@@ -292,7 +292,9 @@ ValueHistory implied_history(const RowView& row, HistoryUse use) {
   const Version expiry = expiry_version_of(row);
   if (row.expires_at_ms != 0 || expiry != row.version) {
     history.expiry = {expiry, row.expires_at_ms, row.version.stamp};
-    entry_for(expiry, &history);
+    history.version = std::max(history.version, expiry);
+    // A key's string forgets who has set its earlier expiries, so its history must not depend on that.
+    if (use != HistoryUse::kKey) entry_for(expiry, &history);
   }
   history.normalize();
   return history;
