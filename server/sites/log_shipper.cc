@@ -119,6 +119,8 @@ Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes) {
         return Status::unavailable("the log has a patch from before this site was linked");
       const bool is_echo =
           echo && echo->has(is_row ? hash_of_row(item.row_key, item.row_value) : item.whole_hash);
+      // The peer must still get the write that has lost in this merge, to count it and to keep it.
+      if (echo && is_row && !is_collection(peek_kind(item.row_value))) rows.skip(item);
       is_echo ? rows.skip(item) : rows.add(item);
     }
     if (!more.ok()) return more.status();
