@@ -237,6 +237,7 @@ Status write_conflict(Tick& tick, std::vector<EncodedRow> rows) {
   const auto [bytes, name] = encode_entry(entry, kConflictId, shared.clock.wall_ms());
   ++totals.conflicts;
   totals.conflict_bytes += bytes.size();
+  if (totals.oldest_conflict_ms == 0) totals.oldest_conflict_ms = shared.clock.wall_ms();
   return write_library(tick, name, bytes);
 }
 
