@@ -13,12 +13,13 @@
 #include "storage/log/patch_base.h"
 #include "storage/merge/row_purger.h"
 #include "storage/merge/stream_merge.h"
+#include "storage/row/changes/element_patch.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
-#include "storage/row/changes/element_patch.h"
 #include "storage/row/library_row.h"
 #include "storage/row/merge.h"
 #include "storage/row/part.h"
+#include "storage/row/sites/history_format.h"
 #include "storage/row/stream_elements.h"
 
 namespace syntropy {
@@ -216,7 +217,12 @@ Result<bool> RowMerger::join_stored(const RowKeyView& key, std::string_view row_
     if (!sound.ok()) return sound;
     const bool forgotten = deletions == Deletions::kForgotten &&
                            decoded->kind == RowKind::kTombstone && row.kind != RowKind::kTombstone;
-    if (!forgotten) present = *decoded;
+    // A merge with an older copy may bring back what a change of type has removed at the hub. The edge
+    // never sends that result, so it would differ from its hub for good.
+    const bool is_outdated_copy = key.subkey.empty() && is_scalar(decoded->kind) &&
+                                  is_scalar(row.kind) && decoded->version < row.version &&
+                                  shared_.site.only_reads(row_key);
+    if (!forgotten && !is_outdated_copy) present = *decoded;
   }
   std::string joined;
   if (present) merge_unless_settled(*present, row, &joined);

@@ -79,7 +79,10 @@ Result<bool> SiteMerger::merge_news(std::string_view row_key, std::string_view r
 }
 
 Status SiteMerger::merge_whole(std::string_view row_key, std::string_view row_value) {
-  if (Status ready = late_.before_row(row_key, row_value); !ready.ok()) return ready;
+  // The hub has settled all conflicts of a key that this edge only reads.
+  if (!store_.shared().site.only_reads(row_key)) {
+    if (Status ready = late_.before_row(row_key, row_value); !ready.ok()) return ready;
+  }
   const Result<bool> changed = merge_news(row_key, row_value);
   if (!changed.ok()) return changed.status();
   if (*changed) {

@@ -217,6 +217,7 @@ CellWrite& SiteClients::note(LinkedNode& node, CellWrite write, const ViewBefore
   write.node = &node;
   write.life = sim.began();
   write.stamp = std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
+  write.is_backdated = node.site().is_old_copy && write.stamp <= node.site().lost_clock;
   CellWrite& entry = ledger_.add(std::move(write));
   ++figures_.writes;
   if (entry.key == world_.options().trace_key) world_.trace(describe(entry));
@@ -349,14 +350,19 @@ void SiteClients::check_marks(const std::string& key) {
     watermark = std::max(watermark, marks->watermark.at(slot));
     highest_has = std::max(highest_has, has);
     ++figures_.checked;
-    const bool is_waited_for = site->writes(key) && !site->is_old_copy && !is_replaced(*node, slot);
+    // A failover may lose the end of a site's loading. If the source is retired by then, the new primary
+    // begins with what it has, and gets the rest from the former one.
+    const bool has_lost_source =
+        has == SiteMarks::kLoaded && node->sim().keyspace().site().list()->peers().empty();
+    const bool is_waited_for =
+        site->writes(key) && !site->is_old_copy && !is_replaced(*node, slot) && !has_lost_source;
     if (is_waited_for && proven_marks(*marks).at(slot) < watermark) {
       return world_.fail(fmt::format("the watermark of {} is {}, and {} has only {}", key,
                                      shown_stamp(watermark), node->name(), shown_stamp(has)));
     }
     const HlcStamp due = is_waited_for ? highest_has : has;
     const std::string wrong = check(*node, key, [due](const CellWrite& write) {
-      return must_be_everywhere(write) && write.stamp <= due;
+      return must_be_everywhere(write) && !write.is_backdated && write.stamp <= due;
     });
     if (!wrong.empty()) return world_.fail("a mark claims too much: " + wrong);
   }

@@ -39,6 +39,9 @@ struct CellWrite {
   HlcStamp stamp = 0;
   size_t number = 0;        // in the order of all writes
   bool is_durable = false;  // no fault of this simulation may lose it
+  /// Made at an old copy whose clock is behind a promise that went with the lost disk. No mark that
+  /// exists can cover it, but it must arrive in the end.
+  bool is_backdated = false;
 };
 
 class SiteLedger {

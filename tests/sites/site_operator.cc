@@ -4,6 +4,8 @@
 
 #include "server/sites/group/edge_renewal.h"
 #include "server/sites/group/invitation.h"
+#include "storage/base/slot.h"
+#include "tests/sites/site_values.h"
 
 namespace syntropy::testing {
 namespace {
@@ -145,10 +147,45 @@ void SiteOperator::link(SimSite& site) {
     world_.trace(site.name + " has joined");
     site.part = SimSite::Part::kMember;
   };
+  const auto join_there = [=, this, &site] {
+    change([&site]() -> SimSite& { return site; }, join, joined);
+  };
   change([this,
           &site]() -> SimSite& { return site.hub != nullptr ? *site.hub : any_core_member(site); },
-         invite,
-         [=, this, &site] { change([&site]() -> SimSite& { return site; }, join, joined); });
+         invite, [=, this, &site] { await_listed(site, given, join_there); });
+}
+
+// As `syntropy site invite` does.
+void SiteOperator::await_listed(const SimSite& site, const std::shared_ptr<SiteList>& given,
+                                const std::function<void()>& next) {
+  if (!given->own().is_awaited_edge() || site.hub->shards == 1) return next();
+  const auto postdate = [&hub = *site.hub, given](LinkedNode&) {
+    uint64_t heard_ms = 0;
+    for (const std::string& key : site_keys()) {
+      LinkedNode* const leader = hub.leader_of(slot_of(key));
+      const auto list = leader != nullptr ? leader->sim().keyspace().site().list() : nullptr;
+      if (!list || list->find(given->self) == nullptr) return Status::unavailable("not listed");
+      heard_ms = std::max(heard_ms, leader->sim().clock().wall_ms());
+    }
+    *given = *read_invitation(postdate_invitation(*given, heard_ms));
+    return Status();
+  };
+  change([&site]() -> SimSite& { return *site.hub; }, postdate, next);
+}
+
+// An invitation that was made twice leaves one that nobody uses. Its hub purges nothing meanwhile.
+void SiteOperator::retire_unused_invitations() {
+  for (const auto& hub : world_.sites()) {
+    LinkedNode* const node = hub->is_member() && hub->hub == nullptr ? hub->leader_of(0) : nullptr;
+    const auto list = node != nullptr ? node->sim().keyspace().site().list() : nullptr;
+    if (!list) continue;
+    for (const Site& entry : list->sites) {
+      const auto is_used = [&entry](const auto& site) { return site->id == entry.id; };
+      if (!list->awaits(entry) || std::ranges::any_of(world_.sites(), is_used)) continue;
+      (void)node->store().change_list(
+          [&entry](SiteList* own) { return retire_site(own, entry.name, /*is_loading=*/false); });
+    }
+  }
 }
 
 void SiteOperator::retire(SimSite& site) {

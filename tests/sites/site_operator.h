@@ -27,6 +27,8 @@ class SiteOperator {
   void rescope(SimSite& edge, const KeyScope& scope);
   /// Begins at all core sites, and then finishes at each.
   void rotate_secret();
+  /// Only while is_idle().
+  void retire_unused_invitations();
   /// Whether no step is under way.
   bool is_idle() const { return steps_ == 0; }
 
@@ -34,6 +36,8 @@ class SiteOperator {
   using Change = std::function<Status(LinkedNode&)>;
 
   void form_cluster(SimSite& site);
+  void await_listed(const SimSite& site, const std::shared_ptr<SiteList>& given,
+                    const std::function<void()>& next);
   void rotate_at(size_t step);
   SimSite& any_core_member(const SimSite& but);
   bool may_be_known(const SimSite& site) const;

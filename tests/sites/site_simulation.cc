@@ -85,11 +85,11 @@ void SiteSimulation::trace_rows() {
       if (decode_row_key(row_key)->key == key)
         text += "\n               " + shown_row(row_key, value);
     }
-    if (std::exchange(traced_[node->sim().index()], text) == text) continue;
     const std::shared_ptr<const SiteMarks> marks = node->sim().keyspace().site().marks();
-    world_.trace(fmt::format("    {} has {}, watermark {}{}", node->name(),
-                             shown_stamp(marks->has.at(slot_of(key))),
-                             shown_stamp(marks->watermark.at(slot_of(key))), text));
+    text = fmt::format("    {} has {}, watermark {}{}", node->name(),
+                       shown_stamp(marks->has.at(slot_of(key))),
+                       shown_stamp(marks->watermark.at(slot_of(key))), text);
+    if (std::exchange(traced_[node->sim().index()], text) != text) world_.trace(text);
   }
 }
 

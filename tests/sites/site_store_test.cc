@@ -120,6 +120,25 @@ TEST_F(SiteStoreTest, AnEdgeTakesNoPartOfAKeyThatItHasPurged) {
   EXPECT_TRUE(edge.rows().empty());
 }
 
+TEST_F(SiteStoreTest, AReadingEdgeThatMissesAChangeOfTypeEndsWithTheRowOfItsHub) {
+  SiteList list = *eu_.keyspace->site().list();
+  SiteList given = *read_invitation(*invite_site(&list, "till", KeyScope{{"key"}, {}}, eu_.random));
+  accept_invitation(&given, {.databases = 1}, eu_.random);
+  LoneStore edge(clock_, 7);
+  ASSERT_TRUE(edge.store->join(given).ok());
+  const uint64_t expires_at_ms = clock_.wall_ms() + 50;
+  eu_.run([&](Tick& tick) { tick.put(0, "key", RowKind::kString, "1", expires_at_ms); });
+  ASSERT_TRUE(edge.merge(eu_.rows()).ok());
+  pass_time();
+  eu_.change(RowKind::kSet, {"member", ElementChange::What::kAdd, {}});
+  pass_time();
+  us_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "2", 0); });
+  ASSERT_TRUE(eu_.merge(us_.rows()).ok());
+
+  ASSERT_TRUE(edge.merge(eu_.rows()).ok());
+  EXPECT_EQ(edge.rows(), eu_.rows());
+}
+
 // The purger looks for dead rows only if it has more rows than keys and listed parts.
 TEST_F(SiteStoreTest, PartsThatCameAheadOfAValueOfAnotherKindCountAsDead) {
   LinkedStore sender(clock_, 5, /*max_row_elements=*/0);

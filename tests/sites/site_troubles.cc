@@ -56,6 +56,7 @@ bool SiteTroubles::mend() {
   while (!undos_.empty()) undos_.extract(undos_.begin()).mapped()();
   retire_if_refused();
   retire_heirs();
+  if (operator_.is_idle()) operator_.retire_unused_invitations();
   return operator_.is_idle();
 }
 
@@ -374,6 +375,8 @@ void SiteTroubles::restore_copy(LinkedNode& node,
   if (!sim.up()) return;
   world_.trace(node.name() + " starts from the old copy");
   ++figures_.old_copies;
+  node.site().lost_clock =
+      std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
   sim.kill();
   sim.replace_disk(std::move(*disk));
   // As forget_writer_of_copy() does.

@@ -37,6 +37,7 @@ struct SimSite {
   Part part = Part::kOutside;
   SiteId id = 0;
   bool is_old_copy = false;  // its store has gone back, so it lacks what its marks have promised
+  HlcStamp lost_clock = 0;   // of an old copy: the last stamp of the store that it has replaced
   SlotStamps past_epochs;    // the highest with which a node had each slot when it ended
 
   bool is_member() const { return part == Part::kMember && (hub == nullptr || hub->is_member()); }

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "server/protocol/resp/quoting.h"
+#include "server/sites/group/invitation.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -63,6 +64,30 @@ void warn_of_wide_prefixes(const KeyScope& scope) {
                      : "");
     }
   }
+}
+
+// Returns the latest Unix time at which one of the primaries was seen to list the site.
+Result<uint64_t> await_listed(const std::vector<NodeAddress>& primaries, const std::string& name) {
+  const uint64_t deadline_ms = steady_ms() + kNoLinkMs;
+  uint64_t heard_ms = 0;
+  for (auto primary = primaries.begin(); primary != primaries.end();) {
+    const Result<InfoFields> info = site_node_info(*primary, "everything");
+    SiteView view;
+    if (info.ok()) view.add_primary(primary->text(), *info);
+    const auto listed = view.peers.find(name);
+    if (listed != view.peers.end() && field_text(listed->second.parts, "state") == "invited") {
+      const auto now_us = static_cast<uint64_t>(field_number(*info, "server_time_usec"));
+      heard_ms = std::max(heard_ms, now_us / 1000);
+      ++primary;
+    } else if (steady_ms() < deadline_ms) {
+      std::this_thread::sleep_for(kSitePoll);
+    } else {
+      return Status::unavailable(fmt::format(
+          "{} has not heard of the invitation: check that node, retire '{}', and invite it again",
+          primary->text(), name));
+    }
+  }
+  return heard_ms;
 }
 
 // Returns how many keys it has deleted.
@@ -168,8 +193,14 @@ Result<bool> SiteAdmin::create(const std::string& name) {
 Result<bool> SiteAdmin::invite(const std::string& name, bool is_edge, const KeyScope& scope) {
   RespCommand command = {"SITE", "INVITE", name};
   if (is_edge) command.emplace_back("EDGE");
-  const Result<std::string> invitation = change(with_prefixes(command, scope));
+  Result<std::string> invitation = change(with_prefixes(command, scope));
   if (!invitation.ok()) return invitation.status();
+  const Result<SiteList> given = read_invitation(*invitation);
+  if (primaries_.size() > 1 && given.ok() && given->own().is_awaited_edge()) {
+    const Result<uint64_t> heard_ms = await_listed(primaries_, name);
+    if (!heard_ms.ok()) return heard_ms.status();
+    invitation = postdate_invitation(*given, *heard_ms);
+  }
   fmt::print("{}\n", *invitation);
   warn_of_wide_prefixes(scope);
   return true;

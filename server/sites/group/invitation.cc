@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <cassert>
 #include <charconv>
 #include <set>
 
@@ -40,8 +41,8 @@ Result<uint32_t> next_site_number(const SiteList& list) {
   return number;
 }
 
-std::string write_invitation(const SiteList& list, const Site& guest) {
-  std::string bytes = encode_site_list(list_for_guest(list, guest));
+std::string invitation_text(const SiteList& given) {
+  std::string bytes = encode_site_list(given);
   put_fixed64_le(&bytes, XXH3_64bits(bytes.data(), bytes.size()));
   const std::vector<unsigned char> numbers(bytes.begin(), bytes.end());
   return fmt::format("{}{:02x}", kInvitationPrefix, fmt::join(numbers, ""));
@@ -124,7 +125,7 @@ Result<std::string> invite_site(SiteList* list, std::string_view name,
   }
   guest.secret_check = newest_secret_check(*list);
   list->join(guest, /*is_own_view=*/true);
-  return write_invitation(*list, guest);
+  return invitation_text(list_for_guest(*list, guest));
 }
 
 Result<const Site*> find_other_site(const SiteList& list, std::string_view name) {
@@ -191,6 +192,15 @@ Result<SiteList> read_invitation(std::string_view text) {
                  list->find(list->own().is_edge() ? list->own().hub : list->self) == nullptr
              ? damaged
              : list;
+}
+
+std::string postdate_invitation(SiteList given, uint64_t heard_ms) {
+  // A round of marks that was under way may still end without the edge.
+  constexpr uint64_t kRoundMs = 200;
+  Site& guest = *given.find(given.self);
+  assert(guest.is_awaited_edge());
+  guest.seen_ms = std::max(guest.seen_ms, heard_ms + kRoundMs);
+  return invitation_text(given);
 }
 
 void accept_invitation(SiteList* list, const SiteFacts& facts, Random& random) {

@@ -57,6 +57,9 @@ Status pause_sites(SiteList* list, std::optional<std::string_view> name, bool is
 /// The list in an invitation. White space and other encodings of the text don't matter. kInvalidArgument:
 /// it is no invitation, or is damaged.
 Result<SiteList> read_invitation(std::string_view text);
+/// Each shard of a hub goes on purging until it hears of an awaited edge. The result is the invitation with
+/// which the edge writes only above that time. `heard_ms`: Unix time by which all shards had heard.
+std::string postdate_invitation(SiteList given, uint64_t heard_ms);
 /// Makes the list of an invitation that of a store which uses it.
 void accept_invitation(SiteList* list, const SiteFacts& facts, Random& random);
 
