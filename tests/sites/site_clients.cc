@@ -21,6 +21,14 @@ bool must_be_everywhere(const CellWrite& write) {
   return write.is_durable && write.node->site().is_member();
 }
 
+// A token and WAIT cover only what their own site has written. A removal writes nothing for a cell that a
+// third site has removed before.
+SiteLedger::IsDue only(const CellWrite& write) {
+  return [&write](const CellWrite& other, const std::string& cell) {
+    return &other == &write && (write.value || write.goes_by_time || write.seen.contains(cell));
+  };
+}
+
 // Unset: the node isn't running.
 std::optional<LineageId> lineage_of(LinkedNode& node) {
   return node.sim().running() ? std::optional(node.store().reign().lineage) : std::nullopt;
@@ -286,6 +294,14 @@ std::string SiteClients::check(LinkedNode& node, const std::string& key,
   Tick tick(node.sim().keyspace());
   tick.begin_command(node.sim().clock().wall_ms(), ReadTier::kDisk);
   const Cells found = values_.read(tick, key);
+  // A site that is retired while it sends a long string leaves the others without some of its pieces.
+  const auto is_orphan = [&key](const CellWrite& write) {
+    return write.key == key && write.value && !write.node->site().is_member();
+  };
+  const bool may_lack_pieces = !tick.error().ok() && use_of(key) == KeyUse::kString &&
+                               tick.error().message().starts_with("pieces of the string") &&
+                               std::ranges::any_of(ledger_.writes(), is_orphan);
+  if (may_lack_pieces) return {};
   if (!tick.error().ok())
     return is_final ? fmt::format("{} can't read {}: {}", node.name(), key, tick.error().message())
                     : "";
@@ -309,8 +325,7 @@ void SiteClients::await_elsewhere(const CellWrite& write) {
     if (is_replaced(*write.node, slot)) return;
     if (!node->site().is_member() || !write.node->site().is_member()) return;
     ++figures_.awaited;
-    const std::string wrong =
-        check(*node, write.key, [&](const CellWrite& other) { return &other == &write; });
+    const std::string wrong = check(*node, write.key, only(write));
     if (!wrong.empty()) world_.fail("after AWAIT " + wrong);
   };
   const SiteMoment token{write.node->store().home().slots().epoch,
@@ -327,8 +342,7 @@ void SiteClients::wait_for_peer(const CellWrite& write) {
       if (site->hub != nullptr || site.get() == &write.node->site()) continue;
       const auto may_hold = [&](LinkedNode* node) {
         if (!node->sim().up() || node->sim().began() > began) return true;
-        return check(*node, write.key, [&](const CellWrite& other) { return &other == &write; })
-            .empty();
+        return check(*node, write.key, only(write)).empty();
       };
       holders += std::ranges::any_of(site->nodes, may_hold) ? 1 : 0;
     }
@@ -361,7 +375,7 @@ void SiteClients::check_marks(const std::string& key) {
                                      shown_stamp(watermark), node->name(), shown_stamp(has)));
     }
     const HlcStamp due = is_waited_for ? highest_has : has;
-    const std::string wrong = check(*node, key, [due](const CellWrite& write) {
+    const std::string wrong = check(*node, key, [due](const CellWrite& write, const auto&) {
       return must_be_everywhere(write) && !write.is_backdated && write.stamp <= due;
     });
     if (!wrong.empty()) return world_.fail("a mark claims too much: " + wrong);
@@ -376,13 +390,13 @@ void SiteClients::look() {
 }
 
 void SiteClients::check_all() {
+  const auto is_due = [](const CellWrite& write, const auto&) { return must_be_everywhere(write); };
   for (const auto& site : world_.sites()) {
     for (const std::string& key : site_keys()) {
       if (!site->is_member() || !site->reads(key)) continue;
       LinkedNode* const node = server_of(*site, key);
-      const std::string wrong = node == nullptr
-                                    ? "no node of " + site->name + " serves " + key
-                                    : check(*node, key, must_be_everywhere, /*is_final=*/true);
+      const std::string wrong = node == nullptr ? "no node of " + site->name + " serves " + key
+                                                : check(*node, key, is_due, /*is_final=*/true);
       if (!wrong.empty()) return world_.fail(wrong);
     }
   }

@@ -68,7 +68,7 @@ std::string check_present(const CellWrites& writes, const std::string& value,
   for (const CellWrite* const put : writes) {
     if (put->value != value) continue;
     const auto replaces = [&](const CellWrite* other) {
-      return other != put && is_due(*other) && must_replace(*other, *put, writes);
+      return other != put && is_due(*other, *put->cell) && must_replace(*other, *put, writes);
     };
     const auto later = std::ranges::find_if(writes, replaces);
     if (later != writes.end()) {
@@ -85,7 +85,7 @@ std::string check_present(const CellWrites& writes, const std::string& value,
 
 std::string check_absent(const CellWrites& writes, const SiteLedger::IsDue& is_due) {
   for (const CellWrite* const put : writes) {
-    if (!put->value || !is_due(*put)) continue;
+    if (!put->value || !is_due(*put, *put->cell)) continue;
     if (std::ranges::none_of(
             writes, [&](const CellWrite* other) { return may_remove(*other, *put, writes); }))
       return describe(*put) + " is lost";

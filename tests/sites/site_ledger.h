@@ -46,8 +46,8 @@ struct CellWrite {
 
 class SiteLedger {
  public:
-  /// Whether a reader must see the write, or a later one.
-  using IsDue = std::function<bool(const CellWrite&)>;
+  /// Whether a reader must see the write, or a later one, in that cell.
+  using IsDue = std::function<bool(const CellWrite&, const std::string& cell)>;
 
   /// The write stays where it is.
   CellWrite& add(CellWrite write);
