@@ -14,6 +14,11 @@ bool are_concurrent(const Context& a, Version last_of_a, const Context& b, Versi
   return !a.has_seen(last_of_b) && !b.has_seen(last_of_a);
 }
 
+// A merge may record a lapse without a later version. Then a side that has seen the last write can lack it.
+bool lacks_lapse_of(const ExpiryState& own, const ExpiryState& other) {
+  return own.at_ms != 0 && other.lapse.at != 0 && other.lapse.expiry == own.version;
+}
+
 // Unset: the value has only increments, or is a removed element.
 std::optional<RowView> assignment_of(const ValueHistory& history) {
   const ValueHistory::Base base = history.base();
@@ -30,7 +35,10 @@ std::optional<RowView> assignment_of(const ValueHistory& history) {
 
 std::optional<std::string> resolve_value_expiry(const ValueHistory& own, const ValueHistory& late,
                                                 uint64_t now_ms) {
-  if (!are_concurrent(own, own.version, late, late.version)) return std::nullopt;
+  const bool is_newer = own.version > late.version;
+  if (!are_concurrent(own, own.version, late, late.version) &&
+      !lacks_lapse_of((is_newer ? own : late).expiry, (is_newer ? late : own).expiry))
+    return std::nullopt;
   const std::optional<ExpiryState> resolved =
       resolve_expiries({own.expiry, own.version.stamp}, {late.expiry, late.version.stamp}, now_ms);
   if (!resolved) return std::nullopt;
@@ -46,11 +54,16 @@ std::optional<std::string> resolve_collection_expiry(const RowView& own, const R
   CollectionHead head = parse_collection(own)->head;
   CollectionHead theirs = parse_collection(late)->head;
   if (!are_concurrent(head, own.version, theirs, late.version)) return std::nullopt;
+  const ExpiryState older = std::min(head.expiry(), theirs.expiry());
+  const ExpiryState newer = std::max(head.expiry(), theirs.expiry());
   // An expiry that is as old as the other side's deleted content is none.
   head.cleared = theirs.cleared = std::max(head.cleared, theirs.cleared);
-  const std::optional<ExpiryState> resolved = resolve_expiries(
+  std::optional<ExpiryState> resolved = resolve_expiries(
       {head.expiry(), own.version.stamp}, {theirs.expiry(), late.version.stamp}, now_ms);
   if (!resolved) return std::nullopt;
+  // But what outlives the newer expiry was written under the older one.
+  if (resolved->lapse.at != 0 && resolved->lapse.expiry == newer.version)
+    resolved->at_ms = older.at_ms;
   head.set_expiry(*resolved);
   std::string row;
   replace_collection_head(own, std::max({own.version, late.version, resolved->version}), head,

@@ -89,8 +89,20 @@ void join_counters(const Contender& a, const Contender& b, RowKind kind, std::st
   encode_row(joined, out);
 }
 
+// The older value has ended any collection before it. If its deletion forgot that, the parts of such a
+// collection would live on without a head.
+void inherit_floor(const RowView& older, const RowView& deletion, std::string* out) {
+  ValueHistory history = history_of(deletion, HistoryUse::kKey);
+  if (history.use != HistoryUse::kKey || older.version <= history.collection_floor())
+    return encode_row(deletion, out);
+  history.held = older.version;
+  encode_history_row(history, out);
+}
+
 // Rule 1.
 void merge_versions(const RowView& older, const RowView& newer, std::string* out) {
+  if (newer.kind == RowKind::kTombstone && !newer.history.empty())
+    return inherit_floor(older, newer, out);
   if (counter_last_since(older) <= newer.version.stamp) return encode_row(newer, out);
   if (newer.kind == RowKind::kTombstone) {
     out->append(rebase_counter(older, newer.version).value());

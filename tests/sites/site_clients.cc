@@ -229,7 +229,8 @@ CellWrite& SiteClients::note(LinkedNode& node, CellWrite write, const ViewBefore
   CellWrite& entry = ledger_.add(std::move(write));
   ++figures_.writes;
   if (entry.key == world_.options().trace_key) world_.trace(describe(entry));
-  if (node.site().is_member() && entry.stamp <= watermarks_[slot_of(entry.key)])
+  if (node.site().is_member() && !entry.is_backdated &&
+      entry.stamp <= watermarks_[slot_of(entry.key)])
     world_.fail(describe(entry) + " is below a watermark");
   return entry;
 }

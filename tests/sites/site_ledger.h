@@ -1,4 +1,4 @@
-// SiteLedger: all writes of one simulation, and what a reader may find after them (docs/sites.md).
+// SiteLedger: all writes of one simulation, and what a reader may find after them (docs/conflicts.md).
 //
 // A key is a set of *cells*: a string is one, and so is each field, member, list element, stream entry
 // and increment. Of two puts to a cell the later one shows. A removal takes what its node had seen. It goes by

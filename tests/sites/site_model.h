@@ -1,4 +1,4 @@
-// SiteModel: the rules for conflicts (docs/sites.md), on the whole history of one key. It forgets nothing, and
+// SiteModel: the rules for conflicts (docs/conflicts.md), on the whole history of one key. It forgets nothing, and
 // shares no code with the product.
 //
 // Thread safety: none.

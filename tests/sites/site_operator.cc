@@ -188,6 +188,18 @@ void SiteOperator::retire_unused_invitations() {
   }
 }
 
+void SiteOperator::resume_links() {
+  for (const auto& site : world_.sites()) {
+    LinkedNode* const node = site->is_member() ? site->leader_of(0) : nullptr;
+    const auto list = node != nullptr ? node->sim().keyspace().site().list() : nullptr;
+    const auto is_paused = [](const Site& peer) { return peer.is_paused && !peer.is_retired(); };
+    if (!list || std::ranges::none_of(list->sites, is_paused)) continue;
+    (void)node->store().change_list([node](SiteList* own) {
+      return pause_sites(own, std::nullopt, /*is_paused=*/false, node->sim().clock().wall_ms());
+    });
+  }
+}
+
 void SiteOperator::retire(SimSite& site) {
   world_.trace(site.name + " is retired");
   site.part = SimSite::Part::kLeaving;

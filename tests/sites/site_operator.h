@@ -29,6 +29,8 @@ class SiteOperator {
   void rotate_secret();
   /// Only while is_idle().
   void retire_unused_invitations();
+  /// Only while is_idle(). A primary may have lost its disk, and with it the end of a pause.
+  void resume_links();
   /// Whether no step is under way.
   bool is_idle() const { return steps_ == 0; }
 

@@ -97,7 +97,11 @@ void SiteSimulation::rest() {
   world_.trace("the trouble ends");
   sent_at_ = world_.now();
   std::string last;
+  const TimeMs began = world_.now();
   const auto is_at_rest = [&] {
+    // Many links that compare every 1.5 s may never all follow at one moment.
+    if (world_.now() > began + kSitesRestMs / 2)
+      for (const auto& node : world_.nodes()) node->end_regular_comparisons();
     return (last = troubles_.mend() ? unrest() : "an operator is busy").empty();
   };
   if (!world_.run_until(is_at_rest, kSitesRestMs))

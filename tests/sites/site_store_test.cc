@@ -9,9 +9,11 @@
 
 #include "server/sites/group/invitation.h"
 #include "server/sites/lost_deletions.h"
+#include "storage/merge/history_conflicts.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/site_rows.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/sites/history_format.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/streams/stream.h"
@@ -165,6 +167,61 @@ TEST_F(SiteStoreTest, HyperLogLogsThatBeganAtDifferentWatermarksUniteAtBothSites
   ASSERT_TRUE(us_.merge(of_eu).ok());
   for (LinkedStore* const site : {&eu_, &us_})
     site->run([](Tick& tick) { EXPECT_EQ(*estimate_elements(tick, 0, "key"), 2U); });
+}
+
+TEST_F(SiteStoreTest, ADeletionOfAHyperLogLogKeepsThePartsDeadThatItHadEnded) {
+  LinkedStore sender(clock_, 5, /*max_row_elements=*/0);
+  sender.change(RowKind::kSet, {"member", ElementChange::What::kAdd, {}});
+  pass_time();
+  const std::string_view element = "a";
+  us_.run([&](Tick& tick) { (void)observe_elements(tick, 0, "key", {&element, 1}); });
+  ASSERT_TRUE(sender.merge(us_.rows()).ok());
+  pass_time();
+  ValueHistory deletion;
+  deletion.remove({{hlc_stamp(clock_.wall_ms(), 0), 9}, 0, clock_.wall_ms()});
+  SiteRow tombstone{us_.rows().front().key, {}};
+  encode_history_row(deletion, &tombstone.value);
+  ASSERT_TRUE(sender.merge({tombstone}).ok());
+
+  ASSERT_TRUE(eu_.merge(sender.rows()).ok());
+  EXPECT_EQ(*count_listed_parts(*eu_.keyspace), 0U);
+}
+
+// The deleting site's clock is ahead, so there the counter has expired, and here it is still counted up.
+TEST(SiteExpiry, AnIncrementUnderAnExpiryThatAMergeHasLetLapseStillExpires) {
+  const auto write_at = [](uint64_t ms, WriterId writer) {
+    return WriteTerms{{hlc_stamp(ms, 0), writer}};
+  };
+  ValueHistory counted;
+  counted.add(write_at(10, 1), "1");
+  counted.set_expiry(write_at(11, 1), 50);
+  ValueHistory deleted;
+  deleted.remove(write_at(60, 2));
+  const std::string lapsed = resolve_value_expiry(deleted, counted, 70).value();
+  counted = join(counted, deleted);
+  counted.add(write_at(61, 1), "1");
+
+  const std::string resolved =
+      resolve_value_expiry(counted, history_of(*decode_row(lapsed), HistoryUse::kKey), 40).value();
+  EXPECT_EQ(decode_row(resolved)->expires_at_ms, 50U);
+}
+
+TEST(SiteExpiry, AFieldThatOutlivesALaterLifeOfItsHashKeepsItsOwnExpiry) {
+  const auto hash = [](Version written, Version cleared, Version expiry, uint64_t expires_at_ms) {
+    CollectionHead head;
+    head.cleared = cleared;
+    head.seen = {written};
+    head.set_expiry({expiry, expires_at_ms, expiry.stamp});
+    std::string row;
+    CollectionBuilder().finish(RowKind::kHash, written, std::move(head), &row);
+    return row;
+  };
+  const auto at = [](uint64_t ms, WriterId writer) { return Version{hlc_stamp(ms, 0), writer}; };
+  const std::string lasting = hash(at(40, 1), {}, at(10, 1), 80);
+  const std::string spent = hash(at(25, 2), at(20, 2), at(25, 2), 30);
+  const std::string resolved =
+      resolve_collection_expiry(*decode_row(spent), *decode_row(lasting), 50).value();
+  EXPECT_EQ(parse_collection(*decode_row(resolved))->head.expires_at_ms, 80U);
 }
 
 TEST_F(SiteStoreTest, MembersOfAnExpiredSetDoNotPassToItsSuccessor) {

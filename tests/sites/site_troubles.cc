@@ -57,6 +57,7 @@ bool SiteTroubles::mend() {
   retire_if_refused();
   retire_heirs();
   if (operator_.is_idle()) operator_.retire_unused_invitations();
+  if (operator_.is_idle()) operator_.resume_links();
   return operator_.is_idle();
 }
 

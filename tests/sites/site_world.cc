@@ -11,6 +11,7 @@ namespace {
 
 constexpr TimeMs kSitesStartMs = 10'000;
 constexpr TimeMs kTendMs = 100;
+constexpr TimeMs kNeverMs = 3'600'000;
 
 // Shards, and nodes in each. A shard of one or two nodes needs the other primaries to fail over.
 constexpr std::pair<size_t, size_t> kShapes[] = {{1, 1}, {1, 1}, {1, 1}, {1, 1}, {1, 2}, {1, 3},
@@ -74,6 +75,11 @@ void LinkedNode::tend() {
     start_links(*list);
 }
 
+void LinkedNode::end_regular_comparisons() {
+  if (links_ != nullptr && std::exchange(link_options_.compare_ms, kNeverMs) != kNeverMs)
+    links_->set_options(link_options_);
+}
+
 void LinkedNode::start_links(const SiteList& list) {
   BusOptions bus = site_bus_options(list, sim_.keyspace().site(), random_);
   bus.limits.handshake_ms = bus.limits.unacknowledged_ms = 1500;
@@ -92,6 +98,7 @@ void LinkedNode::start_links(const SiteList& list) {
   if (site_.hub == nullptr) options.address = address();
   options.purge_ms *=
       1 + random_.below(2);  // so that one site has purged what another one still has
+  link_options_ = options;
   links_ = std::make_unique<SiteNode>(
       SiteNode::Parts{*store_, sim_.trees(), *work_, *transport_, log_files_}, options);
   Status started = site_.hub == nullptr ? transport_->listen({sim_.host(), kSitePort}) : Status();
@@ -149,7 +156,7 @@ void SiteWorld::draw_link_options() {
   options.max_drift_ms = 1000;
   options.purge_ms = 400 + 200 * random_.below(3);
   // Mostly never, because it would mend what the log has got wrong.
-  options.compare_ms = random_.one_in(5) ? 1500 : 3'600'000;
+  options.compare_ms = random_.one_in(5) ? 1500 : kNeverMs;
   options.heartbeat_ms = options.edge_heartbeat_ms = 250;
   options.retry_ms = 150;
   options.edge_pace_ms = 20;

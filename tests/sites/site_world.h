@@ -70,6 +70,8 @@ class LinkedNode final : private SimNode::Tenant {
   bool serves(uint16_t slot);
   /// Of its LogSpill. They outlast the process.
   MemorySegments& log_files() { return *log_files_; }
+  /// Each link compares at most once more by the clock.
+  void end_regular_comparisons();
 
  private:
   void begin_life() override;
@@ -92,6 +94,7 @@ class LinkedNode final : private SimNode::Tenant {
   std::unique_ptr<FaultyTransport> transport_;
   std::unique_ptr<VirtualWork> work_;
   std::unique_ptr<SiteNode> links_;
+  SiteOptions link_options_;
 };
 
 struct SiteSimulationOptions {

@@ -1,4 +1,4 @@
-// ExpiryState: the expiry of a value that several sites write (docs/sites.md).
+// ExpiryState: the expiry of a value that several sites write (docs/conflicts.md).
 //
 //   1. The state is a register: the greater version wins. A deletion leaves it alone, so what survives a
 //      deletion keeps its expiry.

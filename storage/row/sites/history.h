@@ -1,5 +1,5 @@
 // ValueHistory: which writes a string or an element has seen, and which of them still count. With it, a removal
-// or a reset takes only what its site had seen (docs/sites.md).
+// or a reset takes only what its site had seen (docs/conflicts.md).
 //
 // A row with a history is a kString or a kTombstone that shows the present value. So readers need not know
 // of histories. Only writes and merges decode them (history_format.h).
