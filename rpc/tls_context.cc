@@ -3,7 +3,9 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <unistd.h>
 
+#include <cstdlib>
 #include <cstring>
 
 namespace syntropy {
@@ -47,7 +49,12 @@ Status choose_algorithms(SSL_CTX* context, const TlsSettings& settings) {
 
 Status load_authorities(const TlsContext& tls, const TlsSettings& settings) {
   SSL_CTX* const context = tls.native();
-  if (settings.trusts_system) SSL_CTX_set_default_verify_paths(context);
+  if (settings.trusts_system) {
+    SSL_CTX_set_default_verify_paths(context);
+    if (const std::string file = system_authorities_file(); !file.empty())
+      SSL_CTX_load_verify_file(context, file.c_str());
+    ERR_clear_error();  // without that file, the other authorities still count
+  }
   if (!settings.ca_cert_file.empty() &&
       SSL_CTX_load_verify_file(context, settings.ca_cert_file.c_str()) != 1)
     return unusable_file(tls, kAuthorityFile, settings.ca_cert_file);
@@ -110,6 +117,16 @@ std::string openssl_error() {
   if (ERR_SYSTEM_ERROR(code)) return std::strerror(ERR_GET_REASON(code));
   const char* const reason = code == 0 ? nullptr : ERR_reason_error_string(code);
   return reason == nullptr ? "unknown TLS error" : reason;
+}
+
+std::string system_authorities_file() {
+  if (const char* const chosen = std::getenv("SSL_CERT_FILE")) return chosen;
+  for (const char* const file :
+       {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}) {
+    if (::access(file, R_OK) == 0) return file;
+  }
+  return {};
 }
 
 Result<TlsContext> TlsContext::load(const TlsSettings& settings, Side side) {

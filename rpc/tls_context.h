@@ -39,6 +39,10 @@ struct TlsSettings {
   bool operator==(const TlsSettings&) const = default;
 };
 
+/// The file with the authorities that this system trusts: SSL_CERT_FILE, or where a distribution keeps it.
+/// A portable build can't go by the place that its OpenSSL was built with. Empty: none was found.
+std::string system_authorities_file();
+
 /// Certificates as they were when they were loaded. Copies share them. The default context means
 /// plain text.
 class TlsContext {

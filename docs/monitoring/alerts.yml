@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. "page" should wake someone; "ticket" can wait for the morning.
+# The lists of kinds are generated: the page Problems has the rule of each kind.
 # They expect the scrape job to be named "syntropy".
 groups:
 - name: syntropy
@@ -9,15 +10,19 @@ groups:
     labels: {severity: page}
     annotations: {summary: "{{ $labels.instance }} reports keys that are not served. Run syntropy status."}
   - alert: SyntropyRequestsRefused
-    expr: syntropy_problem{kind=~"disk-failed|disk-full|replica-disks-full|disk-hung|sync-failed|store-full|too-few-replicas|no-quorum|clients-at-limit|slots-unassigned"}
+    expr: syntropy_problem{kind=~"shard-down|no-primary|no-quorum|not-strict|too-few-replicas|slots-unassigned|disk-failed|sync-failed|disk-hung|disk-full|replica-disks-full|store-full|clients-at-limit"}
     for: 1m
     labels: {severity: page}
     annotations: {summary: "{{ $labels.instance }} refuses requests: {{ $labels.kind }}."}
+  - alert: SyntropyWritesLost
+    expr: max by (job, kind) (syntropy_problem{kind=~"writes-rolled-back"})
+    labels: {severity: page}
+    annotations: {summary: "Acknowledged writes are set aside. Run syntropy set-aside."}
   - alert: SyntropyLastCopy
-    expr: max by (job, node) (syntropy_problem{kind="last-copy"})
+    expr: max by (job, node) (syntropy_problem{kind=~"last-copy"})
     for: 10m  # longer than a restart
     labels: {severity: page}
-    annotations: {summary: "A shard has one copy left. Start {{ $labels.node }}."}
+    annotations: {summary: "One copy of the data is left. Start {{ $labels.node }}."}
   - alert: SyntropyAllNodesDown
     expr: max by (job) (up{job="syntropy"}) == 0
     for: 1m
@@ -29,7 +34,7 @@ groups:
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} does not answer."}
   - alert: SyntropyNeedsAttention
-    expr: syntropy_problem{kind=~"disk-low|write-stall|clients-near-limit|not-following|old-version|proof-old|snapshot-failed|backup-old"}
+    expr: syntropy_problem{kind=~"cut-off|loading|incomplete-copy|not-counted|not-formed|disk-unfit|snapshot-failed|node-down|no-margin|not-following|proof-old|old-version|set-aside|settings-differ|certificate-expiry|backup-failing|backup-old|disk-low|log-damaged|write-stall|clients-near-limit|clock-drift|seed-unreachable|seed-mismatch|foreign-data|two-groups|removed|shard-in-one-zone|zone-holds-majority|site-keys-returned", level!="notice"}
     for: 10m
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} reports {{ $labels.kind }}. Run syntropy status."}
@@ -39,7 +44,7 @@ groups:
     labels: {severity: ticket}
     annotations: {summary: "Sites drift apart: {{ $labels.kind }}. Run syntropy site status."}
   - alert: SyntropySiteHoldsPurge
-    expr: max by (job) (syntropy_problem{kind="site-holds-purge"})
+    expr: max by (job) (syntropy_problem{kind=~"site-holds-purge"})
     for: 6h
     labels: {severity: ticket}
     annotations: {summary: "Deleted keys wait for a site. Bring it back, or retire it."}

@@ -46,7 +46,7 @@ constexpr bool is_of_same_node(Term a, Term b) { return ((a ^ b) & UINT32_MAX) =
 /// The term of `node` in the round after that of `highest`.
 Term next_term(Term highest, const NodeId& node);
 
-/// A shard goes from kMerge to kStrict, and back, only through kSwitching (docs/consistency.md).
+/// A shard goes from kMerge to kStrict, and back, only through kSwitching (docs/internals/consistency.md).
 enum class Consistency : uint8_t {
   kMerge,      // a node that returns hands over what only it has
   kSwitching,  // as kMerge, but no request runs

@@ -218,7 +218,8 @@ void ClusterNode::on_twin(const PeerAddress& address, bool later) {
 void ClusterNode::on_stranger(const PeerAddress& address, const Status& why) {
   if (stranger_logged_at_ && now() < *stranger_logged_at_ + kStrangerLogMs) return;
   stranger_logged_at_ = now();
-  logger().warn("the bus refused {}: {}", to_text(address), why.message());
+  logger().warn("cluster-port has refused a connection from {}: {}", to_text(address),
+                why.message());
 }
 
 // Nobody copies from a node that has lost its data. Who is no member, or not yet, doesn't follow:

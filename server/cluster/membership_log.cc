@@ -8,9 +8,10 @@ namespace syntropy {
 void log_membership(const MembershipReady& ready, const Membership& membership,
                     const Routing* routing) {
   const auto name = [&](const NodeId& id) { return node_name(membership, id, routing); };
-  for (const NodeId& node : ready.failed) logger().warn("cluster: node {} is FAIL", name(node));
+  for (const NodeId& node : ready.failed) logger().warn("cluster: node {} is down", name(node));
   for (const NodeId& node : ready.refuted) logger().warn("cluster: node {} is back", name(node));
-  for (const NodeId& node : ready.removed) logger().warn("cluster: {} is forgotten", name(node));
+  for (const NodeId& node : ready.removed)
+    logger().warn("cluster: {} is no longer a member", name(node));
   if (ready.promoted_over) {
     logger().warn("cluster: this node has replaced {} as primary{}", name(ready.promoted_over),
                   ready.elected_by_shard ? ", by the votes of its shard" : "");
@@ -30,7 +31,7 @@ void log_membership(const MembershipReady& ready, const Membership& membership,
         node_names(membership, membership.group().state().config.members));
   }
   if (ready.manual_failed) logger().warn("cluster: the manual failover did not complete");
-  if (ready.forgotten) logger().warn("cluster: the others were told to forget this node");
+  if (ready.forgotten) logger().warn("cluster: this node was removed from its cluster or set");
 }
 
 }  // namespace syntropy

@@ -35,6 +35,7 @@ inline constexpr std::uint64_t kMiB = 1024 * kKiB;
 inline constexpr std::uint64_t kGiB = 1024 * kMiB;
 
 enum class LogLevel : std::uint8_t { kDebug, kVerbose, kNotice, kWarning, kNothing };
+enum class LogFormat : std::uint8_t { kLegacy, kLogfmt, kJson };
 enum class FsyncPolicy : std::uint8_t { kAlways, kEverySecond, kNever };
 enum class Compression : std::uint8_t { kNone, kSnappy, kLz4, kZstd };
 enum class Supervision : std::uint8_t { kNone, kSystemd, kAuto, kUpstart };
@@ -163,6 +164,7 @@ inline constexpr int kSyslogUser = 8;
 
 struct LogConfig {
   LogLevel level = LogLevel::kNotice;
+  LogFormat format = LogFormat::kLegacy;
   std::string file;     // empty = standard output; of a daemon, nowhere
   bool syslog = false;  // log there as well
   std::string syslog_ident = "syntropy";
@@ -245,6 +247,15 @@ struct MonitorConfig {
   int probe_port = 0;  // 0 = none
   bool dashboard_read_only = false;
   bool operator==(const MonitorConfig&) const = default;
+};
+
+struct BackupConfig {
+  std::string to;           // a folder or s3://BUCKET/PREFIX; empty = the node archives nothing
+  std::string key_file;     // empty = no encryption
+  std::string s3_endpoint;  // empty = AWS_ENDPOINT_URL, or Amazon's
+  std::uint32_t every_s = 86'400;  // between two full backups
+  std::uint32_t keep_days = 7;     // 0 = for ever
+  bool operator==(const BackupConfig&) const = default;
 };
 
 struct ReplicationConfig {
@@ -343,6 +354,7 @@ struct Config {
   StorageConfig storage;
   EvictionConfig eviction;
   MonitorConfig monitor;
+  BackupConfig backup;
   ReplicationConfig replication;
   ClusterConfig cluster;
   SiteConfig site;

@@ -58,6 +58,11 @@ std::vector<std::string> contradictions(const Config& config) {
     found.emplace_back(
         "users are defined by 'user' lines and by 'aclfile': keep only one of the two");
   }
+  if (!config.backup.to.empty() && config.cluster.enabled) {
+    found.emplace_back(
+        "'backup-to' is for a single node or a replica set: archive a cluster with 'syntropy "
+        "backup archive'");
+  }
   if (config.tls.port == 0 &&
       (config.tls.only || (config.tls.cluster && config.cluster.has_peers()))) {
     found.emplace_back("'tls-only' and 'tls-cluster' need a 'tls-port'");

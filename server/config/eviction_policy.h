@@ -1,4 +1,4 @@
-// EvictionPolicy: the values of `maxmemory-policy` (docs/eviction.md).
+// EvictionPolicy: the values of `maxmemory-policy` (docs/internals/eviction.md).
 #pragma once
 
 #include <array>

@@ -201,6 +201,10 @@ void add_logging(TableBuilder& table) {
                                                          {"notice", number(LogLevel::kNotice)},
                                                          {"warning", number(LogLevel::kWarning)},
                                                          {"nothing", number(LogLevel::kNothing)}}));
+  table.add("log-format", kAtStart, "Form of a log line: plain text, key=value pairs, or JSON.",
+            enum_option(SYNTROPY_FIELD(int, log.format), {{"legacy", number(LogFormat::kLegacy)},
+                                                          {"logfmt", number(LogFormat::kLogfmt)},
+                                                          {"json", number(LogFormat::kJson)}}));
   table.add(
       "logfile", kAtStart,
       "Log file; standard output if empty. If it is renamed or removed, a new one is created.",
@@ -377,6 +381,30 @@ void add_files(TableBuilder& table) {
       memory_or_auto_option(SYNTROPY_FIELD(OptionalSize, storage.disk_reserve), 0, kMaxBytes));
 }
 
+void add_backups(TableBuilder& table) {
+  table.begin(OptionGroup::kBackups);
+  table.add(
+      "backup-to", kAtStart | kOfSet,
+      "Folder or s3://BUCKET/PREFIX in which the primary keeps full backups and an archive of "
+      "every write; none when empty. All members of a set must reach the same one.",
+      string_option(SYNTROPY_FIELD(std::string, backup.to), "<folder>"));
+  table.add("backup-keep-days", kAtStart | kOfSet,
+            "Every moment of so many days can be restored; 0 deletes no backup.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, backup.keep_days), "days", 0, 36'500));
+  table.add("backup-every", kAtStart | kOfSet, "Time between two full backups.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, backup.every_s), "seconds", 1, kMaxInt));
+  table.add("backup-encryption-key-file", kAtStart,
+            "File with the key that encrypts the backups; they are not encrypted when empty.",
+            string_option(SYNTROPY_FIELD(std::string, backup.key_file), "<path>"));
+  table.add("backup-s3-endpoint", kAtStart,
+            "URL of an object store that is not Amazon's; AWS_ENDPOINT_URL when empty.",
+            string_option(SYNTROPY_FIELD(std::string, backup.s3_endpoint), "<url>"));
+  table.add("backup-max-age", kChangeable,
+            "Once a backup was taken, it is a problem if the last one is older; 0 is off.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.backup_max_age_s), "seconds", 0,
+                           kMaxInt));
+}
+
 void add_command_logs(TableBuilder& table) {
   Option slower = integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_log_slower_than_us),
                                  "microseconds", -1, kMaxInt64);
@@ -409,7 +437,8 @@ void add_command_logs(TableBuilder& table) {
 void add_monitoring(TableBuilder& table) {
   table.begin(OptionGroup::kMonitoring);
   table.add("probe-port", kAtStart,
-            "TCP port of /livez and /readyz, in plain HTTP on the addresses of bind; 0 is off.",
+            "TCP port of /livez, /readyz and /metrics, in plain HTTP without a login, on the "
+            "addresses of bind; 0 is off.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.probe_port), "port", 0, 65535));
   table.add("dashboard-port", kAtStart,
             "TCP port of the dashboard, /metrics and /healthz; 0 is off.",
@@ -417,12 +446,9 @@ void add_monitoring(TableBuilder& table) {
   table.add("dashboard-bind", kAtStart,
             "Address of the dashboard. If it is not a loopback address, tls-cert-file is required.",
             string_option(SYNTROPY_FIELD(std::string, monitor.dashboard_bind), "<address>"));
-  table.add("dashboard-read-only", kChangeable | kOfSetOnceChanged, "Refuse all actions on the dashboard.",
+  table.add("dashboard-read-only", kChangeable | kOfSetOnceChanged,
+            "Refuse all actions on the dashboard.",
             bool_option(SYNTROPY_FIELD(bool, monitor.dashboard_read_only)));
-  table.add("backup-max-age", kChangeable,
-            "Once a backup was taken, it is a problem if the last one is older; 0 is off.",
-            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.backup_max_age_s), "seconds", 0,
-                           kMaxInt));
   add_command_logs(table);
   table.add("latency-monitor-threshold", kChangeable | kOfSet,
             "Events that take at least this long are recorded in LATENCY; 0 is off.",
@@ -459,6 +485,7 @@ std::vector<Option> build_option_table() {
   add_memory(table);
   add_eviction(table);
   add_files(table);
+  add_backups(table);
   add_monitoring(table);
   add_cluster_options(table);
   add_redis_options(table);

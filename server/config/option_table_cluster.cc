@@ -57,13 +57,17 @@ void add_replication(TableBuilder& table) {
       "repl-timeout", kChangeable,
       "If the link between primary and replica is silent this long, they reconnect.",
       integer_option(SYNTROPY_FIELD(std::int64_t, replication.timeout_s), "seconds", 1, kMaxInt));
-  table.add("masteruser", kChangeable | kSensitive,
-            "User with which REPLICAOF logs in to a redis-server; the default user if empty.",
-            string_option(SYNTROPY_FIELD(std::string, replication.master_user), "<name>"));
+  table
+      .add("masteruser", kChangeable | kSensitive,
+           "User with which REPLICAOF logs in to a redis-server; the default user if empty.",
+           string_option(SYNTROPY_FIELD(std::string, replication.master_user), "<name>"))
+      .alias = "primaryuser";
   const SecretFields password{SYNTROPY_FIELD(std::string, replication.master_auth),
                               SYNTROPY_FIELD(std::string, replication.master_auth_file)};
-  table.add("masterauth", kChangeable | kSensitive, "The password of masteruser.",
-            secret_option(password, "<password>"));
+  table
+      .add("masterauth", kChangeable | kSensitive, "The password of masteruser.",
+           secret_option(password, "<password>"))
+      .alias = "primaryauth";
   table.add("masterauth-file", kAtStart, "File that holds the password, in place of masterauth.",
             secret_file_option(password));
   table.add("replicaof-leave-out", kChangeable,

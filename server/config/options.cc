@@ -13,12 +13,11 @@ namespace syntropy {
 
 std::span<const OptionGroup> option_groups() {
   static constexpr OptionGroup kGroups[] = {
-      OptionGroup::kNetwork, OptionGroup::kSecurity,   OptionGroup::kClients,
-      OptionGroup::kGeneral, OptionGroup::kScripts,    OptionGroup::kLogging,
-      OptionGroup::kDurability,
-      OptionGroup::kStorage, OptionGroup::kMonitoring, OptionGroup::kReplication,
-      OptionGroup::kCluster, OptionGroup::kSites,      OptionGroup::kFixed,
-      OptionGroup::kWithoutEffect};
+      OptionGroup::kNetwork,    OptionGroup::kSecurity,    OptionGroup::kClients,
+      OptionGroup::kGeneral,    OptionGroup::kScripts,     OptionGroup::kLogging,
+      OptionGroup::kDurability, OptionGroup::kStorage,     OptionGroup::kBackups,
+      OptionGroup::kMonitoring, OptionGroup::kReplication, OptionGroup::kCluster,
+      OptionGroup::kSites,      OptionGroup::kFixed,       OptionGroup::kWithoutEffect};
   return kGroups;
 }
 
@@ -40,6 +39,8 @@ std::string_view group_title(OptionGroup group) {
       return "Data and durability";
     case OptionGroup::kStorage:
       return "Storage engine";
+    case OptionGroup::kBackups:
+      return "Backups";
     case OptionGroup::kMonitoring:
       return "Monitoring";
     case OptionGroup::kReplication:

@@ -28,6 +28,7 @@ enum class OptionGroup : unsigned char {
   kLogging,
   kDurability,
   kStorage,
+  kBackups,
   kMonitoring,
   kReplication,
   kCluster,
@@ -40,7 +41,7 @@ enum class OptionGroup : unsigned char {
 std::span<const OptionGroup> option_groups();
 std::string_view group_title(OptionGroup group);
 
-/// Where an option holds in a replica set (docs/replica-set.md).
+/// Where an option holds in a replica set (docs/members.md).
 enum class OptionScope : unsigned char {
   kNode,  // each member has its own value
   /// It changes what a client may do or sees, so all members have one value. If CONFIG SET can't change

@@ -62,7 +62,7 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
                            turn.now_ms / 1000);
   }
   Held tick{std::move(connections), std::move(turn.dependents), std::move(turn.served),
-            commit.wrote};
+            commit.wrote, started_us};
   // Who has begun to wait may have missed elements that this tick took, and that are back.
   if (!commit.applied)
     server_.watch->waiters().signal(server_.watch->waiters().keys(), /*wakes=*/false);
@@ -140,6 +140,7 @@ void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) 
 ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks) {
   Held apart;
   apart.wrote = tick.wrote;
+  apart.committed_us = tick.committed_us;
   std::erase_if(tick.served, [&](const Turn::Served& served) {
     if (served.acks == acks) apart.served.push_back(served);
     return served.acks == acks;
@@ -186,6 +187,8 @@ void ReplySender::release(Held& held, const ReplyGate& gate) {
   }
   for (auto& [waiter, reply, acks] : held.served)
     events_.served(*waiter, gate.is_open() ? std::move(reply) : waiter->refusal(error));
+  if (held.wrote && !held.connections.empty())
+    server_.latency.note_write_wait(server_.clock.monotonic_us() - held.committed_us);
   stats_.add(kOutputBytes, held.bytes);
   stats_.add(kWrites, held.sends);
   for (const ConnectionPtr& connection : held.connections) {

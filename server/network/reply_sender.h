@@ -80,6 +80,7 @@ class ReplySender {
     std::vector<Turn::Dependent> dependents;
     std::vector<Turn::Served> served = {};
     bool wrote = false;
+    uint64_t committed_us = 0;  // monotonic, when the commit began
     uint64_t bytes = 0;  // sent by the thread that syncs, in so many calls
     uint64_t sends = 0;
   };

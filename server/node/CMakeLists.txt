@@ -28,9 +28,19 @@ syntropy_lump(syntropy_node 20)
 # Public headers include each other as an installation has them: "syntropy/status.h".
 target_include_directories(syntropy_node PUBLIC ${PROJECT_SOURCE_DIR}/server/public)
 
+set(commit_source ${CMAKE_CURRENT_BINARY_DIR}/build_commit.cc)
+add_custom_target(
+  syntropy_find_commit
+  COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DOUTPUT=${commit_source} -P
+          ${PROJECT_SOURCE_DIR}/tools/cmake/write_build_commit.cmake
+  BYPRODUCTS ${commit_source}
+  VERBATIM)
+add_library(syntropy_build_commit STATIC ${commit_source})
+add_dependencies(syntropy_build_commit syntropy_find_commit)
+
 syntropy_executable(
   syntropyd
-  SOURCES daemon.cc main.cc start_check.cc
-  LINK syntropy_dashboard syntropy_node syntropy::jemalloc
+  SOURCES daemon.cc log_format.cc main.cc start_check.cc
+  LINK syntropy_build_commit syntropy_dashboard syntropy_node_archiver syntropy_node syntropy::jemalloc
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropyd 8)

@@ -304,7 +304,8 @@ Status ClusterSecret::finish(std::string_view text, bool is_forced, const Parts&
   });
   close_other_nodes(proofs.proved, parts);
   logger().info("cluster: only the {} secret is accepted from now on", is_current ? "old" : "new");
-  for (const std::string& member : proofs.missing) logger().warn("cluster: locked out: {}", member);
+  for (const std::string& member : proofs.missing)
+    logger().warn("cluster: {} lacks the secret, and can no longer connect", member);
   return {};
 }
 

@@ -104,6 +104,23 @@ void HealthWatch::watch_deletions(uint64_t wall_ms) {
   }
 }
 
+void HealthWatch::sample_latencies(uint64_t monotonic_ms) {
+  constexpr size_t kSamplesOfMinute = 60'000 / HealthBoard::kSampleMs;
+  if (!latencies_.empty() && monotonic_ms < latencies_.back().at_ms + HealthBoard::kSampleMs)
+    return;
+  Latencies now{monotonic_ms, {}, server_.latency.write_waits()};
+  for (size_t i = 0; i < server_.stats.command_count(); ++i)
+    now.commands.add(server_.stats.latency(i));
+  const Latencies then = latencies_.empty() ? Latencies() : latencies_.front();
+  const auto p99_us = [](const LatencyCounts& calls) {
+    return (calls.percentile_ns(99) + 999) / 1000;
+  };
+  server_.health->note_latencies(p99_us(now.commands.since(then.commands)),
+                                 p99_us(now.write_waits.since(then.write_waits)));
+  latencies_.push_back(std::move(now));
+  if (latencies_.size() > kSamplesOfMinute) latencies_.pop_front();
+}
+
 void HealthWatch::tend() {
   const ServerContext& server = server_;
   const uint64_t wall_ms = server.clock.wall_ms();
@@ -115,6 +132,7 @@ void HealthWatch::tend() {
       board->note_places(places_of(view_cluster(cluster->membership(), cluster->now())), wall_ms);
     });
   }
+  sample_latencies(server.clock.monotonic_us() / 1000);
   watch_deletions(wall_ms);
   for (const auto& [event, millis] : server.latency.take_stalls())
     logger().warn("{}", stall_text(event, millis));

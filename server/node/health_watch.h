@@ -6,9 +6,11 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <string>
 
 #include "server/execution/context.h"
+#include "server/services/stats/latency_histogram.h"
 #include "storage/keyspace/commit/commit_listener.h"
 
 namespace syntropy {
@@ -29,12 +31,20 @@ class HealthWatch final : public CommitListener {
   void committed(const CommitView& commit, bool written) override;
 
  private:
+  struct Latencies {
+    uint64_t at_ms = 0;  // monotonic
+    LatencyCounts commands;
+    LatencyCounts write_waits;
+  };
+
   static constexpr uint64_t kNoCommit = UINT64_MAX;
 
+  void sample_latencies(uint64_t monotonic_ms);
   void watch_deletions(uint64_t wall_ms);
   void report(std::string sentence) const;
 
   const ServerContext& server_;
+  std::deque<Latencies> latencies_;  // the counts during the last minute, the oldest first
   std::string flush_;  // the sentence about the commit that is under way; under the keyspace's lock
   std::atomic<uint64_t> commit_began_ms_{kNoCommit};  // of that commit, in Unix time
 };

@@ -12,6 +12,7 @@
 
 #include "server/admin/dashboard/dashboard.h"
 #include "server/admin/dashboard/probes.h"
+#include "server/backup/node_archiver.h"
 #include "server/config/help.h"
 #include "server/config/load.h"
 #include "server/config/options.h"
@@ -19,6 +20,7 @@
 #include "server/config/secrets.h"
 #include "server/node/daemon.h"
 #include "server/node/log.h"
+#include "server/node/log_format.h"
 #include "server/node/server.h"
 #include "server/node/start_check.h"
 #include "server/services/upkeep/descriptors.h"
@@ -109,13 +111,16 @@ int serve(const Invocation& invocation) {
   }
   Status ready = open_log_of(config);
   if (!ready.ok()) return fail(ready);
-  logger().info("syntropyd {} starts, process {}", server_version(), ::getpid());
+  use_log_format(config.log.format);
+  logger().info("syntropyd {} starts, process {}", version_text(), ::getpid());
   log_settings(invocation);
   Probes probes;
   ready = probes.listen(config);
   if (!ready.ok()) return log_and_fail(ready);
   Result<std::unique_ptr<Server>> server = Server::open(config, invocation.file);
   if (!server.ok()) return log_and_fail(server.status());
+  Result<std::unique_ptr<NodeArchiver>> archiver = NodeArchiver::open((*server)->context());
+  if (!archiver.ok()) return log_and_fail(archiver.status());
   (*server)->handle_signals();
   ready = (*server)->listen();
   if (!ready.ok()) return log_and_fail(ready);
@@ -127,11 +132,13 @@ int serve(const Invocation& invocation) {
   daemon.ready();
   tell_supervisor(supervised_by);
   probes.watch(&(*server)->context());
+  if (*archiver) (*archiver)->start();
   const Status ended = (*server)->run([&] {
     probes.watch(nullptr);
     dashboard->reset();
+    archiver->reset();
   });
-  logger().info("bye");
+  logger().info("the node has stopped");
   return ended.ok() ? 0 : 1;
 }
 
@@ -157,6 +164,7 @@ int run(int argc, char** argv) {
   // The end of a terminal is no reason to end; once there is a log, the signal opens it anew.
   std::signal(SIGHUP, SIG_IGN);
   std::signal(SIGPIPE, SIG_IGN);
+  set_build_commit(kBuildCommit);
   const std::vector<std::string> arguments(argv + 1, argv + argc);
   hide_secret_arguments(argc, argv);
   Result<Invocation> invocation = load_config(arguments, std::cin);
@@ -166,7 +174,7 @@ int run(int argc, char** argv) {
       std::cout << help_text();
       return 0;
     case Invocation::Action::kVersion:
-      std::cout << "syntropyd " << server_version() << '\n';
+      std::cout << "syntropyd " << version_text() << '\n';
       return 0;
     case Invocation::Action::kCheck:
       return check(*invocation);

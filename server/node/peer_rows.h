@@ -1,5 +1,5 @@
 // What the other nodes of this node's shard hold, asked for as a client asks them (RECONCILE
-// ANSWER, docs/merkle.md), so that a node of any version answers.
+// ANSWER, docs/internals/merkle.md), so that a node of any version answers.
 //
 // Thread safety: any thread but the cluster's and the pool's, which must not wait.
 #pragma once

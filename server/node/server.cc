@@ -161,6 +161,7 @@ Status Server::open_store() {
     Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
     if (!engine.ok()) return engine.status();
     engine_ = std::move(*engine);
+    warn_of_old_fractions(*engine_, *config);
     const Status at_home = forget_writer_of_copy(*engine_, config->storage.dir);
     return at_home.ok() ? Result<Engine*>(engine_.get()) : at_home;
   };
@@ -187,7 +188,8 @@ Status Server::open_store() {
         "this store belongs to a cluster or a replica set, but neither 'cluster-enabled' nor "
         "'replica-set' is set: the node serves alone");
   }
-  logger().info("store opened in {}; {}", config->storage.dir, purge_.describe());
+  logger().info("opened the store in {}{}", config->storage.dir,
+                options.replicated ? "; deleted keys are kept until all replicas have them" : "");
   return open_trees();
 }
 
@@ -545,7 +547,9 @@ void Server::stop() {
   }
   if (trees_ && ended_.ok()) {
     const Status saved = trees_->save();
-    if (!saved.ok()) logger().warn("the trees can't be saved: {}", saved.message());
+    if (!saved.ok())
+      logger().warn("the Merkle trees can't be saved, so the next start rebuilds them: {}",
+                    saved.message());
   }
   durability_.reset();
   threads_.reset();

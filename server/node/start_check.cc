@@ -14,6 +14,7 @@
 #include <string>
 
 #include "server/admin/dashboard/dashboard.h"
+#include "server/backup/node_archiver.h"
 #include "server/cluster/state_store.h"
 #include "server/commands/table.h"
 #include "server/config/bind_host.h"
@@ -220,6 +221,7 @@ StartCheck check_start(const Config& config) {
   note(rename_commands(config.security.rename_command));
   note(read_users(config, command_catalog()).status());
   note(load_certificates(config.tls).status());
+  note(NodeArchiver::check_options(config));
   if (config.cluster.has_peers()) {
     note(load_settings(config.storage.dir).status());
     note(ClusterService::check_options(config));

@@ -2,6 +2,9 @@
 
 #include <string>
 
+#include "server/system/logger.h"
+#include "storage/keyspace/store_home.h"
+
 namespace syntropy {
 namespace {
 
@@ -47,6 +50,15 @@ RocksOptions rocks_options(const StorageConfig& storage) {
   options.bytes_per_sync = storage.bytes_per_sync;
   options.wal_recovery = storage.wal_recovery;
   return options;
+}
+
+void warn_of_old_fractions(Engine& engine, const Config& config) {
+  const Result<bool> is_old = is_older_than_homes(engine);
+  if (!is_old.ok() || !*is_old || config.general.dialect == Dialect::kRedis70) return;
+  logger().warn(
+      "this store was written by a version that answered as Redis 7.0. If a script has used a "
+      "number such as 3.3 as a key, field or member, it is stored as 3.2999999999999998, and "
+      "scripts find it only with 'redis-compatibility 7.0'");
 }
 
 }  // namespace syntropy

@@ -1,6 +1,6 @@
 // The options of the store, as the configuration gives them.
 //
-// Thread safety: pure functions.
+// Thread safety: no shared state.
 #pragma once
 
 #include "server/config/config.h"
@@ -11,5 +11,8 @@ namespace syntropy {
 
 SyncPolicy sync_policy(FsyncPolicy policy);
 RocksOptions rocks_options(const StorageConfig& storage);
+
+/// Logs which option a store of c26971a may need. Call it before forget_writer_of_copy().
+void warn_of_old_fractions(Engine& engine, const Config& config);
 
 }  // namespace syntropy

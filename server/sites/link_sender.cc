@@ -219,7 +219,7 @@ void LinkSender::read_from_disk() {
   calls_.read(job, [this](Result<LogSegment>&& segment) {
     is_waiting_ = false;
     if (segment.ok()) return shipper_->feed(std::move(*segment));
-    logger().warn("site '{}': it must compare, because {}", terms_.peer.name,
+    logger().warn("site '{}' must compare all keys to catch up, because {}", terms_.peer.name,
                   segment.status().message());
     restart();
   });

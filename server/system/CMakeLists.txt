@@ -4,6 +4,7 @@ syntropy_library(
   SOURCES
     byte_buffer.cc
     event_loop.cc
+    figure_text.cc
     process_limits.cc
     process_stats.cc
     sd_notify.cc

@@ -2,7 +2,7 @@
 //
 // A socket is registered once, edge-triggered, for as long as it lives here. A general purpose loop
 // asks the kernel anew for each wait; with one request a wait that is a third of all system calls
-// (docs/performance.md).
+// (docs/internals/benchmarks.md).
 //
 // Edges. The kernel tells of a socket when something has come since it last told, so whoever is
 // told must remember it until a read or write has found the socket empty or full, or took less than

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "server/system/byte_buffer.h"
@@ -47,8 +48,13 @@ uint64_t libc_allocated() {
   if (__sanitizer_get_current_allocated_bytes != nullptr) {
     return __sanitizer_get_current_allocated_bytes();
   }
+#if __GLIBC_PREREQ(2, 33)
   const struct mallinfo2 info = mallinfo2();
-  return info.uordblks + info.hblkhd;
+#else
+  const struct mallinfo info = mallinfo();  // its figures wrap at 4 GiB
+#endif
+  using Size = std::make_unsigned_t<decltype(info.uordblks)>;
+  return uint64_t{static_cast<Size>(info.uordblks)} + static_cast<Size>(info.hblkhd);
 }
 
 // A file of /proc has no size to ask for; those read here are shorter than a page.

@@ -1,5 +1,5 @@
 // FormatLevel: which rows, log records and messages a version of Syntropy reads. A version that
-// reads a level reads all lower ones. docs/replication.md ("Versions in one shard") has the rules,
+// reads a level reads all lower ones. docs/internals/replication.md ("Versions in one shard") has the rules,
 // and the steps that add a level.
 //
 // Thread safety: values.

@@ -1,23 +1,30 @@
 #include "storage/engine/descriptor_pool.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cassert>
 #include <cerrno>
+#include <cstdint>
 #include <iterator>
 
 namespace syntropy {
 namespace {
 
+// openat2(2) of Linux 5.12. The headers that the portable archive is built with are older than that.
+constexpr long kOpenat2 = 437;  // on all architectures
+constexpr uint64_t kResolveCached = 0x20;
+struct OpenHow {
+  uint64_t flags = 0;
+  uint64_t mode = 0;
+  uint64_t resolve = 0;
+};
+
 int open_file(const std::string& path, bool waits) {
   if (waits) return ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  open_how how{};
-  how.flags = O_RDONLY | O_CLOEXEC;
-  how.resolve = RESOLVE_CACHED;
-  const long opened = ::syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof(how));
+  OpenHow how{.flags = O_RDONLY | O_CLOEXEC, .resolve = kResolveCached};
+  const long opened = ::syscall(kOpenat2, AT_FDCWD, path.c_str(), &how, sizeof(how));
   if (opened < 0) errno = EAGAIN;  // or a kernel that can't tell
   return static_cast<int>(opened);
 }

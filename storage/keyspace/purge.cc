@@ -71,16 +71,4 @@ void PurgePolicy::forget_flush_stamps() {
   }
 }
 
-std::string PurgePolicy::describe() const {
-  switch (mode()) {
-    case Mode::kImmediate:
-      return "immediate: this node has no peers, so deleted, expired and flushed rows are removed "
-             "by the next compaction that meets them";
-    case Mode::kNever:
-      return "never: this node has peers, so deleted and expired rows stay until all of them are "
-             "known to hold them; flushed rows are removed by the next compaction that meets them";
-  }
-  return {};
-}
-
 }  // namespace syntropy

@@ -4,7 +4,7 @@
 // without peers has nobody to tell, so its dead rows may go at once (kImmediate). Of one with peers
 // (kNever) those rows alone may go that a flush has killed: no merge takes them in where the stamp
 // is known, and before it comes they are as good as any. The rest is removed by proof, through the
-// log (RowPurger::purge_row()). describe() says which, for the log and for INFO.
+// log (RowPurger::purge_row()).
 //
 // What counts as dead:
 //   1. tombstones;
@@ -61,8 +61,6 @@ class PurgePolicy final : public PurgeFilter {
 
   void set_mode(Mode mode) { mode_.store(mode, std::memory_order_relaxed); }
   Mode mode() const { return mode_.load(std::memory_order_relaxed); }
-  /// One line in words: what is purged when.
-  std::string describe() const;
 
  private:
   std::atomic<Mode> mode_;

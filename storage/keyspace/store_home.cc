@@ -48,6 +48,14 @@ Status forget_writer_of_copy(Engine& engine, const std::string& dir) {
   return engine.write(*batch);
 }
 
+Result<bool> is_older_than_homes(Engine& engine) {
+  const Result<std::optional<std::string>> home = read_record(engine, meta_key("home"));
+  const Result<std::optional<std::string>> writer =
+      home.ok() ? read_record(engine, writer_record_key()) : home;
+  if (!writer.ok()) return writer.status();
+  return !home->has_value() && writer->has_value();
+}
+
 WriterId new_writer_id() {
   SeededRandom random(system_seed());
   WriterId id = 0;

@@ -1,5 +1,5 @@
 // Backup items: what a node sends to `syntropy backup`, and what the files of a backup hold.
-// docs/backup-format.md has the bytes and a check vector.
+// docs/internals/backup-format.md has the bytes and a check vector.
 //
 // Thread safety: pure functions and values.
 #pragma once
@@ -19,6 +19,8 @@ namespace syntropy {
 inline constexpr uint8_t kPatchingBackupFormat = 2;
 /// The format of a backup whose archive may have element patches too.
 inline constexpr uint8_t kElementBackupFormat = 4;
+/// server/backup/backup_catalog.h has the other formats.
+inline constexpr uint8_t kNewestBackupFormat = 7;
 
 /// Owns nothing. Fields that a kind doesn't name are 0 or empty.
 struct BackupItem {
@@ -42,6 +44,15 @@ struct BackupItem {
   std::string_view value = {};
 
   bool is_patch() const { return kind == Kind::kRangePatch || kind == Kind::kElementPatch; }
+};
+
+/// Some adjacent rows of a node, as a backup asks for them.
+struct BackupPage {
+  std::string next;     // the row key at which to go on
+  std::string items;    // the rows whose hashes were not given
+  std::string found;    // for each given hash: '1' if a row of this page has it, else '0'
+  uint64_t keys = 0;    // that are alive among all rows of the page
+  uint64_t digest = 0;  // the sum of the hashes of all rows of the page
 };
 
 /// Appends the item to `out`.

@@ -1,5 +1,5 @@
 // PatchedRow: a row of a backup, to which the patches of its archive are applied one after the other
-// (docs/backup-format.md). The row and the patches may be any bytes.
+// (docs/internals/backup-format.md). The row and the patches may be any bytes.
 //
 // Thread safety: none.
 #pragma once

@@ -18,7 +18,7 @@
 //      replaces that one.
 //   8. A deletion that the sender has purged acts as if it still had its tombstone. That matters when
 //      this node has come back with an older disk, and has written to the deleted value. It covers neither
-//      a HyperLogLog nor a spread collection (docs/consistency.md lists what follows from that).
+//      a HyperLogLog nor a spread collection (docs/internals/consistency.md lists what follows from that).
 //
 // At a linked site, a value that is written anew would erase what other sites add to it meanwhile. There,
 // rule 2 is another one: the increments that have begun after the SET or DEL stay (storage/row/merge.h).

@@ -1,5 +1,5 @@
 // What a primary has set aside: writes of a replaced primary that it could not merge without tearing a
-// transaction or erasing later writes, and committed writes that a strict shard has rolled back. They wait for an operator (docs/consistency.md).
+// transaction or erasing later writes, and committed writes that a strict shard has rolled back. They wait for an operator (docs/internals/consistency.md).
 //
 // An entry is a row beside the libraries (storage/row/library_row.h), so the shard's nodes all get it.
 //

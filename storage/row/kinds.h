@@ -3,7 +3,7 @@
 // An entry names the *layout* of the payload. The layout gives the kind its check, its merge, its
 // newest stamp and the way its expiry is set, so kinds of one layout share all of that code. Shared
 // code reads the entry, or switches over the layout without a default. Only the code of one type
-// names a kind. docs/adding-a-type.md adds two kinds.
+// names a kind. docs/internals/adding-a-type.md adds two kinds.
 //
 // Thread safety: constants and pure functions.
 #pragma once

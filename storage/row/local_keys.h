@@ -1,7 +1,7 @@
 // Local keys: records of the engine that belong to this node alone and are not rows. They share the
 // engine with the rows and lie behind them: no row key begins with a byte above 0x3F.
 //
-//   meta record    := 0x80 name                               name: ASCII; docs/row-format.md lists
+//   meta record    := 0x80 name                               name: ASCII; docs/internals/row-format.md lists
 //   them expiry record  := 0x81 expires_at_ms:u64 row_key          (big-endian, so they ascend by
 //   time)
 //

@@ -1,7 +1,7 @@
 // Rows: the unit in which Syntropy stores, compares, merges and replicates data.
 //
 // A user key has a first row. A large value has further ones, its parts (storage/row/part.h).
-// This header is the only place that knows the bytes of a row; docs/row-format.md draws them.
+// This header is the only place that knows the bytes of a row; docs/internals/row-format.md draws them.
 //
 //   row key   := slot:u16 db:u16 hash:u32 keylen:varint32 key               (integers big-endian)
 //              | slot:u16 FFFF hash:u32 keylen:varint32 key db:u16 subkey   (of a part)

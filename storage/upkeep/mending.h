@@ -1,6 +1,6 @@
 // Mending: puts right what a damaged disk has taken. That is single rows, and what rows that are lost for
 // good have left in the expiry index, the part records and the counts. The trees of sums say which rows
-// these are (docs/merkle.md).
+// these are (docs/internals/merkle.md).
 //
 // Errors are the engine's, unless a function names others. The caller makes the changes durable.
 //

@@ -467,7 +467,7 @@ class Shards(BackupCase):
             self.assertLessEqual(len(found), sum(sent <= then for sent, _ in writes))
 
     def lose_a_shard(self, primaries):
-        """Follows "Restoring a lost shard" of docs/operating.md."""
+        """Follows "Restoring a lost shard" of docs/backup.md."""
         cluster, model = Cluster(self, 2 * primaries + 2), self.start_server()
         spares = [cluster.nodes.pop() for _ in range(2)]
         entry, lost = cluster.create(primaries)[1], [cluster[0], cluster[primaries]]

@@ -2,7 +2,8 @@
 """Each write command at a primary that is then replaced, against each one at its successor.
 
 A standalone node shows what the two commands do alone, and one after the other. After the merge,
-each element of each key, and its expiry, must be as expected() says (docs/consistency.md).
+each element of each key, and its expiry, must be as expected() says
+(docs/internals/consistency.md).
 """
 
 import itertools

@@ -12,6 +12,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import threading
 
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
@@ -20,6 +21,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.ui import Select, WebDriverWait
 
+from faults import disks
 from harness.case import main
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.dashboard import DashboardCase, basic, eventually
@@ -27,7 +29,7 @@ from harness.server import free_port
 from harness.sites import Site
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-ALL_WELL = ["Yes", "No", "Nothing now"]
+ALL_WELL = ["Yes", "Only from a mistake", "Nothing now"]  # without a backup
 PHONE_PX = 360
 
 
@@ -125,6 +127,8 @@ class Page(BrowserCase):
         victim = cluster[1]
         self.open(cluster[0])
         self.see_answers(ALL_WELL)
+        self.see(".answers", "There is no backup")
+        self.look("cluster")
         victim.kill()
         self.see_answers(["Yes", "At the next failure", f"Start {victim.address}"])
         self.assertEqual(len(self.texts("tr.shard")), 3)
@@ -232,6 +236,50 @@ class Page(BrowserCase):
         self.until(lambda: self.texts("[data-do=action]") == ["Move slots…"])
         node.text("ACL", "DELUSER", "guest")
         self.find(".login")
+
+
+class PageOfASet(BrowserCase):
+    def setUp(self):
+        backups = self.enterContext(tempfile.TemporaryDirectory())
+        self.members = self.new_set("--backup-to", backups, "--anti-entropy-interval", 5)
+        for node in self.members.nodes:
+            node.web_port = free_port()
+            node.server.args += ["--dashboard-port", str(node.web_port)]
+        self.primary = self.members.start().primary()
+        self.shown, self.other = self.members.replicas()
+        stop, client = threading.Event(), self.connect(self.shown.server)
+
+        def write():
+            while not stop.wait(0.01):
+                client.pipeline([["SET", os.urandom(2), "x" * 100] for _ in range(50)])
+        writer = threading.Thread(target=write)
+        writer.start()
+        self.addCleanup(writer.join)
+        self.addCleanup(stop.set)
+        self.open(self.shown)
+        self.see_answers(["Yes", "No", "Nothing now"])
+
+    def test_it_shows_the_set_and_one_problem_for_a_dead_member(self):
+        self.see("#where", "replica set shop")
+        self.see(".shards", "strict")
+        self.see(".vitals", "archives")
+        self.until(lambda: "–" not in self.texts(".vitals")[0] and self.texts(".curve"))
+        self.assertNotRegex(self.texts("main")[0].lower(), "slot|shard|rebalance")
+        self.look("set")
+        self.other.kill()
+        self.see(".problems", "is down. Writes stop if one more member fails")
+        self.assertEqual(len(self.texts(".problems li")), 1, self.texts(".problems"))
+        self.assertRegex(self.texts(".said")[2], rf"Start \S+:{self.other.port}")
+        self.look("set-dead")
+
+    def test_a_hung_disk_is_one_problem(self):
+        self.addCleanup(disks.delay_syncs(self.other.server, 3600))
+        self.see(".problems", "for its disk to write or sync")
+        self.until(lambda: len(self.texts(".problems li")) == 1)
+        self.see(".shards", "disk hangs")
+        self.see(".answers", "at least 2 copies")
+        self.assertEqual(self.texts(".said span:last-child")[0], "Yes")
+        self.look("set-hung")
 
 
 class Prometheus(DashboardCase):

@@ -155,7 +155,7 @@ class InACluster(DashboardCase):
         self.assertCountEqual(ports, [[first.port], [spare.port, second.port], [third.port]])
         cluster.wait_ok([first, third, spare])
         eventually(lambda: "master" in third.nodes()[spare.id()]["flags"], "the new role is known")
-        self.assertRegex(first.log(), rf"node {second.address} \(\w+\) is FAIL")
+        self.assertRegex(first.log(), rf"node {second.address} \(\w+\) is down")
 
         self.act(first, name="serve-rest")
         self.act(first, name="remove", node=second.address, confirm=second.address)

@@ -24,7 +24,7 @@ from harness.node import install
 from harness.server import AS_REDIS_7_0
 
 FOLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "declared")
-# docs/commands.md says why.
+# docs/internals/commands.md says why.
 MISSING = set("module|load module|loadex module|unload pfdebug pfselftest".split())
 # These change the connection or the node, or need more than one call. Other tests have them.
 ELSEWHERE = set("""asking cluster command|docs config|rewrite discard exec failover function|kill

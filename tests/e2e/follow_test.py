@@ -212,9 +212,38 @@ class FromOneServer(FollowCase):
         self.await_saved()
         self.assertEqual(self.log.read_text().count("min-replicas-to-write"), 1)
 
+    def test_it_names_the_users_and_options_that_stay_behind(self):
+        source, target = self.start_redis(), self.start_server()
+        for server in (source, target):
+            run(self.connect(server), "ACL SETUSER same on >secret ~* +@read")
+        run(self.connect(source), "ACL SETUSER shop on >secret ~* +@read",
+            "CONFIG SET maxmemory-policy allkeys-lru")
+        self.follow(source, target)
+        self.await_output('or has with other rules: "shop"\n')
+        self.await_output('maxmemory-policy "allkeys-lru"')
+
+    def test_a_set_moves_back_to_a_redis(self):
+        members, target = self.new_set().start(), self.start_redis()
+        source = members.replicas()[0].server
+        client = self.connect(source)
+        write_all_types(client)
+        run(self.connect(target), "SET stale 1")
+        self.assert_ends(self.follow(source, target, "--to-redis", "--replace"), 2, "can't hold")
+        run(client, *(f"DEL hash{size}" for size in (3, 200, 300, 600)),  # their fields expire
+            *(["RPUSH", "pieces", os.urandom(1 << 20)] for _ in range(10)))
+        self.follow(source, target, "--to-redis")
+        self.await_equal(source, target)
+        old = members.primary()
+        old.text("FAILOVER")
+        wait_until(lambda: not old.is_primary(), SETTLE_TIMEOUT_S, "it hands over")
+        change_all_types(client)
+        self.await_equal(source, target)
+        self.switch(source, target, "--to-redis")
+
     def test_refusals_say_why(self):
         source, target = self.start_redis(), self.start_server("--databases", 2)
         self.assert_ends(self.follow(target, source), 2, "the target is not Syntropy")
+        self.assert_ends(self.follow(source, target, "--to-redis"), 2, "the target is Syntropy")
         self.assert_ends(self.follow(target, target), 2, "are the same")
         run(self.connect(source), "SELECT 5", "SET k 1")
         self.assert_ends(self.follow(source, target), 2, "has no database 5")

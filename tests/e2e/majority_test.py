@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What cluster-write-acks majority promises, on real processes (docs/consistency.md)."""
+"""What cluster-write-acks majority promises, on real processes (docs/internals/consistency.md)."""
 
 import os
 import signal

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The replication log holds what a write changes of a long row (docs/replication.md, "Patches")."""
+"""The replication log holds what a write changes of a long row
+(docs/internals/replication.md, "Patches")."""
 
 import os
 import unittest

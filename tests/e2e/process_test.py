@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The server as a process of its machine: in the background, its log, signals and arguments."""
 
+import json
 import os
 import re
 import signal
@@ -67,6 +68,32 @@ class ProcessTest(E2ETest):
         finally:
             self.end_daemon(server)
         self.assertFalse(os.path.exists(os.path.join(server.home, "redis-server.pid")))
+
+    def test_valkeys_file_starts_a_node(self):
+        server = self.new_server()
+        server.port = free_port()
+        text = read(DEBIAN.replace("redis-7.0",
+                                   "valkey-9.1")).replace("valkey-server", "redis-server")
+        path = os.path.join(server.home, "valkey.conf")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(re.sub(r"(?<= )/(run|var/log|var/lib)/valkey", server.home, text))
+        started = self.run_server(server, path, "--port", server.port)
+        self.assertEqual((started.returncode, started.stderr), (0, ""))
+        try:
+            self.assertTrue(server.answers())
+        finally:
+            self.end_daemon(server)
+
+    def test_a_json_log_keeps_a_clients_bytes_within_one_text(self):
+        server = self.start_server("--log-format", "json")
+        self.connect(server).call("DEBUG", "LOG", b'a"}\xff')
+        server.stop()
+        lines = [json.loads(line) for line in read(server.log_path).splitlines()]
+        self.assertEqual({tuple(line)
+                          for line in lines}, {("pid", "timestamp", "level", "message")})
+        self.assertRegex(lines[0]["timestamp"], r"^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$")
+        self.assertRegex(lines[0]["message"], r"^syntropyd \d+\.\d+\.\d+ \(commit .*store format 3")
+        self.assertEqual(len([line for line in lines if "DEBUG LOG: " in line["message"]]), 1)
 
     def test_a_daemon_that_cant_start_says_so_at_the_terminal(self):
         running = self.start_server()

@@ -22,10 +22,10 @@ class Readiness(E2ETest):
             self.await_ready(node)
         return members
 
-    def readyz(self, node):
+    def readyz(self, node, path="/readyz"):
         connection = http.client.HTTPConnection("127.0.0.1", self.ports[node])
         try:
-            connection.request("GET", "/readyz")
+            connection.request("GET", path)
             response = connection.getresponse()
             return response.status, response.read().decode()
         finally:
@@ -33,6 +33,16 @@ class Readiness(E2ETest):
 
     def await_ready(self, node):
         wait_until(lambda: self.readyz(node)[0] == 200, SETTLE_TIMEOUT_S, "it is ready")
+
+    def test_the_metrics_need_no_login_and_count_the_wait_for_replicas(self):
+        primary = self.start_set().primary()
+        for number in range(5):
+            primary.text("SET", number, "v")
+        primary.text("CONFIG", "SET", "requirepass", "secret")
+        status, text = self.readyz(primary, "/metrics")
+        self.assertEqual(status, 200)
+        self.assertIn('syntropy_command_duration_seconds_bucket{cmd="set",le="+Inf"} 5\n', text)
+        self.assertRegex(text, r"\nsyntropy_write_wait_seconds_count ([5-9]|\d\d+)\n")
 
     def test_each_disk_may_be_emptied_as_soon_as_the_last_member_is_ready(self):
         members = self.start_set()
@@ -53,8 +63,9 @@ class Readiness(E2ETest):
         ids = [node.id() for node in gone]
         for node in gone:
             node.kill()
-        wait_until(lambda: "has no margin" in cli("cluster", "status", "-p", stays.port)[1],
-                   SETTLE_TIMEOUT_S, "status warns")
+        wait_until(
+            lambda: "stop if one more member fails" in cli("cluster", "status", "-p", stays.port)[
+                1], SETTLE_TIMEOUT_S, "status warns")
         for node in (primary, stays, last):
             self.await_ready(node)
         last.kill()

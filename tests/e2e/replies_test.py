@@ -222,7 +222,8 @@ class RedisItself(AsRedis):
 class OnlyHere(RepliesCase):
     def test_each_field_of_info_is_there_or_the_manual_says_why_not(self):
         self.use(self.start_server())
-        page = (HERE / "../../docs/monitoring.md").read_text().split("## Fields of Redis")[1]
+        page = (HERE /
+                "../../docs/internals/monitoring.md").read_text().split("## Fields of Redis")[1]
         excused = set(re.findall(r"`(\w+)`", page.split("Omitted")[1].split("\n## ")[0]))
         theirs = set((HERE / "current/redis-7.4-info.txt").read_text().split())
         # A build with a sanitizer has no figures of the allocator.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The steps of docs/operating.md, from real programs of a release. SYNTROPY_E2E_LEVEL_1 and
+"""The steps of docs/upgrades.md, from real programs of a release. SYNTROPY_E2E_LEVEL_1 and
 SYNTROPY_E2E_LEVEL_2 name a syntropyd that reads that format level and announces none, and
 SYNTROPY_E2E_LEVEL_4 one without sites. Without them these tests are skipped;
 tests/server/cluster/rolling_upgrade_test.cc has the rules."""

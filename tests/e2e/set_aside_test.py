@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What becomes of a replaced primary's writes, and what an operator does with those that are set
-aside (docs/consistency.md)."""
+aside (docs/internals/consistency.md)."""
 
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli

@@ -1,4 +1,4 @@
-"""What becomes of writes that two sites have made apart (docs/sites.md)."""
+"""What becomes of writes that two sites have made apart (docs/conflicts.md)."""
 
 import contextlib
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""cluster-consistency strict and WAITAOF, on real processes (docs/consistency.md)."""
+"""cluster-consistency strict and WAITAOF, on real processes (docs/internals/consistency.md)."""
 
 import os
 from functools import partial

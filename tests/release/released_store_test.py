@@ -61,6 +61,11 @@ class ReleasedStore(E2ETest):
             self.expected = json.load(file)
         self.directory = os.path.join(folder.name, "store")
 
+    def test_the_log_tells_of_fractions_as_names(self):
+        server = self.start_server("--databases", DATABASES, directory=self.directory)
+        server.await_log("redis-compatibility 7.0")
+        self.assertNotIn("redis-compatibility 7.0", self.start_server().log_tail())
+
     def test_all_is_there_and_stays(self):
         server = self.start_server("--databases", DATABASES, directory=self.directory)
         if server.is_redis:

@@ -13,7 +13,7 @@
 //
 //   5. An acknowledged transfer is in the last state or set aside, and never both.
 //
-// The checks end when something happens that docs/consistency.md excludes (is_checked()).
+// The checks end when something happens that docs/internals/consistency.md excludes (is_checked()).
 //
 // Thread safety: none.
 #pragma once

@@ -1,5 +1,5 @@
 // Impairments: which members of a simulation have lost something and have not caught up since, and what
-// that excuses in a strict shard. It allows exactly what docs/consistency.md ("Members") does:
+// that excuses in a strict shard. It allows exactly what docs/internals/consistency.md ("Members") does:
 //
 //   what has happened                                             excuse
 //   more than half of a shard's members have lost writes at once  kSetAside

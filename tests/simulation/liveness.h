@@ -12,7 +12,7 @@
 // TAKEOVER may leave a primary as the only member. It is then the majority, until it has added the others.
 //
 // In merge mode, two things hold up writes that ask for a majority, and no others: a node finishes a spool
-// that its new primary lacks (docs/large-values.md), or the primary serves on without its members.
+// that its new primary lacks (docs/internals/large-values.md), or the primary serves on without its members.
 //
 // No protocol is live if each new primary fails at once. So the time begins anew when a fault hits a primary.
 //

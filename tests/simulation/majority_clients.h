@@ -8,7 +8,7 @@
 //      given twice, and no read shows what a failover takes back.
 //   2. Of two acknowledged writes to a slot, one has seen the other.
 //
-// The checks end when something happens that docs/consistency.md excludes (Past::breaks_majority).
+// The checks end when something happens that docs/internals/consistency.md excludes (Past::breaks_majority).
 //
 // Thread safety: none.
 #pragma once

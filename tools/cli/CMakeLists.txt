@@ -43,29 +43,18 @@ syntropy_lump_apart(compare/comparison.cc compare/comparison_report.cc compare/k
 
 add_library(
   syntropy_backup STATIC
-  backup/archive_events.cc
   backup/archive_order.cc
-  backup/archive_reach.cc
   backup/archived_rows.cc
-  backup/archiver.cc
-  backup/backup_catalog.cc
-  backup/backup_cipher.cc
-  backup/backup_file.cc
-  backup/backup_folder.cc
-  backup/backup_reader.cc
-  backup/backup_run.cc
-  backup/backup_source.cc
-  backup/local_store.cc
+  backup/backup_link.cc
+  backup/remote_changes.cc
+  backup/remote_source.cc
   backup/restore_state.cc
   backup/restore_target.cc
-  backup/s3_client.cc
-  backup/s3_store.cc
   backup/sorted_parts.cc
   backup/undo/event_undo.cc
   backup/undo/later_writes.cc
   backup/undo/value_replay.cc)
-target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy::lzf syntropy::xxhash Boost::headers
-                                             CURL::libcurl)
+target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy_backup_files)
 syntropy_use_precompiled(syntropy_backup precompiled_common)
 syntropy_lump(syntropy_backup 24)
 
@@ -74,17 +63,20 @@ add_library(
   follow/change_tracker.cc
   follow/follow_state.cc
   follow/key_copier.cc
+  follow/left_behind.cc
   follow/live_move.cc
   follow/move_end.cc
   follow/source_stream.cc
   follow/switch_over.cc)
 target_link_libraries(syntropy_follow PUBLIC syntropy_backup syntropy_migration)
 syntropy_use_precompiled(syntropy_follow precompiled_common)
-syntropy_lump(syntropy_follow 7)
+syntropy_lump(syntropy_follow 8)
 
 syntropy_executable(
   syntropy
   SOURCES
+    certificates.cc
+    certificates/authority.cc
     cluster.cc
     cluster_client.cc
     compare.cc
@@ -108,7 +100,7 @@ syntropy_executable(
     help_formatter.cc
     site.cc
     site_admin.cc
-  LINK syntropy_admin syntropy_backup syntropy_cli syntropy_cluster syntropy_follow syntropy_node
+  LINK syntropy_admin syntropy_backup syntropy_build_commit syntropy_cli syntropy_cluster syntropy_follow syntropy_node
        syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
-syntropy_lump(syntropy 24)
+syntropy_lump(syntropy 26)

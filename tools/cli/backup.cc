@@ -7,18 +7,25 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "tools/cli/backup/backup_run.h"
+#include "server/backup/backup_run.h"
+#include "tools/cli/backup/remote_source.h"
 
 namespace syntropy {
 namespace {
 
-int write_backups(const BackupOptions& options) {
+struct BackupRequest : BackupOptions {
+  NodeAddress address;
+};
+
+int write_backups(const BackupRequest& request) {
   Progress line;
-  const Status done = run_backup(options, pulse_until_signal(line), [&](const std::string& event) {
+  const BackupReport report = [&](const std::string& event) {
     line.clear();
     std::puts(event.c_str());
     std::fflush(stdout);
-  });
+  };
+  RemoteSource source(request.address, request.archives, report);
+  const Status done = run_backup(request, source, pulse_until_signal(line), report);
   line.clear();
   return done.ok() ? kExitOk : report_failure(done);
 }
@@ -47,7 +54,7 @@ void print_backup_table(const BackupCatalog& catalog) {
     }
     fmt::print(kColumns, number, backup.parent_id == 0 ? "full" : "incremental",
                moment_text(backup.time_ms), backup.shard_count(), with_separators(backup.keys),
-               bytes_text(backup.rows_bytes + backup.changes_bytes),
+               bytes_text(backup.rows_bytes + backup.archive_bytes()),
                archived_ms == 0 ? "-" : moment_text(backup.last_ms()));
     if (!backup.archive_cut.ok()) fmt::print("        {}\n", backup.archive_cut.message());
     for (const ArchiveEvent& event : backup.events) {
@@ -64,7 +71,7 @@ void print_backup_json(const BackupCatalog& catalog) {
                R"("shards": {}, "keys": {}, "rows_bytes": {}, "changes_bytes": {}, "events": [)",
                std::exchange(before, ",\n "), number, !is_whole(catalog, backup),
                backup.parent_id == 0, backup.time_ms, backup.last_ms(), backup.shard_count(),
-               backup.keys, backup.rows_bytes, backup.changes_bytes);
+               backup.keys, backup.rows_bytes, backup.archive_bytes());
     std::string_view comma;
     for (const ArchiveEvent& event : backup.events) {
       fmt::print(
@@ -113,7 +120,7 @@ int verify_backups(const BackupLocation& location, std::optional<uint64_t> only)
 }
 
 void add_backup_writer(CLI::App& command, bool archives, int* exit_code) {
-  const auto options = std::make_shared<BackupOptions>();
+  const auto options = std::make_shared<BackupRequest>();
   options->archives = archives;
   options->address.timeout_s = 10;
   add_folder_options(command, &options->location);
@@ -192,7 +199,8 @@ void add_backup_command(CLI::App& app, int* exit_code) {
       "A backup has all shards as of one moment. Name any node of the cluster. If the folder has "
       "a\n"
       "backup, only the rows that differ are copied. 'syntropy restore' brings the data back.\n"
-      "For s3://, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.\n"
+      "For s3://, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION. In place of\n"
+      "the two keys, AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN will do.\n"
       "\n"
       "Exit code: 0 done; 1 a backup is damaged; 2 failed.\n"
       "\n"

@@ -3,7 +3,7 @@
 // Thread safety: one thread.
 #pragma once
 
-#include "tools/cli/backup/backup_reader.h"
+#include "server/backup/backup_reader.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/progress.h"
 

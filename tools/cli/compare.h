@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "tools/cli/backup/backup_folder.h"
+#include "server/backup/backup_folder.h"
 #include "tools/cli/compare/comparison.h"
 #include "tools/cli/compare/comparison_report.h"
 #include "tools/cli/compare/endpoint.h"

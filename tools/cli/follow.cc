@@ -1,4 +1,4 @@
-// `syntropy follow`: moves the data of a running Redis or Valkey into Syntropy, and switches over.
+// `syntropy follow`: moves the data of a running Redis or Valkey into Syntropy or back, and switches over.
 #include <fmt/format.h>
 
 #include <cstdio>
@@ -9,6 +9,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/comparison_report.h"
 #include "tools/cli/compare/endpoint.h"
+#include "tools/cli/follow/left_behind.h"
 #include "tools/cli/follow/switch_over.h"
 #include "tools/cli/progress.h"
 
@@ -19,7 +20,8 @@ constexpr char kFollowFooter[] =
     "SOURCE and TARGET are HOST:PORT or redis://[USER:PASSWORD@]HOST[:PORT]; rediss:// over TLS.\n"
     "SOURCE is a redis-server, a Sentinel, or any node of a Redis or Valkey Cluster.\n"
     "TARGET is a Syntropy node, or any member of a replica set or cluster. It must be empty.\n"
-    "Let no client write to it before the switch.\n\n"
+    "Let no client write to it before the switch. With --to-redis, the data move the other way.\n"
+    "Users and options are not moved; the tool names those that differ.\n\n"
     "The tool copies all keys and functions, and then each change, until it is stopped. Run it "
     "again\n"
     "to resume. It survives a failover at either end.\n\n"
@@ -30,7 +32,8 @@ constexpr char kFollowFooter[] =
     "Examples:\n"
     "  syntropy follow redis://old:6379 new:7379\n"
     "  syntropy follow redis://old:6379 new:7379 --switch\n"
-    "  syntropy follow redis://sentinel:26379 new:7379 --sentinel-master shop";
+    "  syntropy follow redis://sentinel:26379 new:7379 --sentinel-master shop\n"
+    "  syntropy follow new:7379 redis://old:6379 --to-redis --replace --switch";
 
 struct FollowRequest {
   struct End {
@@ -48,6 +51,7 @@ struct FollowRequest {
   uint64_t hold_s = 3600;
   bool switches = false;
   bool replaces = false;
+  bool to_redis = false;
   bool leaves_out = false;
 };
 
@@ -101,12 +105,17 @@ class FollowDisplay {
   uint64_t printed_ms_ = steady_ms();
 };
 
-Status check_ends(MoveEnd& source, MoveEnd& target) {
+Status check_ends(MoveEnd& source, MoveEnd& target, bool to_redis) {
   Status reached = source.refresh().status();
   if (reached.ok()) reached = target.refresh().status();
   if (!reached.ok()) return reached;
-  if (!target.topology().is_syntropy)
-    return Status::invalid_argument("the target is not Syntropy. The source comes first");
+  // With --replace, swapped arguments would empty the server that has the data.
+  if (target.topology().is_syntropy == to_redis) {
+    return Status::invalid_argument(
+        to_redis
+            ? "the target is Syntropy, though --to-redis is given. The source comes first"
+            : "the target is not Syntropy. The source comes first. To move back, add --to-redis");
+  }
   const Result<std::vector<RespReply>> ours =
       target.ask_primaries({"INFO", "server", "replication"});
   const Result<std::vector<RespReply>> theirs = ours.ok() ? source.ask_primaries({"INFO"}) : ours;
@@ -148,11 +157,11 @@ int report_switch(const SwitchReport& report, const FollowRequest& request, size
   if (left_out != 0) fmt::print("left out: {} keys\n", with_separators(left_out));
   if (report.differences.different == 0) {
     fmt::print(
-        "SWITCHED: the target was equal and durable {:.2f} s after the writers were paused.\n"
+        "SWITCHED: the target was equal{} {:.2f} s after the writers were paused.\n"
         "Point the clients at the target, then shut the source down. Its writers stay paused "
         "until\n"
         "{}. To go back instead, send its nodes CLIENT UNPAUSE.\n",
-        static_cast<double>(report.pause_ms) / 1000,
+        request.to_redis ? "" : " and durable", static_cast<double>(report.pause_ms) / 1000,
         moment_text(SystemClock().wall_ms() + request.hold_s * 1000));
     return kExitOk;
   }
@@ -171,7 +180,7 @@ Result<int> follow_source(const FollowRequest& request) {
   MoveEnd source("source", *from,
                  {.wants_primary = request.switches, .sentinel_name = request.sentinel_name});
   MoveEnd target("target", *to, {});
-  if (Status usable = check_ends(source, target); !usable.ok()) return usable;
+  if (Status usable = check_ends(source, target, request.to_redis); !usable.ok()) return usable;
   const std::string name = request.state_path.empty() ? from->text() + " " + to->text() : "";
   const Result<FollowState> state = FollowState::open(
       name.empty() ? request.state_path : FollowState::default_path(name), name, request.switches);
@@ -183,6 +192,7 @@ Result<int> follow_source(const FollowRequest& request) {
   tell(fmt::format("shards: {} at the source, {} at the target; the place is kept in {}",
                    source.topology().shards.size(), target.topology().shards.size(),
                    state->path()));
+  for (const std::string& line : left_behind(source, target)) tell(line);
   catch_stop_signals();
   bool is_stopped = false;
   const auto pulse = [&](const MoveProgress& progress) {
@@ -218,8 +228,8 @@ void add_end_options(CLI::App& command, const std::string& side, FollowRequest::
 
 void add_follow_command(CLI::App& app, int* exit_code) {
   const auto request = std::make_shared<FollowRequest>();
-  CLI::App* const command =
-      app.add_subcommand("follow", "Move the data of a running Redis, Valkey or cluster here");
+  CLI::App* const command = app.add_subcommand(
+      "follow", "Move the data of a running Redis, Valkey or cluster here, or back");
   command->set_help_flag("--help", "Print help and exit");
   command->add_option("SOURCE", request->source.text, "The server or cluster to move from")
       ->required();
@@ -238,7 +248,9 @@ void add_follow_command(CLI::App& app, int* exit_code) {
                       "File that keeps the place (default: one in ~/.local/state/syntropy)");
   command->add_flag("--replace", request->replaces,
                     "Begin anew, though the target has keys; delete those that the source lacks");
-  command->add_flag("--leave-out", request->leaves_out, "Skip keys of types that Syntropy lacks");
+  command->add_flag("--to-redis", request->to_redis,
+                    "TARGET is a Redis or Valkey, or a cluster of them");
+  command->add_flag("--leave-out", request->leaves_out, "Skip keys that the target can't hold");
   add_end_options(*command, "SOURCE", &request->source);
   add_end_options(*command, "TARGET", &request->target);
   add_tls_options(*command, &request->tls);

@@ -57,16 +57,17 @@ void read_help_as_option(std::vector<std::string>* arguments) {
 int run(int argc, char** argv) {
   std::vector<std::string> arguments(argv + 1, argv + argc);
   hide_passwords(argc, argv);
+  set_build_commit(kBuildCommit);
   CLI::App app("Manages Syntropy nodes and their data.", "syntropy");
   app.formatter(std::make_shared<HelpFormatter>());
   app.set_help_flag("--help", "Print help and exit");
-  app.set_version_flag("--version", "syntropy " + std::string(server_version()),
-                       "Print the version and exit");
+  app.set_version_flag("--version", "syntropy " + version_text(), "Print the version and exit");
   app.require_subcommand(1);
   app.footer(kExamples);
   int exit_code = kExitOk;
   add_status_command(app, &exit_code);
   add_backup_command(app, &exit_code);
+  add_certificates_command(app, &exit_code);
   add_cluster_command(app, &exit_code);
   add_compare_command(app, &exit_code);
   add_follow_command(app, &exit_code);

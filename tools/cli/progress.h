@@ -1,5 +1,5 @@
 // Progress: one line on the terminal that says how far a long work is, and vanishes in the end.
-// Says nothing when the standard error is no terminal. Also how figures are written for people.
+// Says nothing when the standard error is no terminal.
 //
 // Thread safety: one thread.
 #pragma once
@@ -8,6 +8,9 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+
+#include "server/system/figure_text.h"
+#include "server/system/steady_time.h"
 
 namespace syntropy {
 
@@ -35,17 +38,5 @@ class Progress {
 /// process.
 void catch_stop_signals();
 bool has_stop_signal();
-
-/// Milliseconds from any start, never backwards.
-uint64_t steady_ms();
-
-/// 1234567 as "1,234,567".
-std::string with_separators(uint64_t value);
-/// 1536 as "1.5 KiB".
-std::string bytes_text(uint64_t bytes);
-/// 93784 as "1d 2h 3m"; below a minute "42s".
-std::string duration_text(uint64_t seconds);
-/// Unix time as "2026-01-31 23:59:59 UTC".
-std::string time_text(uint64_t unix_s);
 
 }  // namespace syntropy

@@ -20,7 +20,7 @@ constexpr char kSiteFooter[] =
     "A site is a node, a replica set or a cluster. All sites of a group take writes, and hold the "
     "same\n"
     "keys once they are linked. An edge holds only some prefixes, and may be offline for days.\n"
-    "Name any node of the site that is to act. docs/sites.md has the rules for conflicts.\n\n"
+    "Name any node of the site that is to act. docs/conflicts.md has the rules for conflicts.\n\n"
     "Exit code: 0 done, 1 a core site doesn't follow (status), rows differed (compare) or keys "
     "are\nunsent, 2 "
     "failed.\n\n"

@@ -25,6 +25,9 @@ target_link_options(syntropy-c PRIVATE LINKER:--version-script=${syntropy_c_expo
 set(syntropy_python ${PROJECT_SOURCE_DIR}/server/public/python)
 set(syntropy_wheel ${PROJECT_BINARY_DIR}/wheel)
 set(syntropy_wheel_info ${syntropy_wheel}/tree/syntropy-${PROJECT_VERSION}.dist-info)
+if(NOT EXISTS ${syntropy_wheel_info})
+  file(REMOVE_RECURSE ${syntropy_wheel}) # that of another version
+endif()
 configure_file(${syntropy_python}/METADATA.in ${syntropy_wheel_info}/METADATA @ONLY)
 configure_file(${syntropy_python}/WHEEL.in ${syntropy_wheel_info}/WHEEL @ONLY)
 find_program(SYNTROPY_PYTHON python3 HINTS /usr/bin)

@@ -59,7 +59,7 @@ if(NOT TARGET syntropy::lua)
   endforeach()
   if(syntropy_lua_archives MATCHES "NOTFOUND" OR CMAKE_POSITION_INDEPENDENT_CODE)
     message(WARNING "Syntropy uses the shared Lua library: scripts that hold thousands of long, "
-                    "similar strings will be slow. See docs/scripts.md.")
+                    "similar strings will be slow. See docs/internals/scripts.md.")
     target_link_libraries(syntropy::lua INTERFACE PkgConfig::SYNTROPY_LUA)
   else()
     target_include_directories(syntropy::lua INTERFACE ${SYNTROPY_LUA_INCLUDE_DIRS})

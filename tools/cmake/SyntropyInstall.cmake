@@ -46,7 +46,7 @@ configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/tools/cmake/syntropy-config.cmake.in
   ${PROJECT_BINARY_DIR}/syntropy-config.cmake INSTALL_DESTINATION ${syntropy_package_dir})
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/syntropy-config-version.cmake
-                                 COMPATIBILITY SameMinorVersion)
+                                 COMPATIBILITY SameMajorVersion)
 install(
   FILES ${PROJECT_BINARY_DIR}/syntropy-config.cmake
         ${PROJECT_BINARY_DIR}/syntropy-config-version.cmake

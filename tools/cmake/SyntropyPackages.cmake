@@ -22,7 +22,5 @@ install(FILES ${syntropy_support}/syntropy.conf DESTINATION /etc/syntropy
         COMPONENT server EXCLUDE_FROM_ALL)
 install(FILES ${syntropy_support}/logrotate.conf DESTINATION /etc/logrotate.d
         RENAME syntropy-server COMPONENT server EXCLUDE_FROM_ALL)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/syntropy-server/manual
-        COMPONENT server EXCLUDE_FROM_ALL)
 
 configure_file(${syntropy_support}/CPackConfig.cmake.in ${PROJECT_BINARY_DIR}/CPackConfig.cmake @ONLY)

@@ -17,10 +17,10 @@ add_library(
   http_server.cc
   logins.cc
   metrics.cc
-  node_calls.cc
-  probes.cc survey.cc
+  probes.cc
+  survey.cc
   ${CMAKE_CURRENT_BINARY_DIR}/page_files.cc)
-target_link_libraries(syntropy_dashboard PUBLIC syntropy_flags syntropy_admin syntropy_network
+target_link_libraries(syntropy_dashboard PUBLIC syntropy_flags syntropy_node_calls
                                                 nlohmann_json::nlohmann_json)
 # Its speed matters less than the time to compile it.
 target_compile_options(syntropy_dashboard PRIVATE $<$<CONFIG:Release>:-Og>)

@@ -10,7 +10,7 @@
 #include <mutex>
 
 #include "server/admin/dashboard/action_plan.h"
-#include "server/admin/dashboard/node_calls.h"
+#include "server/admin/node_calls.h"
 
 namespace syntropy {
 

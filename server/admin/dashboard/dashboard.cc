@@ -105,7 +105,6 @@ class DashboardRoutes final : public Dashboard {
   HttpResponse get(const std::string& path, const User& user);
   HttpResponse post(const HttpRequest& request);
   HttpResponse act(const InfoFields& fields, const User& user);
-  HttpResponse metrics();
   HttpResponse overview(const User& user);
   std::string view_refusal(const User& user) const;
   std::string action_refusal(const ActionKind& kind, const User& user) const;
@@ -197,7 +196,7 @@ HttpResponse DashboardRoutes::get(const std::string& path, const User& user) {
   std::string refused = view_refusal(user);
   if (refused.empty() && path == "/api/slots") refused = rights_refusal(user, "cluster|slot-stats");
   if (!refused.empty()) return error_response(403, refused);
-  if (path == "/metrics") return metrics();
+  if (path == "/metrics") return metrics_of(server_);
   if (path == "/api/cluster") return overview(user);
   if (path == "/api/slots") return result_response(survey_.slots());
   constexpr std::string_view kNodes = "/api/nodes/";
@@ -243,16 +242,6 @@ HttpResponse DashboardRoutes::act(const InfoFields& fields, const User& user) {
     return offer.ok() ? json_response(offer_json(*offer)) : error_response(offer.status());
   }
   return error_response(400, "There is no action '" + name + "'.");
-}
-
-HttpResponse DashboardRoutes::metrics() {
-  NodeCalls calls(server_, stopping_);
-  const Result<RespReply> reply = calls.ask_self({"INFO", "everything"});
-  if (!reply.ok()) return error_response(reply.status());
-  InfoFields info = parse_info(reply_text(reply));
-  if (server_.cluster != nullptr)
-    info.merge(parse_info(reply_text(calls.ask_self({"CLUSTER", "INFO"}))));
-  return {200, prometheus_text(info), "text/plain; version=0.0.4; charset=utf-8"};
 }
 
 HttpResponse DashboardRoutes::overview(const User& user) {

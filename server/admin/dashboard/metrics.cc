@@ -5,7 +5,11 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "server/admin/node_calls.h"
+#include "server/commands/table.h"
 #include "server/services/health/problems.h"
+#include "server/services/stats/latency.h"
+#include "server/services/stats/stats.h"
 
 namespace syntropy {
 namespace {
@@ -77,6 +81,8 @@ constexpr FieldMetric kFieldMetrics[] = {
     {"snapshots", "syntropy_snapshots", "Snapshots on disk."},
     {"backup_age_seconds", "syntropy_backup_age_seconds",
      "Age of the newest moment that a backup holds; missing if there is none."},
+    {"backup_journal_bytes", "syntropy_backup_journal_bytes",
+     "Size of the writes that this node keeps until they are archived."},
     {"row_cache_hits", "syntropy_row_cache_hits_total", "Rows found in the cache."},
     {"row_cache_misses", "syntropy_row_cache_misses_total", "Rows not found in the cache."},
     {"total_disk_fetches", "syntropy_disk_fetches_total", "Commands that waited for the disk."},
@@ -150,6 +156,22 @@ class Exposition {
     add(metric.name, metric.help, labels,
         text == "ok" || text == "up" ? 1 : std::strtod(text.c_str(), nullptr) / metric.divisor);
   }
+  // One bucket for every second doubling, from 4 us to 17 s.
+  void add_histogram(const std::string& name, const char* help, const std::string& labels,
+                     const LatencyCounts& counts, double sum_s) {
+    constexpr size_t kStride = size_t{2} * LatencyHistogram::kSteps;
+    std::string& text = families_[name];
+    if (text.empty()) text = fmt::format("# HELP {0} {1}\n# TYPE {0} histogram\n", name, help);
+    const std::string before = labels.empty() ? "" : labels + ",";
+    for (size_t bucket = 3 * kStride; bucket < LatencyHistogram::kBuckets - 1; bucket += kStride) {
+      text += fmt::format("{}_bucket{{{}le=\"{:.3g}\"}} {}\n", name, before,
+                          static_cast<double>(LatencyHistogram::bucket_end_ns(bucket)) / 1e9,
+                          counts.calls_up_to(bucket));
+    }
+    text +=
+        fmt::format("{0}_bucket{{{1}le=\"+Inf\"}} {3}\n{0}_sum{2} {4}\n{0}_count{2} {3}\n", name,
+                    before, labels.empty() ? "" : "{" + labels + "}", counts.total, sum_s);
+  }
   std::string text() const {
     std::string all;
     for (const auto& family : families_) all += family.second;
@@ -213,10 +235,37 @@ void add_labelled_metrics(const InfoFields& info, Exposition* out) {
   }
 }
 
+void add_histograms(const ServerContext& server, Exposition* out) {
+  const auto add = [&](const CommandSpec& spec) {
+    const size_t index = command_index(spec);
+    const LatencyCounts counts = server.stats.latency(index);
+    if (counts.total == 0) return;
+    out->add_histogram("syntropy_command_duration_seconds", "Time that a command runs.",
+                       metric_label("cmd", full_name(spec)), counts,
+                       static_cast<double>(server.stats.command(index).nanos) / 1e9);
+  };
+  for (const CommandSpec* const spec : all_commands()) {
+    add(*spec);
+    for (const CommandSpec& subcommand : spec->subcommands) add(subcommand);
+  }
+  out->add_histogram("syntropy_write_wait_seconds",
+                     "Time that the replies of a commit wait for the disk and the replicas.", {},
+                     server.latency.write_waits(),
+                     static_cast<double>(server.latency.write_wait_us()) / 1e6);
+}
+
 }  // namespace
 
-std::string prometheus_text(const InfoFields& info) {
+HttpResponse metrics_of(ServerContext& server) {
+  const std::atomic<bool> stopping{false};  // no call waits for another node
+  NodeCalls calls(server, stopping);
+  const Result<RespReply> reply = calls.ask_self({"INFO", "everything"});
+  if (!reply.ok()) return {409, std::string(reply.status().message()) + "\n"};
+  InfoFields info = parse_info(reply_text(reply));
+  if (server.cluster != nullptr)
+    info.merge(parse_info(reply_text(calls.ask_self({"CLUSTER", "INFO"}))));
   Exposition out;
+  add_histograms(server, &out);
   out.add("redis_up", "Always 1.", {}, 1);
   std::string labels;
   for (const char* name : {"role", "redis_version", "redis_mode", "syntropy_version", "tcp_port"}) {
@@ -231,7 +280,7 @@ std::string prometheus_text(const InfoFields& info) {
                 metric_label("kind", problem.kind) + "," + metric_label("node", problem.node),
             1);
   }
-  return out.text();
+  return {200, out.text(), "text/plain; version=0.0.4; charset=utf-8"};
 }
 
 }  // namespace syntropy

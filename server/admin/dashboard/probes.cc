@@ -4,6 +4,7 @@
 
 #include <mutex>
 
+#include "server/admin/dashboard/metrics.h"
 #include "server/commands/server/health_facts.h"
 #include "server/config/bind_host.h"
 
@@ -36,16 +37,19 @@ Status Probes::listen(const Config& config) {
   return {};
 }
 
-void Probes::watch(const ServerContext* server) {
+void Probes::watch(ServerContext* server) {
   const std::lock_guard lock(mutex_);
   server_ = server;
 }
 
 HttpResponse Probes::answer(const HttpRequest& request) {
   if (request.path == "/livez") return {200, "ok\n"};
-  if (request.path != "/readyz") return {404, "this port has /livez and /readyz\n"};
+  const bool wants_metrics = request.path == "/metrics";
+  if (request.path != "/readyz" && !wants_metrics)
+    return {404, "this port has /livez, /readyz and /metrics\n"};
   const std::shared_lock lock(mutex_);
-  return server_ != nullptr ? readiness(*server_) : HttpResponse{503, "starting or stopping\n"};
+  if (server_ == nullptr) return {503, "starting or stopping\n"};
+  return wants_metrics ? metrics_of(*server_) : readiness(*server_);
 }
 
 }  // namespace syntropy

@@ -48,12 +48,15 @@ json node_json(const ClusterMember& member, const InfoFields& info, const InfoFi
   for (const char* name :
        {"serving", "dashboard_port", "instantaneous_ops_per_sec", "used_memory_rss",
         "connected_clients", "storage_free_bytes", "merkle_mended_rows", "merkle_purged_rows",
-        "sync_full", "recent_step_seconds"}) {
+        "sync_full", "recent_step_seconds", "recent_command_p99_usec", "recent_write_wait_p99_usec",
+        "backup_age_seconds", "replica_set_witness"}) {
     if (info.contains(name)) node[name] = field_number(info, name);
   }
   if (info.empty()) return node;
   node["recent_ops_per_sec"] = field_text(info, "recent_ops_per_sec");
   node["keys"] = field_number(parse_info_parts(field_text(info, "db0")), "keys");
+  node["consistency"] = field_text(info, "shard_consistency");
+  node["backup_role"] = field_text(info, "backup_role");
   node["following"] = field_text(info, "master_link_status") == "up";
   if (const InfoFields link = replica_line(primary, "slave", member); !link.empty()) {
     node["lag_bytes"] = std::max<int64_t>(
@@ -190,6 +193,8 @@ Result<json> Survey::cached(Cache& cache, uint64_t keep_ms, json (Survey::*make)
 json Survey::survey_cluster(const Members& members) {
   json result;
   result["clustered"] = server_.cluster != nullptr;
+  const ClusterConfig config = server_.config.current()->cluster;
+  if (config.is_set()) result["set"] = config.replica_set;
   result["shards"] = server_.cluster != nullptr ? shards_json(*server_.cluster) : json::object();
   result["moves"] = json::array();
   std::vector<NodeCalls::Question> questions;

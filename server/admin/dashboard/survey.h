@@ -8,7 +8,7 @@
 #include <mutex>
 #include <nlohmann/json.hpp>
 
-#include "server/admin/dashboard/node_calls.h"
+#include "server/admin/node_calls.h"
 
 namespace syntropy {
 

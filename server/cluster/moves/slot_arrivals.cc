@@ -115,8 +115,8 @@ void SlotMover::take_grant(const NodeId& from, const SlotGrant& grant) {
   const bool had = membership().epochs().slots.contains(grant.slots);
   const Status taken = membership().take_slots(grant.slots, from, grant.epoch, transport_.now());
   if (!taken.ok()) {
-    logger().warn("slots {} were granted by {} and not taken: {}", grant.slots.text(),
-                  events_.name(from), taken.message());
+    logger().warn("slots {} were offered by {}, but this node could not take them: {}",
+                  grant.slots.text(), events_.name(from), taken.message());
     return;
   }
   (void)events_.persist();

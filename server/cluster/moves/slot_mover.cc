@@ -267,7 +267,8 @@ void SlotMover::end_export() {
     logger().info("slots {} have been moved: {} rows in {} rounds", session.slots().text(),
                   session.rows_moved(), session.rounds());
   } else {
-    logger().warn("slots {} stay: {}", session.slots().text(), session.trouble());
+    logger().warn("the move of slots {} has failed, so they stay on this node: {}",
+                  session.slots().text(), session.trouble());
   }
   export_->pipe.close();
   export_.reset();

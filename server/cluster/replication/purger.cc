@@ -169,7 +169,8 @@ void Purger::purged(uint64_t serial, const Step& step, const Status& status) {
 }
 
 void Purger::go_on(const Step& step, const Status& status) {
-  if (!status.ok()) logger().warn("dead rows can't be removed: {}", status.message());
+  if (!status.ok())
+    logger().warn("deleted and expired keys can't be removed from the disk: {}", status.message());
   from_ = step.next;
   skipped_ = step.skipped;
   held_in_pass_ += step.held_bytes;

@@ -1,5 +1,5 @@
 // ReconcileConversation: the reconcile sessions of one client's connection, as either side of them.
-// The client carries what the two sides say to each other (docs/merkle.md, "Over RESP"), so that
+// The client carries what the two sides say to each other (docs/internals/merkle.md, "Over RESP"), so that
 // two nodes are compared by whoever can reach both.
 //
 // Thread safety: one thread at a time.

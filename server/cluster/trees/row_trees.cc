@@ -614,7 +614,8 @@ std::chrono::milliseconds RowTrees::upkeep() {
     done = save();
   }
   if (done.ok()) return reads ? std::chrono::milliseconds(0) : upkeep_interval_;
-  logger().warn("cannot update the trees: {}", done.message());
+  logger().warn("cannot update the Merkle trees, by which replicas are compared: {}",
+                done.message());
   return kRetryInterval;
 }
 

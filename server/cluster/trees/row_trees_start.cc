@@ -56,7 +56,7 @@ Status RowTrees::load() {
   clear(/*stale=*/rows);
   if (rows) {
     if (options_.background) {
-      logger().info("rebuilding the trees from the rows in the background");
+      logger().info("rebuilding the Merkle trees in the background; clients are served meanwhile");
     }
     return {};
   }

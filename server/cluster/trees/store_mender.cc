@@ -42,8 +42,8 @@ void StoreMender::tend() {
     if (!known_.insert(file.path).second) continue;
     more = true;
     logger().error(
-        "{} is damaged; other data is still served: {}. See 'When a file is damaged' in "
-        "docs/durability.md",
+        "{} is damaged; other data is still served: {}. See 'A file is damaged' in "
+        "docs/recovering.md",
         file.path, file.error);
   }
   if (files.empty() || trees_ == nullptr) return;

@@ -6,7 +6,7 @@
 //
 // The trees know every row that was written, so nothing else gets in, whatever a peer has, and the
 // file stays until nothing is missing. A node without peers keeps it: its rows may come back by hand
-// (docs/durability.md).
+// (docs/internals/durability.md).
 //
 // Bounded: one leaf's rows at a time. Attempts that don't help are made less and less often.
 //

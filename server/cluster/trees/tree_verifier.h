@@ -1,5 +1,5 @@
 // TreeVerifier: checks a store's rows against its trees, and mends what the disk has changed or lost
-// (docs/merkle.md). The trees know every row that was written, so they can name the wrong rows, and
+// (docs/internals/merkle.md). The trees know every row that was written, so they can name the wrong rows, and
 // recognize the right ones among those of another node.
 //
 // Invariant: only adopt_leaf(), on a replica, lets in a row that the trees don't stand for.

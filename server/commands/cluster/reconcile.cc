@@ -1,5 +1,5 @@
 // RECONCILE: compares this node's rows with another one's, and mends them, through a client that
-// talks to both (docs/merkle.md, "Over RESP").
+// talks to both (docs/internals/merkle.md, "Over RESP").
 #include <fmt/format.h>
 
 #include <array>

@@ -1,4 +1,4 @@
-// BACKUP: the node's side of `syntropy backup`. docs/backup-format.md describes the replies.
+// BACKUP: the node's side of `syntropy backup`. docs/internals/backup-format.md describes the replies.
 #include <string>
 
 #include "server/commands/common/arguments.h"
@@ -99,7 +99,7 @@ void backup_rows_command(Call& call) {
   const std::string_view hashes = call.args[4];
   if (hashes.size() % sizeof(uint64_t) != 0 || hashes.size() > kMostKnownHashes * sizeof(uint64_t))
     return call.reply.error("ERR expected at most 65536 hashes of 8 bytes each");
-  const Result<BackupSession::Page> page = session->read_rows(call.args[2], call.args[3], hashes);
+  const Result<BackupPage> page = session->read_rows(call.args[2], call.args[3], hashes);
   if (!page.ok()) return reply_backup_error(call, page.status());
   call.reply.array(5);
   call.reply.bulk(page->next);
@@ -167,7 +167,14 @@ void backup_resume_command(Call& call) {
 void backup_note_command(Call& call) {
   const std::optional<uint64_t> time_ms = unsigned_argument(call, 2);
   if (!time_ms) return;
-  const Status noted = note_last_backup(call.server, *time_ms);
+  if (call.argc() > 4) return reply_syntax_error(call);
+  std::optional<LogPoint> point;
+  if (call.argc() == 4) {
+    ByteReader bytes(call.args[3]);
+    if (!read_log_point(&bytes, &point.emplace()))
+      return call.reply.error("ERR expected a point as BACKUP CHANGES gives it");
+  }
+  const Status noted = note_last_backup(call.server, *time_ms, point);
   noted.ok() ? call.reply.ok() : reply_backup_error(call, noted);
 }
 
@@ -188,9 +195,9 @@ constexpr CommandSpec kBackupSteps[] = {
     backup_step("hold", 2, 0, backup_hold_command, "Pauses writes for at most a second."),
     backup_step("keep", -3, kWorker, backup_keep_command,
                 "Has a standby forget the commits up to an offset.", "offset [slots]"),
-    backup_step("note", 3, kWorker, backup_note_command,
+    backup_step("note", -3, kWorker, backup_note_command,
                 "Tells the node of the newest moment that a backup holds.",
-                "unix-time-milliseconds"),
+                "unix-time-milliseconds [point]"),
     backup_step("open", -2, kWorker, backup_open_command,
                 "Freezes the rows for this connection, and may record later commits.",
                 "[RECORD|FOLLOW|STANDBY] [FORMAT format]"),

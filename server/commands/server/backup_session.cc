@@ -73,13 +73,6 @@ bool is_copying_redis(const ServerContext& server) {
   return upstream_of(server) == NodeState::Upstream::kCopying;
 }
 
-void put_database_numbers(const std::vector<uint16_t>& physical, std::string* out) {
-  std::string numbers(physical.size() * sizeof(uint16_t), '\0');
-  for (size_t db = 0; db < physical.size(); ++db)
-    store_le(&numbers[physical[db] * sizeof(uint16_t)], static_cast<uint16_t>(db));
-  put_backup_item(out, {BackupItem::Kind::kDatabases, 0, {}, numbers});
-}
-
 }  // namespace
 
 Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode mode) {
@@ -133,40 +126,55 @@ Status BackupSession::begin(Mode mode, uint64_t format, Start* start) {
   return {};
 }
 
+Status BackupSession::freeze(const std::function<Status()>& begin, Start* start) {
+  Status begun;
+  Result<FrozenRows> rows = freeze_whole_values(keyspace_, [&] { begun = begin(); });
+  if (!rows.ok()) return rows.status();
+  if (!begun.ok() || mode_ == Mode::kStandby) return begun;
+  rows_ = *std::move(rows);
+  {
+    const RowCoverage& coverage = rows_.coverage;
+    const std::lock_guard lock(mutex_);
+    recorder_.set_drained_ms(std::max(coverage.watermark.expires_at_ms, coverage.overrun.until_ms));
+  }
+  Tick tick(keyspace_);
+  tick.read_from(*rows_.snapshot, 0);
+  walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
+    put_backup_row(&start->items, key, unless_tombstone(value));
+    return true;
+  });
+  return tick.error();
+}
+
 Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client, Mode mode,
                                                  uint64_t format) {
   const auto session = std::make_shared<BackupSession>(server, server.clients.find(client));
   if (!session->client_) return Status::unavailable("the connection is closed");
   Start start;
-  Status begun;
   const auto begin = [&] {
-    begun = session->begin(mode, format, &start);
+    Status begun = session->begin(mode, format, &start);
     if (begun.ok()) server.feed->set_tap(session->client_, session);
+    return begun;
   };
+  Status opened;
   // The archive has the earlier records of a pending spool from the primary.
   if (mode == Mode::kStandby && format >= kPatchingBackupFormat) {
-    server.keyspace.between_commits(begin);
-    return begun.ok() ? Result<Start>(std::move(start)) : begun;
+    server.keyspace.between_commits([&] { opened = begin(); });
+  } else {
+    opened = session->freeze(begin, &start);
   }
-  Result<FrozenRows> rows = freeze_whole_values(server.keyspace, begin);
-  if (!rows.ok()) return rows.status();
-  if (!begun.ok()) return begun;
-  if (mode == Mode::kStandby) return start;
-  session->rows_ = *std::move(rows);
-  {
-    const RowCoverage& coverage = session->rows_.coverage;
-    const std::lock_guard lock(session->mutex_);
-    session->recorder_.set_drained_ms(
-        std::max(coverage.watermark.expires_at_ms, coverage.overrun.until_ms));
-  }
-  Tick tick(server.keyspace);
-  tick.read_from(*session->rows_.snapshot, 0);
-  walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
-    put_backup_row(&start.items, key, unless_tombstone(value));
-    return true;
-  });
-  if (!tick.error().ok()) return tick.error();
-  return start;
+  return opened.ok() ? Result<Start>(std::move(start)) : opened;
+}
+
+Result<BackupSession::Start> BackupSession::open_rows(const std::function<void(Start&)>& frozen) {
+  Start start;
+  const auto begin_rows = [&] {
+    Status begun = begin(Mode::kRows, kElementBackupFormat, &start);
+    if (begun.ok()) frozen(start);
+    return begun;
+  };
+  const Status opened = freeze(begin_rows, &start);
+  return opened.ok() ? Result<Start>(std::move(start)) : opened;
 }
 
 std::shared_ptr<BackupSession> BackupSession::of(const ServerContext& server, uint64_t client) {
@@ -201,12 +209,12 @@ Result<std::string_view> BackupSession::row_for_client(std::string_view row_key,
   return row;
 }
 
-Result<BackupSession::Page> BackupSession::read_rows(std::string_view from, std::string_view to,
-                                                     std::string_view hashes) {
+Result<BackupPage> BackupSession::read_rows(std::string_view from, std::string_view to,
+                                            std::string_view hashes) {
   if (!rows_.snapshot)
     return Status::invalid_argument("the rows are closed: send BACKUP OPEN again");
   if (from >= to || to > kRowKeysEnd) return Status::invalid_argument("invalid range of row keys");
-  Page page;
+  BackupPage page;
   page.next = to;
   page.found.assign(hashes.size() / sizeof(uint64_t), '0');
   std::unordered_map<uint64_t, size_t> known(page.found.size());
@@ -300,47 +308,10 @@ bool BackupSession::is_recording() {
 void BackupSession::committing(const CommitView& commit) {
   const std::lock_guard lock(mutex_);
   if (!is_recording()) return;
-  const TickDatabases::Changes& databases = commit.databases().changes();
-  if (!databases.physical.empty()) put_database_numbers(databases.physical, &staged_);
-  for (size_t db = 0; db < databases.flush_stamp.size(); ++db) {
-    if (databases.flush_stamp[db] == 0) continue;
-    std::string number;
-    put_fixed16_le(&number, static_cast<uint16_t>(db));
-    put_backup_item(&staged_, {BackupItem::Kind::kFlush, databases.flush_stamp[db], number});
-  }
-  if (!needs_whole_commands_) {
-    commit.for_each_spool_record([&](std::string_view key, std::string_view value) {
-      if (has_room_for(key.size() + value.size()))
-        put_backup_item(&staged_, {BackupItem::Kind::kSpool, 0, key, value});
-    });
-  }
-  stage_rows(commit);
-}
-
-void BackupSession::stage_rows(const CommitView& commit) {
-  // Where a file is damaged, this commit may have read rows that were replaced long ago.
-  if (ReadAroundDamage::active()) recorder_.keep_slots({});
-  std::optional<std::string_view> followed;
-  if (!is_log_writer(keyspace_)) followed = keyspace_.replication_log()->staged_records();
-  if (followed && !is_abreast_) recorder_.keep_slots({});
-  if (keyspace_.formats().held() >= FormatLevel::kHistories) recorder_.expect_histories();
-  recorder_.begin_commit(commit.latest_stamp(), followed);
-  commit.for_each_as_written([&](const Overlay::Entry& entry) {
-    const std::string_view key = entry.current->key();
-    if (entry.unchanged()) return;
-    const bool is_library = is_library_row(key);
-    if (is_library ? !holds_code(key) : !slots_.contains(load_be<uint16_t>(key.data()))) return;
-    const HlcStamp flushed = is_library ? 0 : commit.databases().flush_stamp(entry.db);
-    if (has_room_for(key.size() + entry.current->value_bytes()))
-      recorder_.add(entry, flushed, &staged_);
-  });
-}
-
-// False: the recording has ended, maybe for lack of room.
-bool BackupSession::has_room_for(size_t bytes) {
-  if (ended_.ok() && record_.bytes() + staged_.size() + bytes > kMostPendingBytes)
+  if (!is_log_writer(keyspace_) && !is_abreast_) recorder_.keep_slots({});
+  const size_t room_bytes = kMostPendingBytes - std::min(kMostPendingBytes, record_.bytes());
+  if (!recorder_.add_commit(keyspace_, commit, slots_, room_bytes, &staged_))
     end_recording("more than 256 MiB of changes were waiting for the archiver");
-  return ended_.ok();
 }
 
 // An archiver that hangs must not keep the keys of spools locked.

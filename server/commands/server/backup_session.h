@@ -1,5 +1,5 @@
 // BackupSession: what BACKUP OPEN begins on a connection. It has the rows of the node's slots as of one
-// moment, and may record all later commits (docs/backup-format.md).
+// moment, and may record all later commits (docs/internals/backup-format.md).
 //
 // A replica can stand by: it records too, and forgets what the archiver has from the primary. If it is
 // promoted, the archiver goes on with its record.
@@ -19,6 +19,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -32,6 +33,7 @@
 #include "storage/base/slot_ranges.h"
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/spool/spool_table.h"
+#include "storage/log/backup_item.h"
 #include "storage/log/backup_older_rows.h"
 #include "storage/log/lineage.h"
 
@@ -62,13 +64,6 @@ class BackupSession final : public CommitListener {
     SlotRanges slots;
     std::string items;  // the numbers of the databases, and the libraries of functions
   };
-  struct Page {
-    std::string next;     // the row key at which to go on; `to` at the end
-    std::string items;    // the rows whose hashes were not given
-    std::string found;    // for each given hash: '1' if a row of this page has it, else '0'
-    uint64_t keys = 0;    // that are alive among all rows of the page
-    uint64_t digest = 0;  // the sum of the hashes of all rows of the page
-  };
   struct Changes {
     std::string items;
     uint64_t complete_ms = 0;  // all commits up to this Unix time have been given; 0: unknown
@@ -84,7 +79,7 @@ class BackupSession final : public CommitListener {
   /// The slots that a session in that mode would begin with now. kUnavailable says why there is none.
   static Result<SlotRanges> served_slots(const ServerContext& server, Mode mode);
 
-  /// Use open().
+  /// Use open(), or a null client and open_rows().
   BackupSession(ServerContext& server, std::shared_ptr<Client> client)
       : server_(server), keyspace_(server.keyspace), client_(std::move(client)) {}
   ~BackupSession() override;
@@ -93,13 +88,16 @@ class BackupSession final : public CommitListener {
   /// Replaces the client's session. `format`: the newest format of backups that the client reads.
   /// Errors: those of served_slots() and of the engine. Reads the disk.
   static Result<Start> open(ServerContext& server, uint64_t client, Mode mode, uint64_t format = 1);
+  /// For a session without a client, which records nothing. `frozen` is called at the moment of the rows,
+  /// while nothing is committed. Errors as open().
+  Result<Start> open_rows(const std::function<void(Start&)>& frozen);
   /// Null if the client has none.
   static std::shared_ptr<BackupSession> of(const ServerContext& server, uint64_t client);
 
   /// Reads about 1 MiB of the rows from `from` on, before `to`. `hashes`: u64 each, of rows that the
   /// client has. kInvalidArgument after close_rows(); kCorruption if a row is damaged. In format 1,
   /// each page must begin where the last one has ended; kInvalidArgument if the client can't read a row.
-  Result<Page> read_rows(std::string_view from, std::string_view to, std::string_view hashes);
+  Result<BackupPage> read_rows(std::string_view from, std::string_view to, std::string_view hashes);
   /// Lets the engine remove what was replaced since the start.
   void close_rows();
   /// The oldest changes, about 8 MiB at most. The error says why the recording has ended.
@@ -118,10 +116,9 @@ class BackupSession final : public CommitListener {
  private:
   bool belongs_in_backup(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
   Result<std::string_view> row_for_client(std::string_view row_key, std::string_view row);
+  Status freeze(const std::function<Status()>& begin, Start* start);
   Status begin(Mode mode, uint64_t format, Start* start);
   // With the mutex held.
-  void stage_rows(const CommitView& commit);
-  bool has_room_for(size_t bytes);
   void update_brake();
   bool is_recording();
   void check_routing(const Routing& routing);

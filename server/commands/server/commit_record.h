@@ -1,4 +1,4 @@
-// CommitRecord: the commits that a node keeps for an archiver, as backup items (docs/backup-format.md).
+// CommitRecord: the commits that a node keeps for an archiver, as backup items (docs/internals/backup-format.md).
 //
 // Invariant: all commits of one chunk were made while the node had the same slots.
 //

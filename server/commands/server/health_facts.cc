@@ -64,22 +64,19 @@ void add_site_facts(const ServerContext& server, const Sites& sites, HealthFacts
 
 HealthProblem seed_problem(const FormationProblem& problem, bool has_place) {
   using Kind = FormationProblem::Kind;
-  const auto as = [&](const char* kind, const char* advice) {
-    return HealthProblem{has_place ? Severity::kWarning : Severity::kCritical,
-                         kind,
-                         {},
-                         "T" + problem.text.substr(1),
-                         advice};
+  const auto as = [&](ProblemName kind, const char* advice) {
+    return HealthProblem::of(has_place ? Severity::kWarning : Severity::kCritical, kind, {},
+                             "T" + problem.text.substr(1), advice);
   };
   switch (problem.kind) {
     case Kind::kSilentSeed:
       return as("seed-unreachable",
-                "Start that node. Check its name, its bus port and its secret.");
+                "Start all seeds. If the seed runs, check its name, its bus port and its secret.");
     case Kind::kMismatch:
       return as("seed-mismatch", "Give all nodes the same options.");
     case Kind::kForeignData:
       return as("foreign-data",
-                "Start that node with an empty 'dir'. No keys are merged or dropped.");
+                "Give the node with those keys an empty 'dir'. No keys are merged or dropped.");
     case Kind::kOtherGroup:
       return as("two-groups", "Correct 'seeds'. No keys are merged or dropped.");
     case Kind::kRemoved:
@@ -125,12 +122,11 @@ bool waits_for_place(const Routing& routing) {
 }
 
 HealthProblem no_place_problem(const Routing& routing, const std::string& address) {
-  return {Severity::kNotice,
-          "no-place",
-          {},
-          (address.empty() ? "This node" : address) + " has no slots, and waits for a place",
-          "Keep it as a spare, or start more nodes for a new shard. It can serve no slots while " +
-              routing.quorum.obstacle + "."};
+  return HealthProblem::of(
+      Severity::kNotice, "no-place", {},
+      (address.empty() ? "This node" : address) + " has no slots, and waits for a place",
+      "Keep it as a spare, or start more nodes for a new shard. It can serve no slots while " +
+          routing.quorum.obstacle + ".");
 }
 
 void add_quorum_facts(const ServerContext& server, const Routing& routing,
@@ -233,6 +229,11 @@ HealthFacts health_facts(const ServerContext& server) {
   add_store_facts(server, &facts);
   facts.backup_age_s = server.health->backup_age_s(server.clock.wall_ms()).value_or(0);
   facts.max_backup_age_s = config->monitor.backup_max_age_s;
+  if (ArchiveBoard::State archive = server.health->archive().state();
+      archive.role == ArchiveBoard::Role::kArchiving) {
+    facts.archive_stall_s = (server.clock.monotonic_us() / 1000 - archive.progress_ms) / 1000;
+    facts.archive_error = std::move(archive.error);
+  }
   facts.clients = server.clients.size();
   facts.max_clients = config->clients.max_clients;
   facts.proof_interval_s = static_cast<uint64_t>(config->replication.anti_entropy_interval_s);

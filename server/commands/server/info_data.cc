@@ -92,6 +92,11 @@ void info_persistence(const Call& call, InfoSection& out) {
     out.field("backup_last_time_ms", call.server.health->last_backup_ms());
     out.field("backup_age_seconds", *age_s);
   }
+  if (const ArchiveBoard::State archive = call.server.health->archive().state();
+      archive.role != ArchiveBoard::Role::kOff) {
+    out.field("backup_role", ArchiveBoard::role_name(archive.role));
+    out.field("backup_journal_bytes", archive.journal_bytes);
+  }
   out.flag("aof_enabled", true);
   const StoreRewriter::Info rewrites = call.server.rewriter->info();
   out.flag("aof_rewrite_in_progress", rewrites.in_progress);
@@ -109,9 +114,8 @@ void info_storage(const Call& call, InfoSection& out) {
   const Status health = call.server.engine.health();
   out.field("storage_status", health.ok() ? "ok" : "degraded");
   if (!health.ok()) out.text("storage_error", health.message());
-  // The first word says which policy it is; the rest explains it for the log.
-  const std::string purge = call.server.purge.describe();
-  out.field("storage_purge", purge.substr(0, purge.find(':')));
+  out.field("storage_purge",
+            call.server.purge.mode() == PurgePolicy::Mode::kNever ? "never" : "immediate");
   const EngineStats engine = call.server.engine.stats();
   out.field("storage_live_bytes", engine.live_bytes);
   out.field("storage_disk_bytes", engine.disk_bytes);
@@ -283,6 +287,9 @@ void info_recent(const Call& call, InfoSection& out) {
   if (!recent.ops_per_s.empty()) {
     out.field("recent_ops_per_sec", fmt::format("{}", fmt::join(recent.ops_per_s, " ")));
   }
+  if (recent.command_p99_us != 0) out.field("recent_command_p99_usec", recent.command_p99_us);
+  if (recent.write_wait_p99_us != 0)
+    out.field("recent_write_wait_p99_usec", recent.write_wait_p99_us);
   for (size_t i = 0; i < recent.events.size(); ++i) {
     const HealthEvent& event = recent.events[i];
     const std::string name = fmt::format("event{}", i);

@@ -18,10 +18,13 @@
 #include "server/services/version.h"
 #include "server/system/process_stats.h"
 #include "storage/base/clock.h"
+#include "storage/base/format_level.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/log/backup_item.h"
+#include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
@@ -106,6 +109,10 @@ void info_server(const Call& call, InfoSection& out) {
     out.field("tls_certificates_expire_at", at_s);
   out.field("redis_mode", call.server.has_slots() ? "cluster" : "standalone");
   out.field("syntropy_version", server_version());
+  out.field("syntropy_commit", build_commit());
+  out.field("syntropy_store_format", kStoreFormat);
+  out.field("syntropy_format_level", static_cast<uint32_t>(kNewestFormatLevel));
+  out.field("syntropy_backup_format", uint32_t{kNewestBackupFormat});
   out.field("os", system_name());
   out.field("arch_bits", sizeof(void*) * 8);
   out.field("monotonic_clock", "POSIX clock_gettime");

@@ -21,8 +21,14 @@ void load_last_backup(const ServerContext& server) {
     server.health->set_last_backup_ms(*time_ms);
 }
 
-Status note_last_backup(const ServerContext& server, uint64_t time_ms) {
+Status note_last_backup(const ServerContext& server, uint64_t time_ms,
+                        const std::optional<LogPoint>& point) {
+  constexpr uint64_t kStoreEveryMs = 30'000;
+  const bool is_recent = time_ms / kStoreEveryMs == server.health->last_backup_ms() / kStoreEveryMs;
   server.health->set_last_backup_ms(time_ms);
+  if (point) server.health->archive().set_end(*point);
+  // A primary sends a note every second, which would keep an idle disk busy.
+  if (point && is_recent) return {};
   const std::unique_ptr<EngineBatch> batch = server.engine.new_batch();
   batch->put(last_backup_record_key(), encode_u64(time_ms));
   return server.engine.write(*batch);

@@ -4,6 +4,8 @@
 #include <cassert>
 #include <utility>
 
+#include "storage/keyspace/commit/commit_view.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/log/backup_item.h"
 #include "storage/log/log_record.h"
 #include "storage/row/library_row.h"
@@ -33,12 +35,64 @@ void list_patched_rows(std::string_view records, std::vector<std::string_view>* 
 
 }  // namespace
 
+void put_database_numbers(const std::vector<uint16_t>& physical, std::string* out) {
+  std::string numbers(physical.size() * sizeof(uint16_t), '\0');
+  for (size_t db = 0; db < physical.size(); ++db)
+    store_le(&numbers[physical[db] * sizeof(uint16_t)], static_cast<uint16_t>(db));
+  put_backup_item(out, {BackupItem::Kind::kDatabases, 0, {}, numbers});
+}
+
 RowRecorder::RowRecorder(uint64_t format, SlotRanges saved_slots)
     : format_(format), saved_slots_(std::move(saved_slots)) {}
 
 void RowRecorder::keep_slots(const SlotRanges& slots) {
   saved_slots_ = saved_slots_.intersection(slots);
   recorded_above_.reset();
+}
+
+void RowRecorder::span_backups(uint64_t now_ms) {
+  constexpr uint64_t kClockMarginMs = 60'000;  // another member may have taken the backup
+  spans_backups_ = true;
+  drained_ms_ = now_ms + kClockMarginMs;
+}
+
+bool RowRecorder::add_commit(Keyspace& keyspace, const CommitView& commit, const SlotRanges& slots,
+                             size_t max_bytes, std::string* items) {
+  bool fits = true;
+  const auto has_room_for = [&](size_t bytes) {
+    return fits = fits && items->size() + bytes <= max_bytes;
+  };
+  const TickDatabases::Changes& databases = commit.databases().changes();
+  if (!databases.physical.empty()) put_database_numbers(databases.physical, items);
+  for (size_t db = 0; db < databases.flush_stamp.size(); ++db) {
+    if (databases.flush_stamp[db] == 0) continue;
+    std::string number;
+    put_fixed16_le(&number, static_cast<uint16_t>(db));
+    put_backup_item(items, {BackupItem::Kind::kFlush, databases.flush_stamp[db], number});
+  }
+  if (format_ >= kPatchingBackupFormat) {
+    commit.for_each_spool_record([&](std::string_view key, std::string_view value) {
+      if (has_room_for(key.size() + value.size()))
+        put_backup_item(items, {BackupItem::Kind::kSpool, 0, key, value});
+    });
+  }
+  // Where a file is damaged, this commit may have read rows that were replaced long ago.
+  if (ReadAroundDamage::active()) keep_slots({});
+  std::optional<std::string_view> followed;
+  if (const ReplicationLog* const log = keyspace.replication_log();
+      log != nullptr && !log->writer())
+    followed = log->staged_records();
+  if (keyspace.formats().held() >= FormatLevel::kHistories) expect_histories();
+  begin_commit(commit.latest_stamp(), followed);
+  commit.for_each_as_written([&](const Overlay::Entry& entry) {
+    const std::string_view key = entry.current->key();
+    if (entry.unchanged()) return;
+    const bool is_library = is_library_row(key);
+    if (is_library ? !holds_code(key) : !slots.contains(load_be<uint16_t>(key.data()))) return;
+    const HlcStamp flushed = is_library ? 0 : commit.databases().flush_stamp(entry.db);
+    if (has_room_for(key.size() + entry.current->value_bytes())) add(entry, flushed, items);
+  });
+  return fits;
 }
 
 void RowRecorder::begin_commit(HlcStamp latest, std::optional<std::string_view> followed) {
@@ -76,10 +130,10 @@ bool RowRecorder::has_base(const RowBlock& base, HlcStamp flushed) const {
   const Result<RowView> row = decode_row(base.value());
   if (!row.ok()) return false;
   const Result<HlcStamp> newest = newest_stamp_of(*row);
-  if (newest.ok() && *newest > *recorded_above_) return true;
-  return saved_slots_.contains(load_be<uint16_t>(base.key().data())) &&
-         row->version.stamp > flushed &&
-         (row->expires_at_ms == 0 || row->expires_at_ms > drained_ms_);
+  const bool is_alive =
+      row->version.stamp > flushed && (row->expires_at_ms == 0 || row->expires_at_ms > drained_ms_);
+  if (newest.ok() && *newest > *recorded_above_) return is_alive || !spans_backups_;
+  return is_alive && saved_slots_.contains(load_be<uint16_t>(base.key().data()));
 }
 
 void RowRecorder::add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items) {

@@ -1,4 +1,4 @@
-// RowRecorder: turns the rows of commits into backup items (docs/backup-format.md). A long row that has
+// RowRecorder: turns the rows of commits into backup items (docs/internals/backup-format.md). A long row that has
 // changed in a few places becomes a patch (storage/keyspace/commit/row_patcher.h), if the archive will have
 // the patch's base.
 //
@@ -9,6 +9,9 @@
 // A standby knows only the second kind. The archive has such a row from the standby or from the primary,
 // and may pass from one to the other behind any record of the log. So a standby patches a row only in a
 // commit of one record, and only if that record has a patch of the row: then the primary had the same base.
+//
+// A recorder that outlasts one backup knows only the second kind too. A later backup leaves dead rows out,
+// so it patches no row that is flushed, or expires soon.
 //
 // Thread safety: none.
 #pragma once
@@ -25,6 +28,12 @@
 
 namespace syntropy {
 
+class CommitView;
+class Keyspace;
+
+/// Appends the item that has the number of each database. `physical`: as Keyspace::database_mapping().
+void put_database_numbers(const std::vector<uint16_t>& physical, std::string* out);
+
 class RowRecorder {
  public:
   /// A shorter row is always recorded whole.
@@ -38,8 +47,15 @@ class RowRecorder {
   /// The backup may lack the rows that expire up to this Unix time. Until this call, it may lack all
   /// rows that expire.
   void set_drained_ms(uint64_t drained_ms) { drained_ms_ = drained_ms; }
+  /// For a recorder that outlasts one backup. Call it before each commit, with the Unix time.
+  void span_backups(uint64_t now_ms);
   /// Outside these slots, rows may have changed without being archived.
   void keep_slots(const SlotRanges& slots);
+
+  /// In CommitListener::committing(): appends all items of the commit, with the rows of `slots`. False:
+  /// `items` would exceed `max_bytes`, and lacks some.
+  bool add_commit(Keyspace& keyspace, const CommitView& commit, const SlotRanges& slots,
+                  size_t max_bytes, std::string* items);
 
   /// Before the rows of each commit. `latest`: no row of the store or of the commit has a greater stamp.
   /// `followed`: the records that the commit takes from its primary's log, which must stay valid for its
@@ -66,6 +82,7 @@ class RowRecorder {
   std::vector<std::string_view> patched_in_log_;  // row keys of that commit, ascending
   RowPatcher patcher_;
   bool expects_histories_ = false;
+  bool spans_backups_ = false;
 };
 
 }  // namespace syntropy

@@ -16,7 +16,7 @@
 // the same bytes from the first one not consumed, with more behind them; parsing goes on where it
 // stopped. The bytes may have moved meanwhile (the offsets are relative to the command).
 //
-// What is accepted and the texts of the errors are those of Redis 7.0 (docs/resp.md has the
+// What is accepted and the texts of the errors are those of Redis 7.0 (docs/internals/resp.md has the
 // grammar). Memory: grows with the arguments that have arrived, never by an announced length.
 //
 // Thread safety: none; a parser belongs to one session.

@@ -2,7 +2,7 @@
 //
 // Every type that only RESP3 knows has its RESP2 form here (a map is an array of twice the length,
 // null is `$-1`, a boolean is `:1` or `:0`, a double is a bulk, ...), so a command is written once
-// and answers both protocols as Redis 7.0 does. Grammar and check vectors: docs/resp.md.
+// and answers both protocols as Redis 7.0 does. Grammar and check vectors: docs/internals/resp.md.
 //
 // An aggregate is a header followed by its elements; the writer does not count them. Whoever has
 // announced n elements writes n.

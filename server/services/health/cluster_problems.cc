@@ -1,6 +1,7 @@
 #include "server/services/health/cluster_problems.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -14,22 +15,59 @@ bool says_it_is_down(const HealthProblem& problem) {
          problem.kind == "last-copy" || problem.kind == "node-down" || problem.kind == "disk-unfit";
 }
 
+bool is_disk_fault(const HealthProblem& problem) {
+  return problem.kind == "disk-hung" || problem.kind == "disk-failed";
+}
+
+// Whether `other` only follows from a member that is down, or whose disk doesn't work.
+bool follows_from(const HealthProblem& cause, const HealthProblem& other) {
+  constexpr std::string_view kOfMember[] = {"cut-off",   "disk-unfit",  "incomplete-copy",
+                                            "node-down", "not-counted", "not-following",
+                                            "proof-old", "unreachable", "write-stall"};
+  if (other.is_same(cause)) return false;
+  // A seed is known by its name, and a member by its address. So any silent seed is taken for the member.
+  if (other.kind == "seed-unreachable") return other.level != Severity::kCritical;
+  if (other.kind == "no-margin") return other.title.find(cause.node + " ") != std::string::npos;
+  return other.node == cause.node && std::ranges::count(kOfMember, other.kind) != 0;
+}
+
+// One problem for one cause.
+void fold_consequences(std::vector<HealthProblem>* problems) {
+  std::vector<HealthProblem> causes;
+  std::ranges::copy_if(*problems, std::back_inserter(causes), is_disk_fault);
+  std::ranges::copy_if(*problems, std::back_inserter(causes), says_it_is_down);
+  for (const HealthProblem& cause : causes) {
+    const auto is_it = [&cause](const HealthProblem& problem) { return problem.is_same(cause); };
+    if (std::ranges::none_of(*problems, is_it)) continue;  // it follows from an earlier one
+    bool has_margin = true;
+    std::erase_if(*problems, [&](const HealthProblem& other) {
+      if (!follows_from(cause, other)) return false;
+      has_margin &= other.kind != "no-margin";
+      return true;
+    });
+    if (!has_margin)
+      std::ranges::find_if(*problems, is_it)->title += ". Writes stop if one more member fails";
+  }
+}
+
 HealthProblem silence_of(const NodeReport& report) {
   const std::string node = report.member.address();
   if (report.member.handshake) {
-    return {Severity::kWarning, "not-joined", node, node + " has not joined yet",
-            "Wait for it. If it doesn't join, check its bus port and its 'cluster-secret'."};
+    return HealthProblem::of(
+        Severity::kWarning, "not-joined", node, node + " has not joined yet",
+        "Wait for it. If it doesn't join, check its bus port and its 'cluster-secret'.");
   }
   if (report.member.port == 0) {
     const std::string id = report.member.id.substr(0, 8);
-    return {Severity::kWarning, "unreachable", id, "Another node has the address of node " + id,
-            "If node " + id + " has lost its disk, replace it. Name it by this id."};
+    return HealthProblem::of(
+        Severity::kWarning, "unreachable", id, "Another node has the address of node " + id,
+        "If node " + id + " has lost its disk, replace it. Name it by this id.");
   }
-  return {report.member.slots.empty() ? Severity::kWarning : Severity::kCritical, "unreachable",
-          node,
-          node + (report.error.empty() ? " doesn't answer the other nodes"
-                                       : " can't be asked for its problems: " + report.error),
-          "Check " + node + ". If it runs, check the network and its password."};
+  return HealthProblem::of(
+      report.member.slots.empty() ? Severity::kWarning : Severity::kCritical, "unreachable", node,
+      node + (report.error.empty() ? " doesn't answer the other nodes"
+                                   : " can't be asked for its problems: " + report.error),
+      "Check " + node + ". If it runs, check the network and its password.");
 }
 
 }  // namespace
@@ -53,13 +91,16 @@ std::vector<HealthProblem> cluster_problems(const std::vector<NodeReport>& repor
   }
   std::set<std::pair<std::string, std::string>> seen;
   std::erase_if(all, [&](const HealthProblem& problem) {
-    return !seen.emplace(problem.kind, problem.node).second;
+    // Each member reports a silent seed as its own problem.
+    const bool is_of_seed = problem.kind == "seed-unreachable";
+    return !seen.emplace(problem.kind, is_of_seed ? problem.title : problem.node).second;
   });
   for (const LostMajority& shard : find_lost_majorities(reports)) {
     // A member that only the asker can't reach is no cause of anything.
     const bool is_confirmed = std::ranges::all_of(shard.silent, &ClusterMember::failed);
     if (shard.refuses_writes && is_confirmed) replace_consequences(shard, &all);
   }
+  fold_consequences(&all);
   std::ranges::stable_sort(all, {}, &HealthProblem::level);
   return all;
 }

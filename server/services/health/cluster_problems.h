@@ -29,7 +29,8 @@ inline bool can_be_asked(const ClusterMember& member) {
 }
 
 /// The problems that the nodes list, each once, the worst first. A member without an answer, or
-/// without a list, is a problem too. A lost majority is one problem (lost_majority.h).
+/// without a list, is a problem too. A lost majority is one problem (lost_majority.h), and so is a member that
+/// is down or whose disk hangs.
 std::vector<HealthProblem> cluster_problems(const std::vector<NodeReport>& reports);
 
 /// Whether it is critical or a warning. A cluster is ok if none of its problems is.

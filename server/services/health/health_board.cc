@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/base/slot.h"
+
 namespace syntropy {
 
 const HealthBoard::Noted* HealthBoard::find(const std::vector<Noted>& list,
@@ -56,18 +58,17 @@ void HealthBoard::note_places(Places places, uint64_t wall_ms) {
     if (place.address.empty()) continue;
     if (old == before.end()) {
       // To a node that joins, all the others are new.
-      if (before.size() > 1)
-        add({wall_ms, Severity::kNotice, place.address + " joined the cluster."});
+      if (before.size() > 1) add({wall_ms, Severity::kNotice, place.address + " has joined."});
     } else if (old->second.shard != id && place.shard == id) {
       add({wall_ms, Severity::kWarning, place.address + " became a primary."});
-    } else if (place.slots > old->second.slots) {
+    } else if (place.slots > old->second.slots && place.slots < kSlotCount) {
       add({wall_ms, Severity::kNotice,
            fmt::format("{} now owns {} slots.", place.address, place.slots)});
     }
   }
   for (const auto& [id, place] : before) {
     if (places_.contains(id) || place.address.empty()) continue;
-    add({wall_ms, Severity::kNotice, place.address + " left the cluster."});
+    add({wall_ms, Severity::kNotice, place.address + " has left."});
   }
 }
 
@@ -81,6 +82,12 @@ void HealthBoard::note_commands(uint64_t commands, uint64_t monotonic_ms) {
   }
   sampled_ms_ = monotonic_ms;
   commands_ = commands;
+}
+
+void HealthBoard::note_latencies(uint64_t command_p99_us, uint64_t write_wait_p99_us) {
+  const std::lock_guard lock(mutex_);
+  recent_.command_p99_us = command_p99_us;
+  recent_.write_wait_p99_us = write_wait_p99_us;
 }
 
 void HealthBoard::note_event(HealthEvent event) {

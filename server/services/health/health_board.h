@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "membership/base/node_id.h"
+#include "server/services/health/archive_board.h"
 #include "server/services/health/deletion_watch.h"
 #include "server/services/health/problems.h"
 #include "server/services/health/slot_rates.h"
@@ -42,6 +43,9 @@ class HealthBoard {
   struct Recent {
     std::deque<HealthEvent> events;  // the oldest first
     std::deque<uint64_t> ops_per_s;  // one for each kSampleMs, the oldest first
+    // The 99th percentiles of the last minute. 0: there were no such calls.
+    uint64_t command_p99_us = 0;
+    uint64_t write_wait_p99_us = 0;
   };
 
   /// Takes the current list. Returns the events that it adds: a problem is reported once it is in two lists in a row, and again when it ends.
@@ -50,6 +54,7 @@ class HealthBoard {
   void note_places(Places places, uint64_t wall_ms);
   /// `commands`: the total so far. Call it more often than every kSampleMs.
   void note_commands(uint64_t commands, uint64_t monotonic_ms);
+  void note_latencies(uint64_t command_p99_us, uint64_t write_wait_p99_us);
   void note_event(HealthEvent event);
 
   /// Unix time at which the problem was first noted; 0 if it wasn't.
@@ -58,6 +63,7 @@ class HealthBoard {
   NodeId shard_of(const NodeId& member) const;
   Recent recent() const;
   SlotRates& slot_rates() { return slot_rates_; }
+  ArchiveBoard& archive() { return archive_; }
   DeletionWatch& deletions() { return deletions_; }
   /// Unix time of the newest moment that a backup holds. 0: this node knows of none.
   uint64_t last_backup_ms() const { return last_backup_ms_; }
@@ -78,6 +84,7 @@ class HealthBoard {
   void add(HealthEvent event);
 
   SlotRates slot_rates_;
+  ArchiveBoard archive_;
   DeletionWatch deletions_;
   std::atomic<uint64_t> last_backup_ms_ = 0;
   mutable std::mutex mutex_;  // guards all below

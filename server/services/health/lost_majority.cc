@@ -198,11 +198,12 @@ void replace_consequences(const LostMajority& shard, std::vector<HealthProblem>*
   });
   problems->insert(
       problems->begin(),
-      {Severity::kCritical, "no-quorum", shard.primary,
-       fmt::format("T{} has no majority of its {} members, so it takes no writes: {}",
-                   shard.name.substr(1), shard.members, cause_of(shard)),
-       "Start the missing members with their folders. If those are lost for good, run 'syntropy "
-       "cluster recover'."});
+      HealthProblem::of(
+          Severity::kCritical, "no-quorum", shard.primary,
+          fmt::format("T{} has no majority of its {} members, so it takes no writes: {}",
+                      shard.name.substr(1), shard.members, cause_of(shard)),
+          "Start the missing members with their folders. If those are lost for good, run 'syntropy "
+          "cluster recover'."));
 }
 
 }  // namespace syntropy

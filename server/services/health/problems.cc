@@ -16,6 +16,7 @@ namespace {
 
 constexpr uint64_t kLeastFreeBytes = uint64_t{256} << 20;
 constexpr uint64_t kMissedProofs = 10;
+constexpr uint64_t kMaxArchiveStallS = 10;
 constexpr const char* kCatchUpAdvice = "Wait for it to catch up. If it doesn't, read its log.";
 
 class ProblemFinder {
@@ -24,6 +25,7 @@ class ProblemFinder {
 
   std::vector<HealthProblem> find() && {
     check_disk();
+    check_backups();
     if (!facts_.members.empty()) check_cluster();
     check_service();
     check_replication();
@@ -37,21 +39,24 @@ class ProblemFinder {
  private:
   using Shard = std::vector<const HealthFacts::Member*>;
 
-  void add(Severity level, const char* kind, const std::string& node, std::string title,
+  void add(Severity level, ProblemName kind, const std::string& node, std::string title,
            std::string advice) {
-    HealthProblem problem{level, kind, node, std::move(title), std::move(advice)};
+    add(HealthProblem::of(level, kind, node, std::move(title), std::move(advice)));
+  }
+  void add(HealthProblem problem) {
     // Two members may have had one address.
     if (std::none_of(found_.begin(), found_.end(),
                      [&](const auto& other) { return other.is_same(problem); })) {
       found_.push_back(std::move(problem));
     }
   }
-  void add_own(Severity level, const char* kind, const std::string& what, const char* advice) {
+  void add_own(Severity level, ProblemName kind, const std::string& what, std::string advice) {
     add(level, kind, facts_.address,
-        (facts_.address.empty() ? "This node" : facts_.address) + " " + what, advice);
+        (facts_.address.empty() ? "This node" : facts_.address) + " " + what, std::move(advice));
   }
   void add_by_kind(const std::vector<HealthProblem>& problems);
   void check_disk();
+  void check_backups();
   void check_service();
   void check_majority();
   void check_replication();
@@ -77,8 +82,10 @@ void ProblemFinder::check_disk() {
     add_own(
         Severity::kCritical, "disk-hung",
         fmt::format("has waited {} s for its disk to write or sync", facts_.disk_wait_ms / 1000),
-        "Check the disk, and whether its volume is frozen. If a replica can take over, a "
-        "primary steps aside by itself.");
+        fmt::format(
+            "Check the disk{}. Its volume may be frozen. If a replica can take over, a primary "
+            "steps aside by itself.",
+            facts_.address.empty() ? "" : " of " + facts_.address));
   }
   if (facts_.has_damaged_log) {
     add_own(Severity::kWarning, "log-damaged",
@@ -113,12 +120,6 @@ void ProblemFinder::check_disk() {
     add_own(Severity::kWarning, "write-stall", "delays writes because compaction is behind",
             "Write less or use a faster disk.");
   }
-  if (facts_.max_backup_age_s != 0 && facts_.backup_age_s > facts_.max_backup_age_s) {
-    add(Severity::kWarning, "backup-old", {},
-        fmt::format("The last backup is {} h {} min old", facts_.backup_age_s / 3600,
-                    facts_.backup_age_s / 60 % 60),
-        "Check the job that runs 'syntropy backup'. 'backup-max-age' sets the limit.");
-  }
   if (facts_.disk_recoveries != 0) {
     add_own(Severity::kNotice, "disk-recovered", "has recovered from a disk failure",
             "Check the disk.");
@@ -130,9 +131,27 @@ void ProblemFinder::check_disk() {
   }
 }
 
+void ProblemFinder::check_backups() {
+  if (facts_.archive_stall_s >= kMaxArchiveStallS) {
+    add_own(Severity::kWarning, "backup-failing",
+            fmt::format("has archived nothing for {} s{}{}", facts_.archive_stall_s,
+                        facts_.archive_error.empty() ? "" : ": ", facts_.archive_error),
+            "Check the folder or the bucket of 'backup-to'. The members keep up to 1 GiB of writes "
+            "meanwhile, and archive them later.");
+  }
+  if (facts_.max_backup_age_s != 0 && facts_.backup_age_s > facts_.max_backup_age_s) {
+    add(Severity::kWarning, "backup-old", {},
+        fmt::format("The last backup is {} h {} min old", facts_.backup_age_s / 3600,
+                    facts_.backup_age_s / 60 % 60),
+        "Check 'backup-to', or the job that runs 'syntropy backup'. 'backup-max-age' sets the "
+        "limit.");
+  }
+}
+
 void ProblemFinder::check_service() {
-  if (facts_.cut_off) {
-    add_own(Severity::kCritical, "cut-off", "is cut off from the cluster and refuses clients",
+  // A node that has yet to join has the problem not-formed.
+  if (facts_.cut_off && facts_.has_place) {
+    add_own(Severity::kCritical, "cut-off", "is cut off from the other nodes and refuses clients",
             "Check the other nodes and the network. The node's log has the reason.");
   } else if (!facts_.unreached_primary.empty()) {
     add_own(Severity::kCritical, "cut-off", "can't reach its primary " + facts_.unreached_primary,
@@ -159,7 +178,7 @@ void ProblemFinder::check_service() {
   if (facts_.max_clients != 0 && facts_.clients * 10 >= facts_.max_clients * 9) {
     const bool full = facts_.clients >= facts_.max_clients;
     add_own(full ? Severity::kCritical : Severity::kWarning,
-            full ? "clients-at-limit" : "clients-near-limit",
+            full ? ProblemName("clients-at-limit") : ProblemName("clients-near-limit"),
             fmt::format("has {} of {} allowed clients", facts_.clients, facts_.max_clients),
             "Close unused connections or raise 'maxclients'.");
   }
@@ -174,7 +193,8 @@ void ProblemFinder::check_majority() {
   if (!facts_.strict_obstacle.empty()) {
     add_own(Severity::kCritical, "not-strict",
             "refuses requests because its shard can't become strict: " + facts_.strict_obstacle,
-            "Mend that. A strict shard needs three nodes of a current version, and no open slot.");
+            "Remove that cause. A strict shard needs three nodes of a current version, and no open "
+            "slot.");
   } else if (!facts_.missing_quorum.empty()) {
     add_own(Severity::kCritical, "no-quorum",
             "refuses writes because its shard's majority needs " + facts_.missing_quorum,
@@ -230,7 +250,8 @@ void ProblemFinder::check_replication() {
         replica.proof_age_s <= kMissedProofs * facts_.proof_interval_s)
       continue;
     add(Severity::kWarning, "proof-old", replica.address,
-        fmt::format("{} was last proven equal {} s ago", replica.address, replica.proof_age_s),
+        fmt::format("{} was last found equal to its primary {} s ago", replica.address,
+                    replica.proof_age_s),
         "Check the replica's load. It may be too slow to follow.");
   }
   if (facts_.rollbacks != 0) {
@@ -245,10 +266,11 @@ void ProblemFinder::check_replication() {
     const Severity usual =
         facts_.set_aside_transactions == 0 ? Severity::kNotice : Severity::kWarning;
     add_own(facts_.set_aside_percent < 50 ? usual : Severity::kCritical, "set-aside",
-            fmt::format(
-                "has set aside writes that it could not merge (entries: {}, transactions: {}, "
-                "{}% of the limit)",
-                facts_.set_aside_entries, facts_.set_aside_transactions, facts_.set_aside_percent),
+            fmt::format("has set aside writes of a former primary that it could not merge "
+                        "(entries: {}, transactions: {}, "
+                        "{}% of the limit)",
+                        facts_.set_aside_entries, facts_.set_aside_transactions,
+                        facts_.set_aside_percent),
             "Review the writes that are set aside. 'syntropy set-aside' shows, replays and drops "
             "them.");
   }
@@ -275,7 +297,7 @@ void ProblemFinder::add_by_kind(const std::vector<HealthProblem>& problems) {
       first->second.title += ". " + problem.title;
   }
   for (const auto& [kind, problem] : by_kind) {
-    add(problem.level, kind.c_str(), facts_.address, problem.title, problem.advice);
+    add({problem.level, kind, facts_.address, problem.title, problem.advice});
   }
 }
 
@@ -362,8 +384,11 @@ void ProblemFinder::check_shard(const Shard& shard) {
     if (!member->failed) continue;
     const std::string& node = member->address;
     if (member->slots != 0) {
-      add(Severity::kCritical, up == 0 ? "shard-down" : "no-primary", node,
-          fmt::format("{} is down and its {} slots are not served", node, member->slots),
+      add(Severity::kCritical, up == 0 ? ProblemName("shard-down") : ProblemName("no-primary"),
+          node,
+          facts_.is_set
+              ? "The primary " + node + " is down"
+              : fmt::format("{} is down and its {} slots are not served", node, member->slots),
           fmt::format("Start {}. {}{}", node,
                       up == 0 ? "It has the newest data of its shard."
                               : "If you can't, and no replica is elected, promote one.",
@@ -383,15 +408,15 @@ void ProblemFinder::check_shard(const Shard& shard) {
       continue;
     }
     const bool last = up == 1 && owner.slots != 0;
-    add(Severity::kWarning, last ? "last-copy" : "node-down", node,
-        node + (last ? " is down and its shard has one copy left" : " is down"),
+    add(Severity::kWarning, last ? ProblemName("last-copy") : ProblemName("node-down"), node,
+        node + (last ? " is down, and one copy of its data is left" : " is down"),
         fmt::format("Start {}. It catches up by itself. If it is gone for good, add another node "
                     "and remove this one.",
                     node));
   }
   if (shard.size() == 1 && up == 1 && owner.slots != 0) {
     add(Severity::kNotice, "no-replica", owner.address, owner.address + " has no replica",
-        "Add a replica. Without one, the shard stops if this node fails.");
+        "Add a replica. Without one, its keys are not served if this node fails.");
   }
 }
 
@@ -459,11 +484,11 @@ std::vector<HealthProblem> problems_of_node(const InfoFields& info, const std::s
   if (std::optional<std::vector<HealthProblem>> listed = read_problems(info)) return *listed;
   std::vector<HealthProblem> problems = find_problems(facts_in(info, address));
   const auto is_notice = [](const auto& problem) { return problem.level == Severity::kNotice; };
-  problems.insert(
-      std::ranges::find_if(problems, is_notice),
-      {Severity::kWarning, "old-version", address,
-       (address.empty() ? "This node" : address) + " runs a version that doesn't list its problems",
-       "Upgrade it. Until then only some of its problems are seen."});
+  problems.insert(std::ranges::find_if(problems, is_notice),
+                  HealthProblem::of(Severity::kWarning, "old-version", address,
+                                    (address.empty() ? "This node" : address) +
+                                        " runs a version that doesn't list its problems",
+                                    "Upgrade it. Until then only some of its problems are seen."));
   return problems;
 }
 

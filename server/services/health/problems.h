@@ -1,4 +1,4 @@
-// The one list of problems. INFO, `syntropy status`, the log, the metrics and the dashboard all show it. docs/monitoring.md lists the kinds.
+// The one list of problems. INFO, `syntropy status`, the log, the metrics and the dashboard all show it.
 //
 // Thread safety: values and pure functions.
 #pragma once
@@ -7,14 +7,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/services/health/info_fields.h"
+#include "server/services/health/problem_kinds.h"
 
 namespace syntropy {
-
-/// The worst comes first. Only events can be kGood.
-enum class Severity : uint8_t { kCritical, kWarning, kNotice, kGood };
 
 /// "critical", "warning", "notice" or "good".
 std::string_view severity_name(Severity level);
@@ -27,6 +26,10 @@ struct HealthProblem {
   std::string advice;  // sentences; the first is the next step
   uint64_t since_ms = 0;  // Unix time; 0: it has just begun
 
+  static HealthProblem of(Severity level, ProblemName kind, std::string node, std::string title,
+                          std::string advice) {
+    return {level, kind.text(), std::move(node), std::move(title), std::move(advice)};
+  }
   bool is_same(const HealthProblem& other) const {
     return kind == other.kind && node == other.node;
   }
@@ -69,6 +72,8 @@ struct HealthFacts {
   uint64_t disk_recoveries = 0;
   uint64_t backup_age_s = 0;      // 0 also if there is no backup
   uint64_t max_backup_age_s = 0;  // 0: no limit
+  uint64_t archive_stall_s = 0;   // for so long `backup-to` has saved nothing, as it should have
+  std::string archive_error;      // why; empty: it isn't known
   uint64_t store_bytes = 0;
   std::optional<uint64_t> free_bytes;
   uint64_t clients = 0;

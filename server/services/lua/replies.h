@@ -1,4 +1,4 @@
-// Replies as Lua values, and Lua values as replies (docs/scripts.md has the table).
+// Replies as Lua values, and Lua values as replies (docs/internals/scripts.md has the table).
 //
 // Thread safety: as the state.
 #pragma once

@@ -26,6 +26,13 @@ void LatencyMonitor::add_stall(std::string_view event, uint64_t millis) {
   longest_ms = std::max(longest_ms, millis);
 }
 
+LatencyCounts LatencyMonitor::write_waits() const {
+  LatencyCounts counts{std::vector<uint64_t>(LatencyHistogram::kBuckets)};
+  write_waits_.add_to(&counts.buckets);
+  counts.total = counts.calls_up_to(LatencyHistogram::kBuckets);
+  return counts;
+}
+
 std::map<std::string, uint64_t> LatencyMonitor::take_stalls() {
   const std::lock_guard lock(mutex_);
   return std::exchange(stalls_, {});

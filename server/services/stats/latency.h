@@ -17,6 +17,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/services/stats/latency_histogram.h"
+
 namespace syntropy {
 
 // The events.
@@ -60,6 +62,14 @@ class LatencyMonitor {
   void note_wait(std::string_view event, uint64_t micros) {
     if (micros >= kMinStallUs) add_stall(event, micros / 1000);
   }
+  /// From the commit of some writes until their replies may leave: the disk, and the replicas.
+  void note_write_wait(uint64_t micros) {
+    write_waits_.add_concurrently(micros * 1000);
+    write_wait_us_.fetch_add(micros, std::memory_order_relaxed);
+  }
+  /// Since the start.
+  LatencyCounts write_waits() const;
+  uint64_t write_wait_us() const { return write_wait_us_.load(std::memory_order_relaxed); }
   /// By event, the milliseconds of its longest stall since the last call.
   std::map<std::string, uint64_t> take_stalls();
 
@@ -77,6 +87,8 @@ class LatencyMonitor {
   void add_stall(std::string_view event, uint64_t millis);
 
   std::atomic<uint64_t> threshold_ms_{0};
+  LatencyHistogram write_waits_;
+  std::atomic<uint64_t> write_wait_us_{0};
   mutable std::mutex mutex_;
   std::map<std::string, LatencyHistory, std::less<>> events_;
   std::map<std::string, uint64_t> stalls_;

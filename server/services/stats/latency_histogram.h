@@ -32,6 +32,11 @@ class LatencyHistogram {
     bucket.store(bucket.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   }
 
+  /// For a histogram with several writers.
+  void add_concurrently(uint64_t nanos) {
+    buckets_[bucket_of(nanos)].fetch_add(1, std::memory_order_relaxed);
+  }
+
   /// Adds the counts to `(*sums)[0..kBuckets)`.
   void add_to(std::vector<uint64_t>* sums) const {
     for (size_t i = 0; i < kBuckets; ++i) {
@@ -68,6 +73,12 @@ class LatencyHistogram {
 struct LatencyCounts {
   std::vector<uint64_t> buckets;  // empty: nothing was recorded
   uint64_t total = 0;
+
+  /// How many calls took at most the end of that bucket.
+  uint64_t calls_up_to(size_t bucket) const;
+  void add(const LatencyCounts& more);
+  /// The calls since `earlier`. After a reset of the counts, all of them.
+  LatencyCounts since(const LatencyCounts& earlier) const;
 
   /// The latency that `percent` (0..100) of the calls did not exceed, in ns; 0 without calls.
   uint64_t percentile_ns(double percent) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 #include <cmath>
+#include <numeric>
 
 #include "server/system/process_stats.h"
 
@@ -17,6 +18,27 @@ constexpr size_t kMaxErrorPrefixBytes = 32;
 constexpr size_t kSamplesPerMemoryPeak = 10;
 
 }  // namespace
+
+uint64_t LatencyCounts::calls_up_to(size_t bucket) const {
+  const auto end = static_cast<ptrdiff_t>(std::min(bucket + 1, buckets.size()));
+  return std::accumulate(buckets.begin(), buckets.begin() + end, uint64_t{0});
+}
+
+void LatencyCounts::add(const LatencyCounts& more) {
+  buckets.resize(std::max(buckets.size(), more.buckets.size()));
+  for (size_t i = 0; i < more.buckets.size(); ++i) buckets[i] += more.buckets[i];
+  total += more.total;
+}
+
+LatencyCounts LatencyCounts::since(const LatencyCounts& earlier) const {
+  LatencyCounts added = *this;
+  for (size_t i = 0; i < earlier.buckets.size(); ++i) {
+    if (i >= buckets.size() || buckets[i] < earlier.buckets[i]) return *this;
+    added.buckets[i] -= earlier.buckets[i];
+  }
+  added.total -= earlier.total;
+  return added;
+}
 
 uint64_t LatencyCounts::percentile_ns(double percent) const {
   if (total == 0) return 0;

@@ -1,4 +1,4 @@
-// DiskReserve: the rule for how much of its volume a node keeps free (docs/durability.md).
+// DiskReserve: the rule for how much of its volume a node keeps free (docs/internals/durability.md).
 //
 // A deletion takes space before it frees any: for its commit, for a write-back and for a compaction.
 // So a node refuses writes that add data while that space is still there. The default reserve is

@@ -1,4 +1,4 @@
-// Evictor: keeps the stored data within their limit (docs/eviction.md).
+// Evictor: keeps the stored data within their limit (docs/internals/eviction.md).
 //
 // Eviction reads the disk, so it runs on a worker, in rounds. A write that finds the store over the limit
 // waits for the end of one round. Then it runs, unless the store is_full(). A round goes a little below

@@ -1,5 +1,5 @@
 // RowChanges: what a commit does to rows, for a listener that keeps something of all rows up to date
-// (the trees of sums that find differences between nodes, docs/merkle.md).
+// (the trees of sums that find differences between nodes, docs/internals/merkle.md).
 //
 // Covered rows. Rows of flushed databases are nobody's. Dead rows of other kinds (tombstones, and
 // rows whose expiry was drained) are covered where other nodes may have to hear of them, which is

@@ -1,5 +1,5 @@
 // The spreading rule: whether a collection is written as one row, or is spread into parts. Commands and
-// repairs both ask it. docs/large-values.md has the cases.
+// repairs both ask it. docs/internals/large-values.md has the cases.
 //
 // A collection is not spread while it is within PartLimits::fits_row(). A standalone store may also keep
 // a larger one in a *wide row*. A store with copies spreads every stream (KindEntry::merges_in_parts).

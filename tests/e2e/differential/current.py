@@ -91,7 +91,8 @@ def as_dense(sketch):
 
 
 def with_ties_by_id(reply):
-    """Of XREADGROUP with CLAIM, whose order among equal idle times differs (docs/streams.md)."""
+    """Of XREADGROUP with CLAIM, whose order among equal idle times differs
+    (docs/internals/streams.md)."""
     kind, items = reply
     if not isinstance(items, list):
         return reply

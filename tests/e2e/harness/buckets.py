@@ -48,8 +48,8 @@ class MemoryBucket(http.server.ThreadingHTTPServer):
     `latency_s`: a request and its reply are each under way for up to so long.
     `before(method, key)` is called for each request. It may wait, or return a reply to send."""
 
-    def __init__(self, test, conditions="kept", latency_s=0):
-        super().__init__(("127.0.0.1", 0), BucketRequest)
+    def __init__(self, test, conditions="kept", latency_s=0, address="127.0.0.1"):
+        super().__init__((address, 0), BucketRequest)
         self.conditions, self.latency_s, self.before = conditions, latency_s, lambda *_: None
         self.objects, self.uploads, self.requests = {}, [], 0  # an upload is a key and a size
         self.lock = threading.Lock()

@@ -171,7 +171,7 @@ class ArchivedNode : public SpoolingNode {
 };
 
 RowMap saved_rows(BackupSession& session) {
-  const Result<BackupSession::Page> page = session.read_rows({}, kRowKeysEnd, {});
+  const Result<BackupPage> page = session.read_rows({}, kRowKeysEnd, {});
   EXPECT_EQ(page->next, kRowKeysEnd);
   session.close_rows();
   return restored_rows({}, page->items);

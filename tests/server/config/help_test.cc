@@ -23,8 +23,7 @@ using ::testing::HasSubstr;
 
 constexpr const char* kSample = SYNTROPY_SOURCE_DIR "/docs/syntropy.conf";
 constexpr const char* kManual = SYNTROPY_SOURCE_DIR "/docs/configuration.md";
-constexpr const char* kBegin =
-    "<!-- options: begin (generated, see tests/server/config/help_test.cc) -->\n";
+constexpr const char* kBegin = "<!-- options: begin (generated) -->\n";
 constexpr const char* kEnd = "<!-- options: end -->\n";
 
 bool rewrite_goldens() { return std::getenv("SYNTROPY_REWRITE_GOLDENS") != nullptr; }

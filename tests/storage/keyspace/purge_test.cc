@@ -123,12 +123,6 @@ TEST(PurgePolicy, ForgetsFlushes) {
   EXPECT_TRUE(policy.may_drop(row_key("k", 3), string_row(5)));
 }
 
-TEST(PurgePolicy, SaysWhatItDoes) {
-  EXPECT_THAT(PurgePolicy(PurgePolicy::Mode::kImmediate).describe(),
-              ::testing::HasSubstr("no peers"));
-  EXPECT_THAT(PurgePolicy(PurgePolicy::Mode::kNever).describe(), ::testing::HasSubstr("stay"));
-}
-
 // --- on both engines -----------------------------------------------------------------------------
 
 enum class Kind { kMemory, kRocks };

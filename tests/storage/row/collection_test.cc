@@ -77,7 +77,7 @@ std::string shown(const std::string& row) {
 }
 
 TEST(Collection, HasTheBytesOfTheManual) {
-  // docs/row-format.md
+  // docs/internals/row-format.md
   const std::string row = edit({}, {put("f", "v")}, terms(3, 2, /*has_log=*/false));
   EXPECT_EQ(to_hex(row),
             "0103"

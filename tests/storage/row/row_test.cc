@@ -23,7 +23,7 @@ std::string encoded_key(uint16_t db, std::string_view key, std::string_view subk
   return out;
 }
 
-// The check vectors of docs/row-format.md.
+// The check vectors of docs/internals/row-format.md.
 TEST(Row, HasTheBytesOfItsCheckVectors) {
   EXPECT_EQ(encoded({RowKind::kString, {0x0102030405060708, 0x1112131415161718}, 0, "hi"}),
             "\x01\x01\x08\x07\x06\x05\x04\x03\x02\x01\x18\x17\x16\x15\x14\x13\x12\x11hi");

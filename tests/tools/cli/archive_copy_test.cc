@@ -6,9 +6,9 @@
 #include <set>
 #include <string>
 
+#include "server/backup/archive_reach.h"
 #include "storage/base/slot.h"
 #include "tests/support/temp_dir.h"
-#include "tools/cli/backup/archive_reach.h"
 #include "tools/cli/backup/restore_state.h"
 
 namespace syntropy {
@@ -69,7 +69,7 @@ class ArchiveCopyTest : public ::testing::Test {
       ASSERT_TRUE(changes_.append(archive_mark(shard, time_ms)).ok());
   }
   void cover(uint64_t time_ms) {
-    ASSERT_TRUE(folder_.set_coverage(1, time_ms, changes_.bytes()).ok());
+    ASSERT_TRUE(folder_.set_coverage(1, {time_ms, changes_.bytes()}).ok());
   }
   std::string file(const std::string& name) const { return dir_ / ("backup-00000" + name); }
   void cut(const std::string& name, uint64_t bytes) const {
@@ -159,7 +159,7 @@ TEST_F(ArchiveCopyTest, FormerArchiveWinsIfItReachesFurtherThanWhatIsLeftOfTheNe
   commit(2050, "{b}late");
   cover(2100);
   add_backup(2, 2000, "{b}1");
-  ASSERT_TRUE(folder_.set_coverage(2, 2500, 100).ok());
+  ASSERT_TRUE(folder_.set_coverage(2, {2500, 100}).ok());
   EXPECT_EQ(restore(), 2100u);
   EXPECT_TRUE(keys_.contains("{b}late"));
 }

@@ -5,8 +5,8 @@
 
 #include <string>
 
-#include "tools/cli/backup/archive_events.h"
-#include "tools/cli/backup/backup_cipher.h"
+#include "server/backup/archive_events.h"
+#include "server/backup/backup_cipher.h"
 
 namespace syntropy {
 namespace {

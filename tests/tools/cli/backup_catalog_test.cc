@@ -1,4 +1,4 @@
-#include "tools/cli/backup/backup_catalog.h"
+#include "server/backup/backup_catalog.h"
 
 #include <gtest/gtest.h>
 

@@ -1,8 +1,8 @@
 // Replaying later writes on a restored value, and the addresses of buckets.
 #include <gtest/gtest.h>
 
+#include "server/backup/s3_client.h"
 #include "storage/row/counter.h"
-#include "tools/cli/backup/s3_client.h"
 #include "tools/cli/backup/undo/value_replay.h"
 
 namespace syntropy {

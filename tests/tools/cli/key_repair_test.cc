@@ -12,7 +12,7 @@ namespace {
 
 using Kind = Difference::Kind;
 
-class KeyRepairTest : public testing::Test {
+class KeyRepairTest : public ::testing::Test {
  protected:
   void SetUp() override {
     a.set("same", "v");

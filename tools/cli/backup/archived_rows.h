@@ -20,10 +20,10 @@
 #include <string>
 #include <string_view>
 
+#include "server/backup/backup_reader.h"
 #include "storage/engine/engine.h"
 #include "storage/log/backup_item.h"
 #include "storage/row/spool_records.h"
-#include "tools/cli/backup/backup_reader.h"
 
 namespace syntropy {
 

@@ -4,11 +4,11 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "server/backup/local_store.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"
-#include "tools/cli/backup/local_store.h"
 #include "tools/cli/backup/row_loader.h"
 #include "tools/cli/backup/sorted_parts.h"
 

@@ -3,7 +3,7 @@
 // The last archived version of a row replaces the backup's row. The changes are sorted in a temporary
 // store (archived_rows.h), and values in parts in others (sorted_parts.h). So memory doesn't grow with the backup.
 //
-// Errors: those of tools/cli/backup/backup_reader.h, of the temporary stores, and of the callbacks.
+// Errors: those of server/backup/backup_reader.h, of the temporary stores, and of the callbacks.
 //
 // Thread safety: one thread.
 #pragma once
@@ -17,9 +17,9 @@
 #include <string>
 #include <vector>
 
+#include "server/backup/backup_reader.h"
 #include "storage/keyspace/purge.h"
 #include "tools/cli/backup/archived_rows.h"
-#include "tools/cli/backup/backup_reader.h"
 #include "tools/cli/backup/restored_value.h"
 
 namespace syntropy {

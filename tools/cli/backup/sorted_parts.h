@@ -18,8 +18,8 @@
 #include <string>
 #include <string_view>
 
+#include "server/backup/backup_reader.h"
 #include "storage/engine/engine.h"
-#include "tools/cli/backup/backup_reader.h"
 #include "tools/cli/backup/restored_value.h"
 
 namespace syntropy {

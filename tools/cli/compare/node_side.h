@@ -1,5 +1,5 @@
 // NodeSide: a running node as a side of a comparison row by row, by its RECONCILE commands
-// (docs/merkle.md, "Over RESP").
+// (docs/internals/merkle.md, "Over RESP").
 //
 // Thread safety: as a ReconcileSide's.
 #pragma once

@@ -1,4 +1,4 @@
-// ReconcileSide: one side of a comparison row by row (docs/merkle.md): a running node, or the
+// ReconcileSide: one side of a comparison row by row (docs/internals/merkle.md): a running node, or the
 // directory of one that isn't running. Each can ask or be asked; who drives a comparison carries
 // the requests of the one to the other and the replies back.
 //

@@ -1,5 +1,5 @@
 // RowComparison: the keys whose rows differ between two sides that keep trees, found by reconcile
-// sessions (docs/merkle.md) in a few round trips. It changes nothing; tools/cli/compare/value_repair.h does.
+// sessions (docs/internals/merkle.md) in a few round trips. It changes nothing; tools/cli/compare/value_repair.h does.
 //
 // A asks, B is asked; what is said to be missing here is missing at A.
 //

@@ -14,9 +14,9 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "server/backup/local_store.h"
 #include "server/config/rewrite.h"
 #include "storage/engine/private_files.h"
-#include "tools/cli/backup/local_store.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {

@@ -63,6 +63,9 @@ void KeyCopier::drop_queue() {
 
 void KeyCopier::add_dumped(const RdbReader::Entry& entry, StreamPoint basis) {
   const DatabaseKey key{entry.database, entry.key};
+  // Only Syntropy can append a piece to a value.
+  if (!target_.topology().is_syntropy && !(entry.is_first && entry.is_last))
+    return tracker_.mark_stale(key);
   RespCommand command = restore_command_of(entry, /*replaces=*/true);
   ChangeTracker::Copy copy{.expires_at_ms = static_cast<uint64_t>(entry.expires_at_ms.value_or(0))};
   for (const std::string& word : command) copy.bytes += word.size();
@@ -86,6 +89,24 @@ Status KeyCopier::leave_out(const DatabaseKey& key, const std::string& what) {
   return {};
 }
 
+// An older Redis refuses the dumps of newer types, but may know the commands. Returns its refusal.
+Result<std::string> KeyCopier::rebuild(const DatabaseKey& key) {
+  const Result<RespKeyServer*> from = source_.database(key.db);
+  const Result<RespKeyServer*> to = from.ok() ? target_.database(key.db) : from;
+  if (!to.ok()) return to.status();
+  const Result<std::vector<KeyOutline>> states = (*from)->look({&key.key, 1});
+  const auto copies = states.ok() ? (*from)->copies({&key.key, 1}, *states) : states.status();
+  if (!copies.ok()) return Status::unavailable(std::string(copies.status().message()));
+  // Without a basis, each later change has the key read again.
+  tracker_.note_copy(key, {}, clock_.wall_ms());
+  if (!copies->front()) {
+    tracker_.mark_stale(key);
+    return std::string();
+  }
+  Result<std::string> refusal = (*to)->rebuild(*copies->front(), **from, /*only_absent=*/false);
+  return refusal.ok() ? refusal : Status::unavailable(std::string(refusal.status().message()));
+}
+
 Status KeyCopier::send(uint32_t db, size_t begin, size_t end) {
   const auto first = std::make_move_iterator(commands_.begin());
   const Result<std::vector<RespReply>> replies =
@@ -99,8 +120,12 @@ Status KeyCopier::send(uint32_t db, size_t begin, size_t end) {
       tracker_.mark_stale(keys_[i]);
       continue;
     }
+    const Result<std::string> refusal =
+        target_.topology().is_syntropy ? Result<std::string>(reply.text) : rebuild(keys_[i]);
+    if (!refusal.ok()) return refusal.status();
+    if (refusal->empty()) continue;
     const Status skipped = leave_out(
-        keys_[i], fmt::format("{} in database {}: {}", quote_arg(keys_[i].key), db, reply.text));
+        keys_[i], fmt::format("{} in database {}: {}", quote_arg(keys_[i].key), db, *refusal));
     if (!skipped.ok()) return skipped;
     tracker_.note_copy(keys_[i], {}, clock_.wall_ms());
     deletions.push_back({"DEL", keys_[i].key});  // its former value must not stay
@@ -250,12 +275,16 @@ Result<bool> KeyCopier::is_durable() {
       if (field_text(fields, "role") != "master")
         return Status::unavailable("a node of the target is no longer a primary");
       const int64_t replicas = online_replicas(fields);
-      const Result<RespReply> synced =
-          router.ask_node(node, {"WAITAOF", "1", std::to_string(replicas), kReplicaWaitMs});
-      if (!synced.ok()) return Status::unavailable(std::string(synced.status().message()));
-      if (synced->elements.size() != 2)
-        return Status::unavailable("the target answers WAITAOF with: " + synced->text);
-      is_replicated &= synced->elements[0].integer == 1 && synced->elements[1].integer >= replicas;
+      const bool syncs = target_.topology().is_syntropy;
+      RespCommand wait = {syncs ? "WAITAOF" : "WAIT", std::to_string(replicas), kReplicaWaitMs};
+      if (syncs) wait.insert(wait.begin() + 1, "1");
+      const Result<RespReply> held = router.ask_node(node, wait);
+      if (!held.ok()) return Status::unavailable(std::string(held.status().message()));
+      if (held->is_error() || held->elements.size() != (syncs ? 2 : 0))
+        return Status::unavailable("the target answers " + wait[0] + " with: " + held->text);
+      is_replicated &= syncs
+                           ? held->elements[0].integer == 1 && held->elements[1].integer >= replicas
+                           : held->integer >= replicas;
     }
   }
   return is_replicated;

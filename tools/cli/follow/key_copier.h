@@ -40,7 +40,8 @@ class KeyCopier {
   Status catch_up(bool is_urgent, const StreamOfId& stream_of_id);
   /// Gives the target's primaries the source's libraries of functions, and no others.
   Status copy_libraries();
-  /// Whether all that was sent is on the disks of the target's primaries, and on their replicas.
+  /// Whether all that was sent is on the disks of the target's primaries, and on their replicas. A Redis may
+  /// keep no data on disk, so there only the replicas count.
   Result<bool> is_durable();
 
   /// `what` names it for people. kInvalidArgument unless it may be left out.
@@ -55,6 +56,7 @@ class KeyCopier {
   };
 
   void queue(const DatabaseKey& key, RespCommand command, bool is_replay);
+  Result<std::string> rebuild(const DatabaseKey& key);
   Status send(uint32_t db, size_t begin, size_t end);
   Result<std::vector<Dumped>> dump(const std::vector<DatabaseKey>& keys);
   Result<std::optional<Dumped>> dump_with_basis(const DatabaseKey& key,

@@ -45,11 +45,11 @@ const kActions = {
   },
   remove: {
     title: 'Remove',
-    text: 'Its slots move to the other primaries first. If it is down and may return, start it instead.',
+    text: 'If it has slots, they move to the other primaries first. If it is down and may return, start it instead.',
   },
   failover: {
     title: 'Promote',
-    text: 'This replica becomes the primary of its shard. Clients wait for a moment.',
+    text: 'This replica takes the place of its primary. Clients wait for a moment.',
     fields: (_, action) =>
       choice(
         'how',

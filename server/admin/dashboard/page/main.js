@@ -1,7 +1,15 @@
 // Asks the node every two seconds and shows what it says.
 import {h, show, duration, time, plural, countSlots} from './dom.js';
 import {get, post, logIn, isLoggedIn, forgetLogin} from './api.js';
-import {answers, actionList, overview, loadCurve, eventList, siteList} from './overview.js';
+import {
+  answers,
+  actionList,
+  overview,
+  keyFigures,
+  loadCurve,
+  eventList,
+  siteList,
+} from './overview.js';
 import {nodePage} from './node.js';
 import {openAction, watchDialog} from './dialogs.js';
 
@@ -26,6 +34,10 @@ function chosenNode({clustered, nodes, self}) {
 
 /// Turns the shards into a list in the order of their slots, each with its primary first.
 function arrange(cluster) {
+  for (const node of Object.values(cluster.nodes))
+    node.fault = cluster.problems.find(
+      (one) => one.node === node.address && ['disk-hung', 'disk-failed'].includes(one.kind),
+    )?.kind;
   const shards = Object.entries(cluster.shards)
     .filter(([id]) => cluster.nodes[id])
     .map(([id, {nodes, slots = []}]) => {
@@ -36,7 +48,10 @@ function arrange(cluster) {
       const copies =
         Number(primary.state !== 'down') +
         replicas.filter(
-          (node) => node.following || (primary.state === 'down' && node.state === 'up'),
+          (node) =>
+            !node.replica_set_witness &&
+            !node.fault &&
+            (node.following || (primary.state === 'down' && node.state === 'up')),
         ).length;
       return {
         id,
@@ -65,7 +80,7 @@ function draw() {
     main,
     answers(cluster),
     actionList(cluster),
-    !cluster.clustered && siteList(cluster),
+    !cluster.clustered && [keyFigures(cluster), siteList(cluster)],
     page,
     !cluster.clustered && [loadCurve(cluster), eventList(cluster)],
   );
@@ -73,9 +88,11 @@ function draw() {
   document.title = `${worst ? `! ${worst.title}` : '✓ Syntropy'} – ${address}`;
   show(
     byId('where'),
-    cluster.clustered
-      ? `${plural(Object.keys(cluster.nodes).length, 'node')}, seen from ${address}`
-      : address,
+    cluster.set
+      ? `replica set ${cluster.set}, seen from ${address}`
+      : cluster.clustered
+        ? `${plural(Object.keys(cluster.nodes).length, 'node')}, seen from ${address}`
+        : address,
   );
   show(byId('account'), isLoggedIn() ? `Log out ${cluster.user}` : 'Log in');
   byId('account').hidden = false;
@@ -165,9 +182,8 @@ async function refresh() {
     const cluster = arrange(await get('cluster'));
     take({cluster, heard: Date.now()});
     const id = chosenNode(cluster)?.id;
-    take(
-      id ? {detail: {id, ...(await optional(`nodes/${id}`))}} : {slots: await optional('slots')},
-    );
+    if (id) take({detail: {id, ...(await optional(`nodes/${id}`))}});
+    else if (!cluster.set) take({slots: await optional('slots')});
   } catch (error) {
     if (round !== state.round) return;
     if (error.status === 401 || error.status === 403)

@@ -133,7 +133,7 @@ export function nodePage({cluster, node, detail, filter}) {
   const head = h(
     'div',
     {class: 'bar'},
-    cluster.clustered && h('a', {href: '#'}, '← Cluster'),
+    cluster.clustered && h('a', {href: '#'}, cluster.set ? '← Replica set' : '← Cluster'),
     h('h2', {}, node.address),
     node.state === 'up' && [button('snapshot'), node.role === 'replica' && button('failover')],
     button('remove'),

@@ -49,8 +49,12 @@ function serving(cluster) {
     ];
   const silent = shards.find((shard) => shard.primary.state === 'silent');
   if (silent) return ['warning', 'Unknown', `${silent.primary.address} is not answering.`];
+  // A replica's disk refuses no request, because its primary goes on without it.
+  const isOfReplica = ({kind, node}) =>
+    kind.startsWith('disk-') &&
+    cluster.shards.some((shard) => shard.replicas.some((one) => one.address === node));
   const refusal = problemOf(
-    cluster,
+    {problems: cluster.problems.filter((problem) => !isOfReplica(problem))},
     'disk-failed',
     'disk-hung',
     'disk-full',
@@ -58,9 +62,11 @@ function serving(cluster) {
     'store-full',
     'too-few-replicas',
     'no-quorum',
+    'not-strict',
     'clients-at-limit',
   );
   if (refusal) return ['critical', 'Not every request', `${refusal.title}.`];
+  if (cluster.set) return ['good', 'Yes', `${shards[0].primary.address} is the primary.`];
   return [
     'good',
     'Yes',
@@ -68,34 +74,44 @@ function serving(cluster) {
   ];
 }
 
+/// The age of the last backup, in seconds. In a cluster, that of the shard whose backup is oldest.
+function backupAge(cluster) {
+  const groups = cluster.clustered
+    ? cluster.shards.filter((shard) => shard.count).map((one) => [one.primary, ...one.replicas])
+    : [[cluster.nodes.self]];
+  const ages = groups.map((nodes) =>
+    Math.min(...nodes.map((node) => node.backup_age_seconds ?? Infinity)),
+  );
+  return ages.length && !ages.includes(Infinity) ? Math.max(...ages) : null;
+}
+
 function risk(cluster) {
-  const danger = problemOf(cluster, 'disk-failed', 'sync-failed', 'shard-down');
+  const danger = problemOf(cluster, 'writes-rolled-back', 'disk-failed', 'sync-failed', 'shard-down');
   if (danger) return ['critical', 'Yes', `${danger.title}.`];
   const shards = cluster.shards.filter((shard) => shard.count);
+  const age = backupAge(cluster);
+  const backup = age == null ? 'There is no backup.' : `The last backup is ${duration(age)} old.`;
   const isCopy = (peer) => peer.kind === 'core' && peer.state === 'following';
   if (!shards.length && cluster.site?.peers.some(isCopy))
     return ['notice', 'The newest writes', 'Other sites have copies, but get each write a moment later.'];
   if (!shards.length)
-    return ['notice', 'One copy', 'No cluster replicates this node. Keep backups elsewhere.'];
+    return ['notice', 'One copy', `No other node has a copy. ${backup}`];
   const weak = shards.filter((shard) => shard.copies < 2);
   if (weak.length)
     return [
       'warning',
       'At the next failure',
-      `No second copy is in sync for shard ${weak.map((shard) => shard.name).join(', ')}.`,
+      cluster.set
+        ? `No second copy is in sync. ${backup}`
+        : `No second copy is in sync for shard ${weak.map((shard) => shard.name).join(', ')}. ${backup}`,
     ];
-  const proofs = shards.flatMap((shard) =>
-    shard.replicas.filter((node) => node.following).map((node) => node.equal_seconds_ago),
-  );
-  const proven =
-    proofs.length && !proofs.includes(undefined)
-      ? ` They were proven equal in the last ${duration(Math.max(1, ...proofs))}.`
-      : '';
-  return [
-    'good',
-    'No',
-    `Each key has at least ${Math.min(...shards.map((shard) => shard.copies))} copies.${proven}`,
-  ];
+  const copies = `Each key has at least ${Math.min(...shards.map((shard) => shard.copies))} copies.`;
+  if (age == null)
+    return ['notice', 'Only from a mistake', `${copies} ${backup} A deleted key is gone for good.`];
+  const isLate = problemOf(cluster, 'backup-failing', 'backup-old');
+  return isLate
+    ? ['warning', 'Only from a mistake', `${copies} ${backup}`]
+    : ['good', 'No', `${copies} ${backup}`];
 }
 
 function nextStep(cluster) {
@@ -118,6 +134,7 @@ function remedy(cluster, {kind, node: address}) {
     cluster.nodes[cluster.self];
   const shard = cluster.shards.find((one) => one.primary === node || one.replicas.includes(node));
   const heir = shard?.replicas.find((one) => one.state === 'up');
+  if (cluster.set && kind !== 'snapshot-failed') return {};
   if (kind === 'last-copy' || kind === 'no-replica') return {name: 'add', primary: shard?.id};
   if (kind === 'no-primary' && heir) return {name: 'failover', node: heir.id, how: 'force'};
   if (kind === 'shard-down' && !cluster.nodes[cluster.self].serving) return {name: 'serve-rest'};
@@ -175,9 +192,17 @@ export function actionList(cluster) {
   );
 }
 
+const kModes = {
+  strict: 'strict: a majority has each acknowledged write',
+  merge: 'merge: writes of a former primary are merged',
+  switching: 'its mode is changing',
+};
+
 const kStates = {
   up: ['good', 'up'],
   down: ['critical', 'down'],
+  'disk-hung': ['critical', 'disk hangs'],
+  'disk-failed': ['critical', 'disk failed'],
   silent: ['warning', 'no answer'],
   joining: ['notice', 'joining'],
 };
@@ -189,30 +214,37 @@ function copyState(node, shard) {
     return node.serving === 0
       ? 'refuses clients'
       : shard.count
-        ? 'serves its slots'
+        ? 'takes the writes'
         : 'has no slots yet';
-  if (!node.following) return 'not in sync';
-  const lag = node.lag_bytes > 2 ** 20 ? `, ${bytes(node.lag_bytes)} behind` : '';
-  return (
-    (node.equal_seconds_ago == null
-      ? 'in sync'
-      : `proven equal ${duration(node.equal_seconds_ago)} ago`) + lag
-  );
+  if (node.replica_set_witness) return 'keeps no data';
+  if (!node.following || node.fault) return 'not in sync';
+  return node.equal_seconds_ago == null
+    ? 'in sync'
+    : `found equal ${duration(node.equal_seconds_ago)} ago`;
 }
 
+const latency = (us) =>
+  us == null ? '–' : us < 1000 ? `${us} µs` : `${(us / 1000).toFixed(us < 1e5 ? 1 : 0)} ms`;
+
 const kColumns = {
-  State: (node) => [icon(kStates[node.state][0]), kStates[node.state][1]],
+  State: ({state, fault = state}) => [icon(kStates[fault][0]), kStates[fault][1]],
   Role: (node, shard) =>
-    node.role === 'primary' && node !== shard.primary ? 'was primary' : node.role,
+    node.replica_set_witness
+      ? 'witness'
+      : node.role === 'primary' && node !== shard.primary
+        ? 'was primary'
+        : node.role,
   Copy: copyState,
+  Lag: (node) => bytes(node.lag_bytes),
   'Commands/s': (node) => short(node.instantaneous_ops_per_sec),
   Memory: (node) => bytes(node.used_memory_rss),
   'Free disk': (node) => bytes(node.storage_free_bytes),
   Clients: (node) => short(node.connected_clients),
 };
 
-function shardRows(shard, index) {
+function shardRows(cluster, shard, index) {
   const nodes = [shard.primary, ...shard.replicas];
+  const holders = nodes.filter((node) => !node.replica_set_witness).length;
   return h(
     'tbody',
     {'data-key': shard.id},
@@ -221,15 +253,18 @@ function shardRows(shard, index) {
       {class: 'shard'},
       h(
         'th',
-        {scope: 'rowgroup', colspan: 8},
-        h('i', {class: 'swatch', style: `background:${colour(index)}`}),
-        `Shard ${shard.name}`,
-        h('span', {}, `slots ${slotsText(shard.slots)}`),
+        {scope: 'rowgroup', colspan: 1 + Object.keys(kColumns).length},
+        cluster.set ?? [
+          h('i', {class: 'swatch', style: `background:${colour(index)}`}),
+          `Shard ${shard.name}`,
+          h('span', {}, `slots ${slotsText(shard.slots)}`),
+        ],
+        h('span', {}, kModes[nodes.find((node) => node.consistency)?.consistency]),
         h('span', {}, `${short(shard.primary.keys)} keys`),
         h(
           'span',
-          {class: shard.copies < nodes.length ? 'few' : ''},
-          `${shard.copies} of ${nodes.length} copies`,
+          {class: shard.copies < holders ? 'few' : ''},
+          `${shard.copies} of ${holders} copies`,
         ),
       ),
     ),
@@ -253,8 +288,8 @@ function shardTable(cluster) {
     h(
       'div',
       {class: 'bar'},
-      h('h2', {}, 'Shards and nodes'),
-      ['add', 'rebalance', 'move'].map((name) => actionButton(cluster, {name})),
+      h('h2', {}, cluster.set ? 'Members' : 'Shards and nodes'),
+      !cluster.set && ['add', 'rebalance', 'move'].map((name) => actionButton(cluster, {name})),
     ),
     h(
       'table',
@@ -268,7 +303,7 @@ function shardTable(cluster) {
           ['Node', ...Object.keys(kColumns)].map((text) => h('th', {scope: 'col'}, text)),
         ),
       ),
-      cluster.shards.map(shardRows),
+      cluster.shards.map((shard, index) => shardRows(cluster, shard, index)),
     ),
   );
 }
@@ -305,19 +340,43 @@ function moveList(cluster) {
   );
 }
 
+const figure = (name, value, text) =>
+  h('div', {}, h('dt', {}, name), h('dd', {}, h('b', {}, value)), h('dd', {class: 'quiet'}, text));
+
+export function keyFigures(cluster) {
+  const nodes = Object.values(cluster.nodes);
+  const worst = (field) =>
+    nodes.some((node) => field in node) ? Math.max(...nodes.map((node) => node[field] ?? 0)) : null;
+  const age = backupAge(cluster);
+  const archiver = nodes.find((node) => node.backup_role === 'archiving');
+  return h(
+    'section',
+    {class: 'mending vitals', 'aria-label': 'Key figures'},
+    h(
+      'dl',
+      {},
+      figure('Commands take', latency(worst('recent_command_p99_usec')), 'p99 of the last minute'),
+      figure(
+        'Writes then wait',
+        latency(worst('recent_write_wait_p99_usec')),
+        cluster.clustered ? 'for the disk and the replicas, p99' : 'for the disk, p99',
+      ),
+      cluster.clustered &&
+        figure('Replication lag', bytes(worst('lag_bytes')), 'of the slowest replica that follows'),
+      figure(
+        'Last backup',
+        age == null ? 'none' : `${duration(age)} ago`,
+        archiver ? `${archiver.address} archives` : age == null && 'see Backups in the manual',
+      ),
+    ),
+  );
+}
+
 function repairs(cluster) {
   const nodes = Object.values(cluster.nodes);
   const total = (field) => number(sum(nodes.map((node) => node[field] ?? 0)));
   const down = nodes.filter((node) => node.state === 'down').map((node) => node.address);
   const interval = cluster.anti_entropy_interval_s;
-  const figure = (name, value, text) =>
-    h(
-      'div',
-      {},
-      h('dt', {}, name),
-      h('dd', {}, h('b', {}, value)),
-      h('dd', {class: 'quiet'}, text),
-    );
   return h(
     'section',
     {class: 'mending'},
@@ -361,9 +420,10 @@ export function eventList({events}) {
 }
 
 export function loadCurve(cluster) {
-  const nodes = cluster.clustered
-    ? cluster.shards.map((shard) => shard.primary)
-    : [cluster.nodes.self];
+  const nodes =
+    cluster.clustered && !cluster.set
+      ? cluster.shards.map((shard) => shard.primary)
+      : Object.values(cluster.nodes);
   const series = nodes.map((node) =>
     node.recent_ops_per_sec ? node.recent_ops_per_sec.split(' ').map(Number) : [],
   );
@@ -394,6 +454,7 @@ export const siteList = (cluster) => siteTable(cluster, icon);
 
 export function overview({cluster, slots, measure}) {
   return [
+    keyFigures(cluster),
     moveList(cluster),
     shardTable(cluster),
     siteList(cluster),
@@ -402,8 +463,10 @@ export function overview({cluster, slots, measure}) {
       'div',
       {class: 'two'},
       loadCurve(cluster),
-      h('section', {}, h('h2', {}, 'Slots'), slotMap(cluster, slots, measure)),
+      cluster.set
+        ? eventList(cluster)
+        : h('section', {}, h('h2', {}, 'Slots'), slotMap(cluster, slots, measure)),
     ),
-    eventList(cluster),
+    !cluster.set && eventList(cluster),
   ];
 }

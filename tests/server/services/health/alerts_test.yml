@@ -23,7 +23,7 @@ tests:
     alertname: SyntropyLastCopy
     exp_alerts:
     - exp_labels: {severity: page, node: c}
-      exp_annotations: {summary: A shard has one copy left. Start c.}
+      exp_annotations: {summary: One copy of the data is left. Start c.}
 - name: one repaired row is reported
   interval: 1m
   input_series: [{series: 'syntropy_rows_repaired_total{instance="a"}', values: '0 0 0 1 1 1'}]
@@ -34,3 +34,14 @@ tests:
     exp_alerts:
     - exp_labels: {severity: ticket, instance: a}
       exp_annotations: {summary: a repaired rows. Check the disks of its shard.}
+- name: a certificate that expires gives a ticket, and a notice gives none
+  interval: 1m
+  input_series:
+  - {series: 'syntropy_problem{kind="certificate-expiry", level="warning", instance="a"}', values: 1x20}
+  - {series: 'syntropy_problem{kind="set-aside", level="notice", instance="a"}', values: 1x20}
+  alert_rule_test:
+  - eval_time: 11m
+    alertname: SyntropyNeedsAttention
+    exp_alerts:
+    - exp_labels: {severity: ticket, instance: a, kind: certificate-expiry, level: warning}
+      exp_annotations: {summary: a reports certificate-expiry. Run syntropy status.}

@@ -30,6 +30,19 @@ TEST(ClusterProblems, AProblemOfAnyNodeIsListedOnceAndTheWorstFirst) {
             "x@c:1 not-following@b:1 ");
 }
 
+TEST(ClusterProblems, AMemberThatIsDownIsOneProblem) {
+  const std::string down = "problems:3\nproblem0:level=warning,kind=node-down,node=c:1\n";
+  const NodeReport primary = answer_of(
+      "a",
+      down +
+          "problem1:level=warning,kind=seed-unreachable,node=a:1\n"
+          "problem2:level=warning,kind=no-margin,node=a:1\nproblem2_title:missing: c:1 (id)\n");
+  const NodeReport replica =
+      answer_of("b", down + "problem1:level=warning,kind=seed-unreachable,node=b:1\n");
+  EXPECT_EQ(merged_kinds({primary, replica, answer_of("c", "")}), "node-down@c:1 ");
+  EXPECT_TRUE(cluster_problems({primary})[0].title.ends_with("if one more member fails"));
+}
+
 TEST(ClusterProblems, ANodeThatDoesNotAnswerIsNotOk) {
   NodeReport silent = answer_of("b", "");
   silent.error = "timed out";

@@ -18,10 +18,10 @@
 #include <unordered_set>
 #include <vector>
 
+#include "server/backup/backup_reader.h"
 #include "storage/log/backup_patched_row.h"
 #include "storage/row/list_place.h"
 #include "storage/row/row.h"
-#include "tools/cli/backup/backup_reader.h"
 
 namespace syntropy {
 

@@ -1,0 +1,35 @@
+// Taking backups, and archiving the changes between them.
+//
+// An archiver first tries to go on with the newest archive of the folder. If an archive can't go on,
+// another backup is taken. The time in between is a gap, which
+// no restore crosses.
+//
+// Thread safety: one thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "server/backup/backup_reader.h"
+#include "server/backup/backup_source.h"
+
+namespace syntropy {
+
+struct BackupOptions {
+  BackupLocation location;
+  bool full = false;                  // the first backup adds to no other one
+  bool archives = false;              // go on until the pulse fails
+  uint32_t every_s = 86'400;          // between the archiver's backups
+  uint32_t wait_s = 60;               // how long the first backup is tried again
+  std::optional<uint64_t> keep_days;  // nullopt: nothing is removed
+  uint64_t announce_ms = 30'000;      // between the archiver's calls of BackupSource::announce()
+};
+
+/// Takes one backup, or archives. If `pulse` stops an archiver that has a backup, the result is ok. After
+/// any error the folder is consistent.
+Status run_backup(const BackupOptions& options, BackupSource& source, const BackupPulse& pulse,
+                  const BackupReport& report);
+
+}  // namespace syntropy

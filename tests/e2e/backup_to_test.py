@@ -1,0 +1,197 @@
+#!/usr/bin/env python3
+"""`backup-to`: the members archive by themselves, over failovers, restarts and outages."""
+
+import contextlib
+import datetime
+import http.server
+import os
+import random
+import subprocess
+import threading
+import time
+import unittest.mock
+import urllib.parse
+
+from backup_test import BackupCase, at, moment, now_ms, run, write_all_types
+from harness import buckets
+from harness.case import main, wait_until
+from harness.cluster import SETTLE_TIMEOUT_S
+from harness.quick import IS_QUICK, quick_share
+from harness.resp import Connection, ConnectionClosed
+from harness.server import server_under_test
+from harness.waiting import plain
+
+# A reply may come before the commit of the member that archives it, which dates it.
+LATE_MS = 250
+
+
+class Pusher:
+    """Appends numbers to one list through any member, and notes when each was sent and answered."""
+
+    def __init__(self, test, ports):
+        self.sent, self.acknowledged, self.stopped = {}, {}, threading.Event()
+        self.thread = threading.Thread(target=self.push, args=(ports,))
+        self.thread.start()
+        test.addCleanup(self.stop)
+
+    def push(self, ports):
+        while not self.stopped.wait(0.01):
+            with (contextlib.suppress(OSError, ConnectionClosed),
+                  Connection(random.choice(ports)) as client):
+                while not self.stopped.wait(0.002):
+                    number = len(self.sent)
+                    self.sent[number] = now_ms()
+                    if client.call("RPUSH", "log", number)[0] == ":":
+                        self.acknowledged[number] = now_ms()
+
+    def await_more(self):
+        goal = len(self.acknowledged) + 200
+        wait_until(lambda: len(self.acknowledged) > goal, SETTLE_TIMEOUT_S, "writes go on")
+
+    def stop(self):
+        self.stopped.set()
+        self.thread.join()
+
+
+class BackupToCase(BackupCase):
+    def start_set(self):
+        self.members = self.new_set("--backup-to", self.folder).start()
+        self.pusher = Pusher(self, [one.port for one in self.members.nodes])
+        self.pusher.await_more()
+        self.await_standbys()
+
+    def await_standbys(self):
+        def roles():
+            return sorted(one.fields("INFO", "persistence")["backup_role"]
+                          for one in self.members.nodes)
+        wait_until(lambda: roles() == ["archiving", "standby", "standby"], SETTLE_TIMEOUT_S,
+                   "each replica could go on with the archive")
+
+    def use_bucket(self, credentials):
+        bucket = buckets.MemoryBucket(self)
+        self.folder = f"s3://{buckets.BUCKET}/db"
+        self.enterContext(unittest.mock.patch.dict(os.environ, {
+            **credentials, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{bucket.port}"}))
+        return bucket
+
+    def assert_restores(self, moments):
+        """At each moment, the list has what was acknowledged, and nothing that was sent later."""
+        self.pusher.stop()
+        self.await_archived()
+        self.assertEqual(len(self.listed()), 1, self.tool("backup", "list", self.folder))
+        self.assertNotIn("gap", self.tool("backup", "list", self.folder))
+        target = self.start_server()
+        copy = self.connect(target)
+        whole = [int(n) for n in plain(self.members.primary().call("LRANGE", "log", 0, -1))]
+        for time_ms in moments:
+            run(copy, "FLUSHALL", "FUNCTION FLUSH")
+            self.restore(target, at(time_ms))
+            got = [int(number) for number in plain(copy.call("LRANGE", "log", 0, -1))]
+            self.assertEqual(got, whole[:len(got)], time_ms)
+            due = {n for n, ms in self.pusher.acknowledged.items() if ms < time_ms - LATE_MS}
+            self.assertEqual(due - set(got), set(), time_ms)
+            self.assertLessEqual(max(self.pusher.sent[number] for number in got), time_ms + 1)
+        run(copy, "FLUSHALL", "FUNCTION FLUSH")
+        self.restore(target)
+        self.assert_same(self.members.primary().server, target)
+
+
+class OfASet(BackupToCase):
+    def test_every_second_is_restored_over_failovers_and_a_restart_of_all(self):
+        self.start_set()
+        write_all_types(self.connect(self.members.primary().server))
+        began = moment(1000)
+        for turn in range(quick_share(5)):
+            self.members.kill_primary_and_return(is_killed=turn != 1)
+            self.pusher.await_more()
+            self.await_standbys()
+        for one in self.members.nodes:
+            one.kill()
+        self.members.start()
+        self.pusher.await_more()
+        seconds = range(began, moment(1000), 1000)
+        self.assert_restores(random.sample(seconds, 3) if IS_QUICK else seconds)
+
+    def test_a_bucket_that_is_away_gives_a_problem_and_then_no_gap(self):
+        bucket = self.use_bucket(buckets.CREDENTIALS)
+        self.start_set()
+        bucket.before = lambda *_: buckets.failure(503, "ServiceUnavailable")
+        began = now_ms()
+        primary = self.members.primary()
+        wait_until(lambda: "backup-failing" in primary.text("INFO", "problems"), SETTLE_TIMEOUT_S,
+                   "the primary reports it")
+        self.assertIn("ServiceUnavailable", primary.text("INFO", "problems"))
+        self.members.kill_primary_and_return()
+        wait_until(lambda: IS_QUICK or now_ms() > began + 60_000, 90, "a minute has passed")
+        ended = now_ms()
+        bucket.before = lambda *_: None
+        self.assert_restores([began + 1000, (began + ended) // 2, ended])
+        wait_until(lambda: "backup" not in self.members.primary().text("INFO", "problems"),
+                   SETTLE_TIMEOUT_S, "the problem ends")
+
+
+class TokenRequest(http.server.BaseHTTPRequestHandler):
+    """AssumeRoleWithWebIdentity, with keys that last two seconds."""
+
+    def log_message(self, *_):
+        pass
+
+    def do_POST(self):
+        request = self.rfile.read(int(self.headers["Content-Length"]))
+        form = dict(urllib.parse.parse_qsl(request.decode()))
+        self.server.forms.append(form)
+        expiry = datetime.datetime.fromtimestamp(time.time() + 2, datetime.timezone.utc)
+        access, secret, _ = buckets.CREDENTIALS.values()
+        body = ("<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>"
+                f"<AccessKeyId>{access}</AccessKeyId><SecretAccessKey>{secret}</SecretAccessKey>"
+                "<SessionToken>t</SessionToken>"
+                f"<Expiration>{expiry:%Y-%m-%dT%H:%M:%SZ}</Expiration>"
+                "</Credentials></AssumeRoleWithWebIdentityResult>"
+                "</AssumeRoleWithWebIdentityResponse>")
+        self.send_response(200)
+        self.send_header("Content-Length", len(body))
+        self.end_headers()
+        self.wfile.write(body.encode())
+
+
+class OfOneNode(BackupToCase):
+    def test_a_web_identity_is_renewed_with_the_present_token(self):
+        service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), TokenRequest)
+        service.forms, token = [], self.temp / "token"
+        token.write_text("first\n")
+        self.use_bucket({"AWS_WEB_IDENTITY_TOKEN_FILE": str(token), "AWS_ROLE_ARN": "arn:role/a",
+                         "AWS_ENDPOINT_URL_STS": f"http://127.0.0.1:{buckets.serve(self, service)}",
+                         "no_proxy": "*"})
+        source, target = self.start_server("--backup-to", self.folder), self.start_server()
+        run(self.connect(source), "SET key value")
+        wait_until(lambda: service.forms, SETTLE_TIMEOUT_S, "the node asks for keys")
+        token.write_text("second")
+        wait_until(lambda: service.forms[-1]["WebIdentityToken"] == "second", SETTLE_TIMEOUT_S,
+                   "the node reads the token again")
+        self.assertEqual(service.forms[0]["RoleArn"], "arn:role/a")
+        self.await_archived()
+        self.restore(target)
+        self.assert_same(source, target)
+
+    def test_a_new_store_leaves_the_backups_of_another_alone(self):
+        source = self.start_server("--backup-to", self.folder)
+        run(self.connect(source), "SET key value")
+        self.await_archived()
+        source.stop()
+        empty = self.start_server("--backup-to", self.folder)
+        empty.await_log("has the backups of another store")
+        self.restore(empty)
+        self.assertEqual(self.connect(empty).text("GET", "key"), "value")
+
+    def test_options_that_cannot_work_stop_the_start(self):
+        for options, text in ((["--backup-to", "s3://shop/db"], "AWS_ACCESS_KEY_ID"),
+                              (["--backup-to", "x", "--cluster-enabled", "yes"], "backup archive"),
+                              (["--backup-to", "x", "--backup-encryption-key-file", "no"], "no")):
+            done = subprocess.run([server_under_test(), "--check-config", "--port", "0", *options],
+                                  capture_output=True, text=True, cwd=self.temp, env={})
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(text, done.stderr)
+
+
+if __name__ == "__main__":
+    main()
