@@ -1,22 +1,31 @@
-# A replica set of three. See docs/containers.md.
+# A replica set of three on one machine. See docs/kubernetes.md.
 #
-#   export CLUSTER_SECRET=$(openssl rand -hex 32) PASSWORD=change-me
-#   docker compose up -d
+#   mkdir -m 700 secrets
+#   openssl rand -hex 32 > secrets/cluster-secret
+#   openssl rand -hex 16 > secrets/password
+#   chmod 644 secrets/*        # the containers read them as user 737
+#   IMAGE=registry.example/syntropy:TAG docker compose up -d --wait
 #
 # Other services connect to redis://:PASSWORD@shop:6379, which is any of the three.
 x-member: &member
-  image: syntropy
+  image: ${IMAGE:?set IMAGE to the name of the image}
   command:
     - --replica-set
-    - "shop"
+    - shop
     - --replica-set-port
     - "6379"
     - --seeds
-    - "a,b,c"
-    - --cluster-secret
-    - "${CLUSTER_SECRET:?}"
-    - --requirepass
-    - "${PASSWORD:?}"
+    - a,b,c
+    - --cluster-secret-file
+    - /run/secrets/cluster-secret
+    - --requirepass-file
+    - /run/secrets/password
+  secrets: [cluster-secret, password]
+  healthcheck:
+    test: [CMD, syntropy, status, --password-file, /run/secrets/password]
+    interval: 5s
+    timeout: 5s
+    start_period: 1m
   networks:
     default:
       aliases: [shop]
@@ -33,6 +42,10 @@ services:
   c:
     <<: *member
     volumes: ["data-c:/var/lib/syntropy"]
+
+secrets:
+  cluster-secret: {file: secrets/cluster-secret}
+  password: {file: secrets/password}
 
 volumes:
   data-a:

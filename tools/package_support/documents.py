@@ -1,4 +1,4 @@
-"""Adds man pages, bash completion, copyright and changelog to a staged package.
+"""Adds the manual, man pages, bash completion, copyright and changelog to a staged package.
 
 add_documents.cmake runs it with the arguments PREFIX PACKAGE VERSION MAINTAINER.
 """
@@ -11,7 +11,7 @@ import sys
 import time
 from pathlib import Path
 
-from package_support import completion, help_text, man_page
+from package_support import completion, help_text, man_page, manual
 
 # Packages whose code is compiled into the programs, and whose notices must go with it.
 BUILT_IN = ("librocksdb-dev", "libcli11-dev", "nlohmann-json3-dev", "liblua5.1-0-dev",
@@ -47,10 +47,12 @@ def main(prefix: str, package: str, version: str, maintainer: str) -> None:
                 write(doc / "notices" / name, notice.read_text("utf-8"))
             else:
                 print(f"warning: {notice} is missing, so {package} lacks it", file=sys.stderr)
+    if package == "syntropy-server":
+        manual.add_manual(doc)
     write(doc / "copyright", (Path(__file__).parent / "debian/copyright").read_text("utf-8"))
     write(doc / "changelog.Debian.gz",
           f"{package} ({version}) unstable; urgency=medium\n\n"
-          "  * Built by tools/package. The git log lists the changes.\n\n"
+          "  * Built by tools/package. CHANGELOG.md of syntropy-server lists the changes.\n\n"
           f" -- {maintainer}  {email.utils.formatdate(now)}\n")
 
 

@@ -1,0 +1,149 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "syntropy.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ .Release.Name }}-members
+  replicas: {{ .Values.members }}
+  podManagementPolicy: Parallel  # no member is ready alone
+  selector:
+    matchLabels: {{- include "syntropy.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "syntropy.labels" . | nindent 8 }}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8380"
+    spec:
+      serviceAccountName: {{ .Release.Name }}
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 120
+      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
+      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
+      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 737
+        runAsGroup: 737
+        fsGroup: 737
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "syntropy.labels" . | nindent 18 }}
+      topologySpreadConstraints:
+        - topologyKey: {{ .Values.zones.topologyKey }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.zones.required }}
+          labelSelector:
+            matchLabels: {{- include "syntropy.labels" . | nindent 14 }}
+      containers:
+        - name: syntropy
+          image: {{ required "Set image.repository to where you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          args:
+            - --replica-set
+            - {{ .Release.Name | quote }}
+            - --replica-set-port
+            - "6379"
+            - --probe-port
+            - "8380"
+            - --seeds
+            - {{ include "syntropy.seeds" . }}
+            - --cluster-announce-ip
+            - $(POD).{{ include "syntropy.domain" . }}
+            # A new volume may have lost+found, and only root can change the volume's own mode.
+            - --dir
+            - /var/lib/syntropy/data
+            - --cluster-secret-file
+            - /run/syntropy/secrets/cluster-secret
+            - --requirepass-file
+            - /run/syntropy/secrets/password
+            {{- if .Values.tls.secretName }}
+            - --tls-only
+            - "yes"
+            - --tls-port
+            - "7379"
+            - --tls-cert-file
+            - /run/syntropy/tls/tls.crt
+            - --tls-key-file
+            - /run/syntropy/tls/tls.key
+            - --tls-ca-cert-file
+            - /run/syntropy/tls/ca.crt
+            - --tls-auth-clients
+            - {{ include "syntropy.optionValue" .Values.tls.authClients | quote }}
+            {{- end }}
+            {{- if .Values.backup.to }}
+            - --backup-to
+            - {{ .Values.backup.to | quote }}
+            - --backup-keep-days
+            - {{ .Values.backup.keepDays | quote }}
+            {{- end }}
+            {{- if .Values.backup.encryptionSecretName }}
+            - --backup-encryption-key-file
+            - /run/syntropy/backup/key
+            {{- end }}
+            {{- range $name, $value := .Values.options }}
+            - {{ print "--" $name | quote }}
+            - {{ include "syntropy.optionValue" $value | quote }}
+            {{- end }}
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          {{- with .Values.backup.secretName }}
+          envFrom:
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: member, containerPort: 7379}
+            - {name: bus, containerPort: 17379}
+            - {name: probes, containerPort: 8380}
+          resources:
+            requests: {memory: {{ quote .Values.memory }}, cpu: {{ quote .Values.cpu }}}
+            limits: {memory: {{ quote .Values.memory }}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          livenessProbe:
+            httpGet: {path: /livez, port: probes}
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: probes}
+            periodSeconds: 2
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/syntropy}
+            - {name: temporary, mountPath: /var/tmp}  # for the tool
+            - {name: secrets, mountPath: /run/syntropy/secrets, readOnly: true}
+            {{- if .Values.tls.secretName }}
+            - {name: tls, mountPath: /run/syntropy/tls, readOnly: true}
+            {{- end }}
+            {{- if .Values.backup.encryptionSecretName }}
+            - {name: backup, mountPath: /run/syntropy/backup, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: temporary, emptyDir: {}}
+        - name: secrets
+          secret: {secretName: {{ .Values.secretName | default .Release.Name | quote }}, defaultMode: 0440}
+        {{- with .Values.tls.secretName }}
+        - name: tls
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.backup.encryptionSecretName }}
+        - name: backup
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}

@@ -1,0 +1,58 @@
+image:
+  # Where you have pushed the image. It must be set.
+  repository: ""
+  # If empty, the version of the chart.
+  tag: ""
+  pullSecrets: []
+
+# The Secret with the keys `password` and `cluster-secret`. If empty, it is named as the release.
+secretName: ""
+
+# At least 3. Before you lower it, run `syntropy cluster remove` for the last members.
+members: 3
+
+# Both the request and the limit of a member. Its caches take half of it.
+memory: 2Gi
+# The request of a member. There is no limit, because a throttled primary is replaced.
+cpu: 500m
+
+# The volume of each member. Kubernetes can't change these values after the installation.
+storage:
+  size: 20Gi
+  className: ""
+
+zones:
+  # Members spread over zones. With true, a member waits until it can.
+  required: false
+  topologyKey: topology.kubernetes.io/zone
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. If it is set, all ports but that of the probes use TLS.
+  # The certificate must have the names RELEASE and *.RELEASE-members.NAMESPACE.svc.
+  secretName: ""
+  # Whether clients must show a certificate too.
+  authClients: false
+
+backup:
+  # s3://BUCKET/FOLDER. If empty, there are no backups.
+  to: ""
+  keepDays: 7
+  # A Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID,
+  # AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
+  secretName: ""
+  # A Secret whose key `key` encrypts the backups.
+  encryptionSecretName: ""
+
+serviceAccount:
+  # For a web identity, such as eks.amazonaws.com/role-arn.
+  annotations: {}
+
+metrics:
+  # Makes a PodMonitor, which needs the Prometheus operator. The pods have prometheus.io annotations too.
+  podMonitor: false
+
+# Further options of the server, such as `maxclients: 20000`.
+options: {}
+
+nodeSelector: {}
+tolerations: []
