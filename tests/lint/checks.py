@@ -24,7 +24,7 @@ SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "
                  "services/access", "services/lua", "services/health", "services/clients",
                  "services/stats", "services/scripts", "services/upkeep", "services", "execution",
                  "commands", "proxy", "migration", "dispatch", "network", "admin",
-                 "admin/dashboard", "node")
+                 "admin/dashboard", "backup", "node")
 
 
 def folders(parent, names):
@@ -71,6 +71,7 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 SLEEP = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(")
 MACHINE_PATH = re.compile(r"(?<![\w.])/(?:work|home|root|Users)/\w")
 LINK = re.compile(r"\]\(([^)#:\s]+)[^):\s]*\)")
+LINK_TO_HEADING = re.compile(r"\]\(([^)#:\s]*)#([^)\s]+)\)")
 EXAMPLE = re.compile(r"```cpp\n(.*?)```", re.S)
 CODE_NAME = re.compile(r"`(?:\w+::)?(\w+(?=\(\)`)|k[A-Z]\w*(?=`))")
 # The definition of a member function begins at the left margin, with at most its type before it.
@@ -252,7 +253,7 @@ def linked_place(path: str, target: str) -> str:
 def names_in_guides(files: dict[str, str]) -> Iterator[tuple[str, str]]:
     """(path, complaint) for functions and constants that a guide's reader would not find."""
     for path, text in files.items():
-        if not path.startswith("docs/adding-"):
+        if not path.startswith("docs/internals/adding-"):
             continue
         linked = (linked_place(path, target) for target in LINK.findall(text))
         code = EXAMPLE.findall(text) + [files.get(place, "") for place in linked if is_cpp(place)]
@@ -261,8 +262,14 @@ def names_in_guides(files: dict[str, str]) -> Iterator[tuple[str, str]]:
             yield path, f"{name} is neither in an example nor in a file that the page links to"
 
 
+def anchors(page: str) -> set[str]:
+    """Those that GitHub gives the headings."""
+    headings = re.findall(r"^#+ (.*)$", page, re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
 def links(files):
-    """(path, complaint) for links in Markdown pages that lead nowhere in the tree."""
+    """(path, complaint) for links in Markdown pages that lead to no file or heading in the tree."""
     for path, text in files.items():
         if not path.endswith(".md"):
             continue
@@ -270,6 +277,10 @@ def links(files):
             place = linked_place(path, target)
             if place not in files and not any(name.startswith(place + "/") for name in files):
                 yield path, f"a link to {target}, which does not exist"
+        for target, anchor in LINK_TO_HEADING.findall(text):
+            page = files.get(linked_place(path, target)) if target else text
+            if page is not None and anchor not in anchors(page):
+                yield path, f"a link to {target}#{anchor}, but that page has no such heading"
 
 
 FILE_CHECKS = (includes, file_length, function_length, header_form, no_sleeps, storage_insides,

@@ -9,8 +9,9 @@ import sys
 import checks
 
 TOP_FOLDERS = ("storage", "merkle", "membership", "rpc", "server", "tests", "tools")
-FOLDERS = TOP_FOLDERS + ("docs", ".ci")
-TOP_FILES = ("CMakeLists.txt", "CMakePresets.json", "README.md", "LICENSE", ".clang-tidy", ".clang-format")
+FOLDERS = TOP_FOLDERS + ("docs", ".ci", ".github")
+TOP_FILES = ("CMakeLists.txt", "CMakePresets.json", "README.md", "LICENSE", ".clang-tidy", ".clang-format",
+             "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md")
 TEXT = (".c", ".cc", ".h", ".py", ".js", ".mjs", ".cmake", ".in", ".txt", ".md", ".sh", ".json", ".proto",
         ".supp", ".conf", ".service", ".svg", ".yml", ".yaml", ".html", ".css")
 PICTURES = (".png",)  # pages link to them; they count as files without text

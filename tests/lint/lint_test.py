@@ -185,12 +185,14 @@ class Rules(unittest.TestCase):
 
     def test_links_lead_somewhere(self):
         self.assert_bites("docs/a.md", "see [it](../storage/b.h)\n", "../storage/b.h")
-        self.assert_fine("docs/a.md", "[a](../storage/README.md#x) [b](https://x.y/z) [c](../tests)\n")
+        self.assert_fine("docs/a.md", "[a](../storage/README.md#x) [b](https://x.y/z#x) [c](../tests)\n")
+        self.assert_bites("docs/a.md", "[a](../storage/README.md#y)\n", "no such heading")
+        self.assert_fine("docs/a.md", "## Pub/Sub, `and` more\n[a](#pubsub-and-more)\n")
 
     def test_guides_name_what_is_there(self):
-        self.assert_bites("docs/adding-a.md", "Add it to `known_kind()`.\n", "known_kind")
-        self.assert_bites("docs/adding-a.md", "Add it to `kCommands`.\n", "kCommands")
-        self.assert_fine("docs/adding-a.md", "Call `Tick::put()`:\n```cpp\ntick.put();\n```\n")
+        self.assert_bites("docs/internals/adding-a.md", "Add it to `known_kind()`.\n", "known_kind")
+        self.assert_bites("docs/internals/adding-a.md", "Add it to `kCommands`.\n", "kCommands")
+        self.assert_fine("docs/internals/adding-a.md", "Call `Tick::put()`:\n```cpp\ntick.put();\n```\n")
 
 
 if __name__ == "__main__":

@@ -34,6 +34,16 @@ set_tests_properties(
   package.clean package.install package.extract package.server package.cli package.example
   PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package)
 
+add_test(
+  NAME package.longer_example
+  COMMAND
+    ${CMAKE_CTEST_COMMAND} --build-and-test ${PROJECT_SOURCE_DIR}/docs/examples/embedded
+    ${example}/longer --build-generator ${CMAKE_GENERATOR} --build-options -DCMAKE_PREFIX_PATH=${prefix}
+    -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=${CMAKE_BUILD_TYPE} --test-command
+    ${example}/longer/embedded ${example}/longer/data)
+set_tests_properties(package.longer_example PROPERTIES FIXTURES_REQUIRED package
+                                                       TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package)
+
 # An edge inside a program, with the installed server as its hub.
 add_test(
   NAME package.till
@@ -76,14 +86,6 @@ if(CMAKE_GENERATOR STREQUAL "Ninja" AND NOT SYNTROPY_SANITIZE)
                    ${PROJECT_BINARY_DIR})
   set_tests_properties(package.subproject PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package)
 endif()
-
-# What the page shows is what stands in docs/examples/embedded.
-foreach(file CMakeLists.txt main.cc)
-  add_test(NAME package.shown.${file}
-           COMMAND ${CMAKE_COMMAND} -E compare_files ${example}/${file}
-                   ${PROJECT_SOURCE_DIR}/docs/examples/embedded/${file})
-  set_tests_properties(package.shown.${file} PROPERTIES FIXTURES_REQUIRED package LABELS package)
-endforeach()
 
 add_test(NAME package.help COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/help_test.py
                                    ${PROJECT_BINARY_DIR})

@@ -56,20 +56,6 @@ def obstacle():
     return None
 
 
-def bootstrap(root, packages):
-    """Fills `root` with the essential packages and `packages`, from this machine's apt sources."""
-    sources = run("apt-get", "indextargets", "--format", "deb $(REPO_URI) $(RELEASE) main",
-                  "Origin: Debian", "Component: main", "Identifier: Packages").splitlines()
-    sources = sorted({line for line in sources if "backports" not in line})
-    assert sources, "apt knows no Debian source: run apt-get update"
-    proxies = [f"--aptopt={line}" for line in run("apt-config", "dump", "Acquire").splitlines()
-               if "::proxy" in line.lower()]
-    # In its own mount namespace, it leaves nothing mounted if it is killed.
-    run("unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=essential",
-        "--dpkgopt=force-unsafe-io", '--aptopt=Acquire::Retries "5"', *proxies,
-        f"--include={','.join(packages)}", "bookworm", root, *sources)
-
-
 @contextlib.contextmanager
 def child_cgroups(name):
     """If no systemd gives the container a scope, these keep it apart from other processes."""

@@ -11,7 +11,10 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from debian_root import booted, bootstrap, obstacle, run, wait_for
+from debian_root import booted, obstacle, run, wait_for
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
+from package_support.debian_root import bootstrap  # noqa: E402
 
 TOP = Path(__file__).resolve().parents[2]
 BUILD = sys.argv.pop()

@@ -1,5 +1,6 @@
-"""Man pages and completion follow the help texts: help_test.py <folder of this build>."""
+"""Man pages, completion and docs/cli.md follow the help: help_test.py <folder of this build>."""
 
+import os
 import re
 import subprocess
 import sys
@@ -7,7 +8,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
-from package_support import completion, documents, help_text, man_page  # noqa: E402
+from package_support import completion, documents, help_text  # noqa: E402
+from package_support import man_page, manual, tool_page  # noqa: E402
 
 BIN = Path(sys.argv.pop()).resolve() / "bin"
 PAGES = {name: documents.read_help(BIN / name) for name in ("syntropy", "syntropyd")}
@@ -44,6 +46,21 @@ class HelpTexts(unittest.TestCase):
             man = man_page.render(page, "1", "2000-01-01").lower()
             lost = {word for word in re.findall(r"\w+", text.lower()) if word not in man}
             self.assertLessEqual(lost, {"usage", "true", "false"}, page.command)
+
+    def test_the_manual_has_the_help_of_the_tool(self):
+        page, text = manual.TOP / "docs/cli.md", tool_page.render(PAGES["syntropy"])
+        if os.environ.get("SYNTROPY_REWRITE_GOLDENS"):
+            page.write_text(text, "utf-8")
+        self.assertTrue(page.read_text("utf-8") == text,
+                        "docs/cli.md is out of date: run this test with SYNTROPY_REWRITE_GOLDENS=1")
+
+    def test_links_of_a_packaged_page(self):
+        self.assertEqual(
+            manual.with_packaged_links("CHANGELOG.md", "[a](docs/a.md#b) [c](https://c)"),
+            "[a](manual/a.md#b) [c](https://c)")
+        self.assertEqual(
+            manual.with_packaged_links("docs/internals/a.md", "[b](../b.md) [c](../../rpc/c.h)"),
+            "[b](../b.md) c (`rpc/c.h`)")
 
     def test_a_new_subcommand_is_found(self):
         texts = {"x": "Usage: x\nSubcommands:\n  new   Is new",

@@ -96,7 +96,7 @@ class Module(unittest.TestCase):
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
         with self.assertLogs("syntropy", logging.INFO) as logged:
             self.node = self.enterContext(self.syntropy.Node(self.folder, {"maxmemory": "64mb"}))
-        self.assertIn("store opened", "".join(logged.output))
+        self.assertIn("opened the store", "".join(logged.output))
 
     def test_typed_calls_commands_and_errors(self):
         node, changes = self.node, queue.Queue()

@@ -32,7 +32,7 @@ class Machine:
         """Runs it in the background, and returns the name of its unit."""
         unit = f"example{next(self.units)}"
         self.sh(f"mkdir -p {folder}; printf '%s\\n' {shlex.quote(script)} >/run/{unit}.sh\n"
-                f"systemd-run --quiet --unit={unit} --working-directory={folder} "
+                f"systemd-run --quiet --unit={unit} --working-directory=$(cd {folder}; pwd) "
                 f"bash -e /run/{unit}.sh")
         return unit
 

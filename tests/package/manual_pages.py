@@ -15,8 +15,8 @@ def blocks_of(path):
 
 
 PAGES = {"README": blocks_of(TOP / "README.md"),
-         **{path.stem: blocks_of(path) for path in (TOP / "docs").glob("*.md")
-            if path.stem != "README"}}
+         **{str(path.relative_to(TOP / "docs").with_suffix("")): blocks_of(path)
+            for path in TOP.glob("docs/**/*.md") if path.stem != "README"}}
 
 
 def example(page, words):

@@ -1,7 +1,7 @@
 """Measures a strict replica set of Syntropy beside Valkey with two replicas, in interleaved turns.
 A store that is larger than memory stands beside Kvrocks; those rows need root.
 
-Prints Markdown tables, each row as soon as it is measured; docs/performance.md explains them.
+Prints Markdown tables, each row as soon as it is measured. See docs/internals/benchmarks.md.
 A whole run takes up to half an hour. Words choose rows:
 
   tools/bench --filter 'sweep writes'
