@@ -106,14 +106,12 @@ std::string markdown_row(const Option& option) {
 }
 
 /// The names of a group's options, one after the other.
-std::string names_in(OptionGroup group, std::string_view before, std::string_view behind) {
-  std::string names;
+std::vector<std::string_view> names_in(OptionGroup group) {
+  std::vector<std::string_view> names;
   for (const Option& option : all_options()) {
     if (option.group != group) continue;
-    for (const std::string* name : {&option.name, &option.alias}) {
-      if (name->empty()) continue;
-      names += fmt::format("{}{}{}{}", names.empty() ? "" : ", ", before, *name, behind);
-    }
+    names.emplace_back(option.name);
+    if (!option.alias.empty()) names.emplace_back(option.alias);
   }
   return names;
 }
@@ -141,7 +139,8 @@ std::string help_text() {
     text += fmt::format("\n{}:\n", group_title(group));
     if (group == OptionGroup::kWithoutEffect) {
       text += wrap(kWithoutEffect, "  ", kHelpWidth);
-      text += wrap(names_in(group, "--", ""), kHelpIndent, kHelpWidth);
+      for (const std::string_view name : names_in(group))
+        text += fmt::format("{}--{}\n", kHelpIndent, name);
       continue;
     }
     for (const Option& option : all_options()) {
@@ -160,8 +159,8 @@ std::string options_markdown() {
   for (OptionGroup group : option_groups()) {
     text += fmt::format("{}### {}\n\n", text.empty() ? "" : "\n", group_title(group));
     if (group == OptionGroup::kWithoutEffect) {
-      text +=
-          fmt::format("{}\n\n{}", kWithoutEffect, wrap(names_in(group, "`", "`"), "", kHelpWidth));
+      const std::string names = fmt::format("`{}`", fmt::join(names_in(group), "`, `"));
+      text += fmt::format("{}\n\n{}", kWithoutEffect, wrap(names, "", kHelpWidth));
       continue;
     }
     text += "| option | value | default | CONFIG SET | scope | meaning |\n|---|---|---|---|---|---|\n";

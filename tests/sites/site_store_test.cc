@@ -172,10 +172,15 @@ TEST_F(SiteStoreTest, HyperLogLogsThatBeganAtDifferentWatermarksUniteAtBothSites
 TEST_F(SiteStoreTest, ADeletionOfAHyperLogLogKeepsThePartsDeadThatItHadEnded) {
   LinkedStore sender(clock_, 5, /*max_row_elements=*/0);
   sender.change(RowKind::kSet, {"member", ElementChange::What::kAdd, {}});
+  ASSERT_TRUE(eu_.merge(sender.rows()).ok());
   pass_time();
+  // A HyperLogLog has the version of the deletion on which it began.
+  us_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "v", 0); });
+  us_.run([](Tick& tick) { tick.erase(0, "key"); });
   const std::string_view element = "a";
   us_.run([&](Tick& tick) { (void)observe_elements(tick, 0, "key", {&element, 1}); });
   ASSERT_TRUE(sender.merge(us_.rows()).ok());
+  ASSERT_EQ(*count_listed_parts(*sender.keyspace), 0U);
   pass_time();
   ValueHistory deletion;
   deletion.remove({{hlc_stamp(clock_.wall_ms(), 0), 9}, 0, clock_.wall_ms()});

@@ -45,8 +45,9 @@ install(
 configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/tools/cmake/syntropy-config.cmake.in
   ${PROJECT_BINARY_DIR}/syntropy-config.cmake INSTALL_DESTINATION ${syntropy_package_dir})
+# A program that asks for 0.1 builds with 1.x.
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/syntropy-config-version.cmake
-                                 COMPATIBILITY SameMajorVersion)
+                                 COMPATIBILITY AnyNewerVersion)
 install(
   FILES ${PROJECT_BINARY_DIR}/syntropy-config.cmake
         ${PROJECT_BINARY_DIR}/syntropy-config-version.cmake

@@ -61,7 +61,9 @@ TEST(ClusterProblems, ANodeThatDoesNotAnswerIsNotOk) {
 TEST(ClusterProblems, ANodeWithoutAListIsNotOkAndItsFieldsAreJudged) {
   EXPECT_EQ(merged_kinds({answer_of("a", "role:master")}), "old-version@a:1 ");
   EXPECT_EQ(merged_kinds({answer_of("a", "storage_status:degraded\nmaster_link_status:down")}),
-            "disk-failed@a:1 not-following@a:1 old-version@a:1 ");
+            "disk-failed@a:1 old-version@a:1 ");
+  EXPECT_EQ(merged_kinds({answer_of("a", "master_link_status:down")}),
+            "not-following@a:1 old-version@a:1 ");
 }
 
 TEST(ClusterProblems, APrimaryListsItsReplicasThatAreBehind) {
