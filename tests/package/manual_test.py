@@ -5,6 +5,7 @@ all cases fails if an example is left that no case has taken, and that the lists
 excuse. tools/test --manual starts it.
 """
 
+import atexit
 import functools
 import os
 import re
@@ -47,7 +48,8 @@ def package(root, *options):
 @functools.cache
 def debian_system():
     """Its root. The packages are installed, and /opt has a later revision of them."""
-    folder = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    folder = Path(tempfile.mkdtemp())
+    atexit.register(shutil.rmtree, folder)  # cases of another module run in between
     root = folder / "system"
     package(folder / "first")
     wanted = {
