@@ -443,7 +443,7 @@ class Sets(Example):
         self.a.await_output("redis-cli -p 7379 WAIT 2 100", "2")
         for machine in list(units)[1:]:
             machine.kill(units[machine])
-        self.a.await_output("syntropy status", "majority")
+        self.a.await_output("redis-cli -p 7379 CLUSTER NODES | grep -c ,fail", "2")
         self.confirm(example("recovering", "cluster recover"), "primary")
         self.a.await_output("redis-cli -p 7379 DBSIZE", "100")
 
