@@ -130,9 +130,11 @@ void SiteOperator::link(SimSite& site) {
         site.hub != nullptr ? std::optional(site.scope) : std::nullopt;
     return node.store().change_list([&](SiteList* list) {
       const std::string name = site.name + "-" + std::to_string(++invitations_);
+      const SiteState& hub = node.sim().keyspace().site();
+      const bool may_await = hub.has_histories() && !hub.is_loading(/*slot=*/0);
       const Result<std::string> invitation = invite_site(
           list, name, scope, world_.random(),
-          node.sim().keyspace().site().has_histories() ? node.sim().clock().wall_ms() : 0);
+          may_await ? invitation_date_ms(*hub.marks(), node.sim().clock().wall_ms()) : 0);
       if (invitation.ok()) *given = *read_invitation(*invitation);
       return invitation.status();
     });
@@ -165,7 +167,10 @@ void SiteOperator::await_listed(const SimSite& site, const std::shared_ptr<SiteL
       LinkedNode* const leader = hub.leader_of(slot_of(key));
       const auto list = leader != nullptr ? leader->sim().keyspace().site().list() : nullptr;
       if (!list || list->find(given->self) == nullptr) return Status::unavailable("not listed");
-      heard_ms = std::max(heard_ms, leader->sim().clock().wall_ms());
+      const SiteState& shard = leader->sim().keyspace().site();
+      if (shard.is_loading(slot_of(key))) return Status::unavailable("loading");
+      heard_ms =
+          std::max(heard_ms, invitation_date_ms(*shard.marks(), leader->sim().clock().wall_ms()));
     }
     *given = *read_invitation(postdate_invitation(*given, heard_ms));
     return Status();

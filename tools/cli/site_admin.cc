@@ -75,9 +75,10 @@ Result<uint64_t> await_listed(const std::vector<NodeAddress>& primaries, const s
     SiteView view;
     if (info.ok()) view.add_primary(primary->text(), *info);
     const auto listed = view.peers.find(name);
-    if (listed != view.peers.end() && field_text(listed->second.parts, "state") == "invited") {
-      const auto now_us = static_cast<uint64_t>(field_number(*info, "server_time_usec"));
-      heard_ms = std::max(heard_ms, now_us / 1000);
+    if (listed != view.peers.end() && field_text(listed->second.parts, "state") == "invited" &&
+        field_text(*info, "site_state") != "loading") {
+      const auto date_ms = static_cast<uint64_t>(field_number(*info, "site_invitation_date_ms"));
+      heard_ms = std::max(heard_ms, date_ms);
       ++primary;
     } else if (steady_ms() < deadline_ms) {
       std::this_thread::sleep_for(kSitePoll);

@@ -118,8 +118,10 @@ void site_invite_command(Call& call, Sites& sites) {
   if (call.argc() > 3 && !scope) return reply_syntax_error(call);
   Result<std::string> invitation = std::string();
   const Status stored = sites.change_list([&](SiteList* list, Random& random) {
-    const bool may_await = call.server.keyspace.site().has_histories();
-    invitation = invite_site(list, call.args[2], scope, random, may_await ? call.now_ms : 0);
+    const SiteState& site = call.server.keyspace.site();
+    const bool may_await = site.has_histories() && !sites.is_site_loading();
+    invitation = invite_site(list, call.args[2], scope, random,
+                             may_await ? invitation_date_ms(*site.marks(), call.now_ms) : 0);
     return invitation.status();
   });
   stored.ok() ? call.reply.bulk(*invitation) : reply_site_error(call, stored);
@@ -342,6 +344,8 @@ void info_sites(const Call& call, InfoSection& out) {
                                                : "serving");
   out.field("site_slots", report->slots);
   out.field("site_watermark_age_ms", report->watermark_age_ms);
+  out.field("site_invitation_date_ms",
+            invitation_date_ms(*call.server.keyspace.site().marks(), call.now_ms));
   out.field("site_held_bytes", report->held_bytes);
   out.field("site_log_bytes", report->log_bytes);
   out.field("site_secrets", report->secrets);

@@ -102,6 +102,13 @@ Result<SiteList> found_group(std::string_view name, std::string secret, const Si
   return list;
 }
 
+uint64_t invitation_date_ms(const SiteMarks& marks, uint64_t wall_ms) {
+  uint64_t date_ms = wall_ms;
+  for (const SlotStamps::Run& run : marks.has.runs())
+    date_ms = std::max(date_ms, hlc_ms(run.stamp));
+  return date_ms;
+}
+
 Result<std::string> invite_site(SiteList* list, std::string_view name,
                                 const std::optional<KeyScope>& scope, Random& random,
                                 uint64_t awaited_ms) {

@@ -37,10 +37,13 @@ Result<SiteList> found_group(std::string_view name, std::string secret, const Si
 Status check_scope(const KeyScope& scope);
 /// What that site of the list may know of it, with its keys.
 SiteList list_for_guest(const SiteList& list, const Site& guest);
+/// The Unix time above which a shard with these marks has purged nothing. That is the date, unless
+/// the marks have come from a site whose clock is ahead.
+uint64_t invitation_date_ms(const SiteMarks& marks, uint64_t wall_ms);
 /// Adds an invited site to the list, and returns its invitation. With a scope, it is an edge of this site.
 /// kInvalidArgument or kAlreadyExists say why that can't be.
-/// With `awaited_ms`, the present Unix time, an edge is awaited (Site::is_awaited_edge()). The hub must
-/// have histories then.
+/// With `awaited_ms`, from invitation_date_ms(), an edge is awaited (Site::is_awaited_edge()). The hub
+/// must have histories then, and must have loaded, because it takes its watermark from its source.
 Result<std::string> invite_site(SiteList* list, std::string_view name,
                                 const std::optional<KeyScope>& scope, Random& random,
                                 uint64_t awaited_ms = 0);
@@ -58,7 +61,8 @@ Status pause_sites(SiteList* list, std::optional<std::string_view> name, bool is
 /// it is no invitation, or is damaged.
 Result<SiteList> read_invitation(std::string_view text);
 /// Each shard of a hub goes on purging until it hears of an awaited edge. The result is the invitation with
-/// which the edge writes only above that time. `heard_ms`: Unix time by which all shards had heard.
+/// which the edge writes only above that time. `heard_ms`: the latest invitation_date_ms() of
+/// all shards, once they have heard.
 std::string postdate_invitation(SiteList given, uint64_t heard_ms);
 /// Makes the list of an invitation that of a store which uses it.
 void accept_invitation(SiteList* list, const SiteFacts& facts, Random& random);
