@@ -160,6 +160,8 @@ class Keyspace {
   HlcStamp latest_stamp() const { return shared_.versions.committed(); }
   /// All later writes get greater stamps. Call it under the lock, as from between_commits().
   HlcStamp clock_stamp() const { return shared_.versions.last(); }
+  /// clock_stamp() when the last commit ended. Any thread.
+  HlcStamp committed_clock_stamp() const { return shared_.versions.committed_last(); }
   /// Moves the clock to the present, as a write does. Who is told where it stands (FrozenRows::clock)
   /// knows by that how far it is ahead.
   void refresh_clock();

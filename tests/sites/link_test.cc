@@ -171,10 +171,9 @@ TEST(GroupSecretTest, ARotationEndsOnlyWhenNoSiteWouldBeLockedOut) {
   EXPECT_EQ(list.keys, std::vector{secret});
 }
 
-TEST(MarkBookTest, AnInvitationIsDatedAboveMarksThatAreAheadOfTheClock) {
-  const SiteMarks marks{SlotStamps(SlotRanges{{5, 9}}, hlc_stamp(2000, 3)), SlotStamps()};
-  EXPECT_EQ(invitation_date_ms(marks, 1000), 2000U);
-  EXPECT_EQ(invitation_date_ms(marks, 3000), 3000U);
+TEST(MarkBookTest, AnInvitationIsDatedByAClockThatIsAheadOfTheDate) {
+  EXPECT_EQ(invitation_date_ms(hlc_stamp(2000, 3), 1000), 2000U);
+  EXPECT_EQ(invitation_date_ms(hlc_stamp(2000, 3), 3000), 3000U);
 }
 
 TEST(MarkBookTest, AnAbsentEdgeHoldsBackOnlyTheSlotsThatItWrites) {

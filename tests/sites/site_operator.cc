@@ -10,6 +10,11 @@
 namespace syntropy::testing {
 namespace {
 
+uint64_t invitation_date_at(LinkedNode& hub) {
+  return invitation_date_ms(hub.sim().keyspace().committed_clock_stamp(),
+                            hub.sim().clock().wall_ms());
+}
+
 constexpr TimeMs kFormMs = 30'000;
 constexpr TimeMs kTryAgainMs = 700;
 
@@ -132,9 +137,8 @@ void SiteOperator::link(SimSite& site) {
       const std::string name = site.name + "-" + std::to_string(++invitations_);
       const SiteState& hub = node.sim().keyspace().site();
       const bool may_await = hub.has_histories() && !hub.is_loading(/*slot=*/0);
-      const Result<std::string> invitation = invite_site(
-          list, name, scope, world_.random(),
-          may_await ? invitation_date_ms(*hub.marks(), node.sim().clock().wall_ms()) : 0);
+      const Result<std::string> invitation =
+          invite_site(list, name, scope, world_.random(), may_await ? invitation_date_at(node) : 0);
       if (invitation.ok()) *given = *read_invitation(*invitation);
       return invitation.status();
     });
@@ -169,8 +173,7 @@ void SiteOperator::await_listed(const SimSite& site, const std::shared_ptr<SiteL
       if (!list || list->find(given->self) == nullptr) return Status::unavailable("not listed");
       const SiteState& shard = leader->sim().keyspace().site();
       if (shard.is_loading(slot_of(key))) return Status::unavailable("loading");
-      heard_ms =
-          std::max(heard_ms, invitation_date_ms(*shard.marks(), leader->sim().clock().wall_ms()));
+      heard_ms = std::max(heard_ms, invitation_date_at(*leader));
     }
     *given = *read_invitation(postdate_invitation(*given, heard_ms));
     return Status();

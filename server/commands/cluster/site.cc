@@ -118,10 +118,10 @@ void site_invite_command(Call& call, Sites& sites) {
   if (call.argc() > 3 && !scope) return reply_syntax_error(call);
   Result<std::string> invitation = std::string();
   const Status stored = sites.change_list([&](SiteList* list, Random& random) {
-    const SiteState& site = call.server.keyspace.site();
-    const bool may_await = site.has_histories() && !sites.is_site_loading();
-    invitation = invite_site(list, call.args[2], scope, random,
-                             may_await ? invitation_date_ms(*site.marks(), call.now_ms) : 0);
+    const Keyspace& keyspace = call.server.keyspace;
+    const bool may_await = keyspace.site().has_histories() && !sites.is_site_loading();
+    const uint64_t date_ms = invitation_date_ms(keyspace.committed_clock_stamp(), call.now_ms);
+    invitation = invite_site(list, call.args[2], scope, random, may_await ? date_ms : 0);
     return invitation.status();
   });
   stored.ok() ? call.reply.bulk(*invitation) : reply_site_error(call, stored);
@@ -345,7 +345,7 @@ void info_sites(const Call& call, InfoSection& out) {
   out.field("site_slots", report->slots);
   out.field("site_watermark_age_ms", report->watermark_age_ms);
   out.field("site_invitation_date_ms",
-            invitation_date_ms(*call.server.keyspace.site().marks(), call.now_ms));
+            invitation_date_ms(call.server.keyspace.committed_clock_stamp(), call.now_ms));
   out.field("site_held_bytes", report->held_bytes);
   out.field("site_log_bytes", report->log_bytes);
   out.field("site_secrets", report->secrets);

@@ -102,11 +102,8 @@ Result<SiteList> found_group(std::string_view name, std::string secret, const Si
   return list;
 }
 
-uint64_t invitation_date_ms(const SiteMarks& marks, uint64_t wall_ms) {
-  uint64_t date_ms = wall_ms;
-  for (const SlotStamps::Run& run : marks.has.runs())
-    date_ms = std::max(date_ms, hlc_ms(run.stamp));
-  return date_ms;
+uint64_t invitation_date_ms(HlcStamp clock, uint64_t wall_ms) {
+  return std::max(wall_ms, hlc_ms(clock));
 }
 
 Result<std::string> invite_site(SiteList* list, std::string_view name,

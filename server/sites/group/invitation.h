@@ -37,9 +37,9 @@ Result<SiteList> found_group(std::string_view name, std::string secret, const Si
 Status check_scope(const KeyScope& scope);
 /// What that site of the list may know of it, with its keys.
 SiteList list_for_guest(const SiteList& list, const Site& guest);
-/// The Unix time above which a shard with these marks has purged nothing. That is the date, unless
-/// the marks have come from a site whose clock is ahead.
-uint64_t invitation_date_ms(const SiteMarks& marks, uint64_t wall_ms);
+/// The Unix time above which a shard writes, whose clock has come to `clock`. Its marks promise no more.
+/// That is later than the date if the date was set back, or if another site's date is ahead.
+uint64_t invitation_date_ms(HlcStamp clock, uint64_t wall_ms);
 /// Adds an invited site to the list, and returns its invitation. With a scope, it is an edge of this site.
 /// kInvalidArgument or kAlreadyExists say why that can't be.
 /// With `awaited_ms`, from invitation_date_ms(), an edge is awaited (Site::is_awaited_edge()). The hub
