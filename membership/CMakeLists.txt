@@ -54,6 +54,11 @@ syntropy_library(
           formation/seed_list.cc
           formation/shard_upkeep.cc
           given_slots.cc
+          base/machine_fact.cc
+          machines/forecast.cc
+          machines/layout.cc
+          machines/layout_watch.cc
+          machines/planner.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 18)
 syntropy_lump_apart(base/facts.cc base/member_list.cc detector/detector_message.cc

@@ -92,6 +92,7 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
   roster_ = gossip_.members();
   detector_.start(now);
   recall();
+  recall_machine();
 }
 
 Membership::~Membership() = default;
@@ -130,6 +131,7 @@ void Membership::introduce(TimeMs now) {
   tell(EntryKey::kStore, encode(StoreFact{lost_data_.published_store()}), now);
   tell(EntryKey::kAddress, encode(addresses_.own()), now);
   tell_place(now);
+  tell_machine(now);
   tell_incarnation(now);
   tell_role(now);
   tell(EntryKey::kSoftware, encode(SoftwareFact{options_.software}), now);

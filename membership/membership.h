@@ -36,6 +36,7 @@
 #include <string_view>
 #include <vector>
 
+#include "membership/base/machine_fact.h"
 #include "membership/detector/failure_detector.h"
 #include "membership/detector/roster.h"
 #include "membership/election/election.h"
@@ -66,6 +67,7 @@ struct MembershipOptions {
   bool wants_strict = false;            // cluster-consistency
   bool serves_until_strict = false;  // ShardWishes
   PlaceFact place;  // but for its seed
+  std::optional<MachineFact> machine = {};  // only at the start; unset: the node is on no machine
   std::string software;                 // version of the program; at most 64 bytes
 };
 
@@ -152,6 +154,9 @@ class Membership final : private Roster, private ElectionView {
   void set_seed(uint64_t seed, TimeMs now);
   /// Whether this node's disk is down to its reserve. It has no effect while the node is_listening().
   void set_disk_full(bool is_full, TimeMs now);
+  /// Of a front or a node of a machine, which stays what it is. That a front has founded its cluster,
+  /// and which machines it removes, outlasts a restart.
+  void set_machine(const MachineFact& fact, TimeMs now);
   /// This node's own copy; whether a primary's is complete is known here.
   void set_replication(const OwnReplication& replication, TimeMs now);
   /// Whether this primary leaves its place to a replica because its disk is unfit, or it gets no
@@ -227,6 +232,10 @@ class Membership final : private Roster, private ElectionView {
   const ShardProgress& progress() const { return progress_; }
   /// The defaults if the node is unknown.
   PlaceFact place_of(const NodeId& node) const;
+  /// Unset: this node is on no machine.
+  const std::optional<MachineFact>& machine() const { return machine_; }
+  bool is_front() const { return machine_ && machine_->front; }
+  TimeMs node_timeout_ms() const { return options_.detector.node_timeout; }
   /// What the node has told by set_disk_full(). False if the node is unknown.
   bool is_disk_full(const NodeId& node) const;
   /// Whether this node still listens after its start (joining.h).
@@ -291,7 +300,6 @@ class Membership final : private Roster, private ElectionView {
 
   bool may_vote(TimeMs now) const;
   bool steps_aside() const { return lost_data_.active() || is_unfit_; }
-  TimeMs node_timeout_ms() const { return options_.detector.node_timeout; }
   void tell(EntryKey key, std::string_view value, TimeMs now);
   void tell_role(TimeMs now);
   void tell_slots(TimeMs now);
@@ -300,6 +308,8 @@ class Membership final : private Roster, private ElectionView {
   void tell_clock(TimeMs now);
   void tell_place(TimeMs now);
   void tell_progress(TimeMs now);
+  void tell_machine(TimeMs now);
+  void recall_machine();
   ReplicationFact own_replication_fact() const;
   void on_shard_message(const NodeId& from, const ShardMessage& message, TimeMs now);
   void on_won(const ElectionEvent& event, TimeMs now);
@@ -373,6 +383,7 @@ class Membership final : private Roster, private ElectionView {
   ShardProgress progress_;
 
   RoleFact role_;
+  std::optional<MachineFact> machine_ = options_.machine;
   bool role_changed_ = false;  // in this life
   uint64_t incarnation_ = 0;
   OwnReplication replication_;

@@ -16,6 +16,10 @@ constexpr TimeMs kHintMs = 10'000;   // how long an operator's word goes before 
 
 Status unknown_node(const NodeId& node) { return Status::not_found("unknown node " + node.hex()); }
 
+Status front_has_no_data() {
+  return Status::invalid_argument("the front of a machine keeps no data: use one of its nodes");
+}
+
 template <class Fact>
 Fact told(const MemberRecord& record, EntryKey key) {
   return fact_or_default<Fact>(record.value(key));
@@ -161,6 +165,9 @@ Status Membership::forget(const NodeId& node, TimeMs now) {
             : "the node has the last copy of its shard's data, which its primary has lost");
   }
   const uint64_t stamp = std::max(wall_ms_, join_stamp(**record));
+  // Machines replace all their nodes in time. A list that went with its node would let an old node return.
+  for (const NodeStamp& listed : machine_ ? forgotten_by(**record) : std::vector<NodeStamp>())
+    forgotten_.add_own(listed);
   forgotten_.add_own({node, stamp});
   tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
   gossip_.forget(node, stamp);
@@ -201,6 +208,29 @@ bool Membership::is_disk_full(const NodeId& node) const {
 }
 
 void Membership::tell_place(TimeMs now) { tell(EntryKey::kPlace, encode(place_of(self_)), now); }
+
+void Membership::recall_machine() {
+  const std::optional<MachineFact> stored = machine_fact_of(*gossip_.own());
+  if (!machine_ || !machine_->front || !stored || !stored->front) return;
+  machine_->front->is_founder = stored->front->is_founder;
+  machine_->front->leaving = stored->front->leaving;
+}
+
+// Other nodes keep an entry until its owner writes it anew, also if the owner has left its machine.
+void Membership::tell_machine(TimeMs now) {
+  if (machine_ || !gossip_.own()->value(EntryKey::kMachine).empty())
+    tell(EntryKey::kMachine, machine_ ? encode(*machine_) : std::string(), now);
+}
+
+void Membership::set_machine(const MachineFact& fact, TimeMs now) {
+  assert(machine_ && fact.front.has_value() == is_front());
+  const FrontFact before = std::exchange(machine_, fact).value_or(fact).front.value_or(FrontFact());
+  const FrontFact after = fact.front.value_or(FrontFact());
+  if (after.is_founder != before.is_founder || after.leaving != before.leaving) ready_.store = true;
+  if (after.is_founder && members().size() == 1) introduce(now);  // as in add_slots()
+  tell_machine(now);
+  pump(now);
+}
 
 ReplicationFact Membership::own_replication_fact() const {
   // What a primary has is the shard's data, though its log may yet have to begin.
@@ -295,6 +325,7 @@ bool Membership::set_progress(LogProgress progress, TimeMs now) {
 // --- slots and epochs ----------------------------------------------------------------------------
 
 Status Membership::add_slots(const SlotRanges& slots, TimeMs now) {
+  if (is_front()) return front_has_no_data();
   const Status added = group_.is_strict() ? custodian_.add(slots) : ownership_.add_slots(slots);
   group_due_ = true;
   if (members().size() == 1) introduce(now);  // there is nobody who could know more
@@ -322,6 +353,7 @@ Status Membership::set_slot_migrating(uint16_t slot, const NodeId& to, TimeMs no
 
 Status Membership::set_slot_importing(uint16_t slot, const NodeId& from, TimeMs now) {
   if (members().find(from) == nullptr) return unknown_node(from);
+  if (is_front()) return front_has_no_data();
   const Status set = ownership_.set_importing(slot, from);
   pump(now);
   return set;
@@ -391,6 +423,11 @@ Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint
 }
 
 Status Membership::expect_slots(const SlotRanges& slots, const NodeId& giver, TimeMs now) {
+  // The primary closes an empty shard by forgetting its members. From the first one on, no slot may come.
+  if (machine_ && ownership_.state().slots.empty() &&
+      group_.known().nodes.size() < kMinStrictMembers)
+    return Status::unavailable(
+        "a shard of machines gets its first slots when it has three members");
   Status expected = group_.is_strict() ? custodian_.expect(slots, giver) : Status();
   group_due_ = true;
   if (expected.ok()) add_spare_slots(slots, now);
@@ -450,6 +487,7 @@ Status Membership::replicate(const NodeId& primary, TimeMs now) {
   if (primary == self_) return Status::invalid_argument("a node can't replicate itself");
   const std::optional<MemberView> view = member(primary);
   if (!view) return unknown_node(primary);
+  if (is_front() || syntropy::is_front(**members().find(primary))) return front_has_no_data();
   if (!view->role.is_primary()) {
     return Status::invalid_argument("only a primary can be replicated, not a replica");
   }

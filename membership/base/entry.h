@@ -36,7 +36,7 @@ enum class EntryKey : uint8_t {
   kRole = 2,         // primary or replica of whom; shard id
   kSlots = 3,        // slots claimed, with the epoch
   kReplication = 4,  // lineage and offset
-  kLoad = 5,  // only older versions publish it
+  kLoad = 5,         // only older versions publish it
   kSoftware = 6,     // version of the program
   kIncarnation = 7,  // counts refutations (membership/detector/failure_ballot.h)
   kStore = 8,        // which data directory; another one means an empty disk
@@ -44,8 +44,10 @@ enum class EntryKey : uint8_t {
   kForgotten = 10,   // whom this node was told to forget, and when
   kJoined = 11,      // stamp of when it last joined: undoes a kForgotten with a lower one
   kClock = 12,       // what the stamps of its rows don't exceed
-  kPlace = 13,  // zone, priority, seed and further ports
-  kDiskFull = 14,  // one byte, 1 while its disk is down to its reserve and else 0; absent until then
+  kPlace = 13,       // zone, priority, seed and further ports
+  kDiskFull =
+      14,         // one byte, 1 while its disk is down to its reserve and else 0; absent until then
+  kMachine = 15,  // of a front or a node of a machine (machine_fact.h); else absent or empty
 };
 
 struct Entry {

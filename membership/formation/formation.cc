@@ -41,6 +41,17 @@ void Formation::set_options(const FormationOptions& options) {
   seeds_.set(options.seeds, random_);
 }
 
+// A front with folders has been part of a cluster, though its own store may be new.
+bool Formation::has_joined() const {
+  return has_place() || membership_.members().size() > 1 ||
+         (membership_.is_front() && front().folders != 0);
+}
+
+bool Formation::has_place() const {
+  if (membership_.is_front()) return front().is_founder || membership_.slots().owner_count() != 0;
+  return membership_.primary() || !membership_.epochs().slots.empty();
+}
+
 Declaration Formation::declare(const NodeId& to) const {
   const MemberView own = *membership_.member(membership_.self());
   return {.shape = options_.shape,
@@ -80,7 +91,12 @@ void Formation::step(const NodeId& from, const std::string& host, const Declarat
   const bool is_stranger = message.shard && !message.knows_you && !message.has_forgotten_you &&
                            membership_.members().find(from) != nullptr &&
                            membership_.liveness(from) != Liveness::kAlive;
-  if (is_stranger && !has_place() && membership_.pending_meets().empty() && !objection(from, heard))
+  // A new front has no other way into the cluster of a store that it has adopted.
+  const bool is_new_front = has_place() && !message.shard &&
+                            membership_.machine().value_or(MachineFact()).machine == from &&
+                            membership_.members().find(from) == nullptr;
+  if (((is_stranger && !has_place()) || is_new_front) && membership_.pending_meets().empty() &&
+      !objection(from, heard))
     meet(from, heard, now);
 }
 
@@ -112,7 +128,7 @@ void Formation::tick(TimeMs now) {
   if (seeds_.empty()) return;
   const NodeId& first_owner = membership_.slots().owner(0);
   if (!first_owner) return join_or_found(now);
-  sends_.push_back({first_owner, {}, declare(first_owner)});
+  if (!membership_.machine()) sends_.push_back({first_owner, {}, declare(first_owner)});
 }
 
 SeedList::Pace Formation::pace(TimeMs now) const {
@@ -142,6 +158,15 @@ void Formation::join_or_found(TimeMs now) {
   }
   // A node with keys was serving before its restart, and must not wait.
   if (!is_founder() || (now < *started_at_ + kFounderWaitMs && !has_keys_())) return;
+  found(now);
+}
+
+void Formation::found(TimeMs now) {
+  if (membership_.is_front()) {
+    MachineFact fact{front()};
+    fact.front->is_founder = true;
+    return membership_.set_machine(fact, now);
+  }
   const size_t shards = has_keys_() ? 1 : options_.shape.shards;
   (void)membership_.add_slots({even_share(0, shards)}, now);
 }
@@ -199,7 +224,7 @@ Assignment Formation::assignment_of(const NodeId& node, const Declaration& their
 }
 
 void Formation::take_place(const Assignment& assignment, TimeMs now) {
-  if (has_place() || has_keys_() || membership_.is_listening()) return;
+  if (has_place() || has_keys_() || membership_.is_listening() || membership_.machine()) return;
   if (!assignment.slots.empty()) {
     (void)membership_.add_slots(assignment.slots, now);
   } else if (membership_.slots().owns_slots(assignment.primary) ||

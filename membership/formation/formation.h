@@ -9,6 +9,9 @@
 // So nodes that have lost their disks found nothing while a seed has its disk, or is silent. A member that
 // is no seed stops them too, because the founder waits for longer than the members' interval.
 //
+// The fronts of machines form in the same way. But a front never gets slots or a primary. The founder only
+// says that it is the founder, and its first node takes the slots. A node of a machine joins, and waits.
+//
 // Invariant: a node with keys joins nothing, and two groups never meet by themselves. problems() says so.
 //
 // The owner calls Membership::take_ready() after step() and tick().
@@ -54,8 +57,8 @@ class Formation {
         has_keys_(std::move(has_keys)),
         seeds_(membership.self()) {}
   void set_options(const FormationOptions& options);
-  /// After CLUSTER RESET: the node neither joins nor founds by itself.
-  void stand_by() { stands_by_ = true; }
+  /// After CLUSTER RESET: the node neither joins nor founds by itself, unless it is a front.
+  void stand_by() { stands_by_ = !membership_.is_front(); }
 
   /// `host` is the sender's IP address.
   void step(const NodeId& from, const std::string& host, const Declaration& message, TimeMs now);
@@ -90,8 +93,12 @@ class Formation {
     NodeId to;
   };
 
-  bool has_joined() const { return has_place() || membership_.members().size() > 1; }
-  bool has_place() const { return membership_.primary() || !membership_.epochs().slots.empty(); }
+  bool has_joined() const;
+  bool has_place() const;
+  /// Of a front; the defaults on any other node.
+  FrontFact front() const {
+    return membership_.machine().value_or(MachineFact()).front.value_or(FrontFact());
+  }
   Declaration declare(const NodeId& to) const;
   std::optional<FormationProblem> objection(const NodeId& node, const Heard& heard) const;
   std::string mismatch(const Declaration& theirs) const;
@@ -103,6 +110,7 @@ class Formation {
   void update_seat(TimeMs now);
   void meet(const NodeId& node, const Heard& heard, TimeMs now);
   void join_or_found(TimeMs now);
+  void found(TimeMs now);
   Assignment assignment_of(const NodeId& node, const Declaration& theirs, TimeMs now);
   void take_place(const Assignment& assignment, TimeMs now);
   void note_failures(TimeMs now);

@@ -58,7 +58,8 @@ struct GossipOptions {
   uint32_t rumour_fan_out = 3;  // 0: no rumours
   TimeMs rumour_delay_ms = 20;
   KeySet urgent_keys = {EntryKey::kRole,     EntryKey::kSlots,     EntryKey::kIncarnation,
-                        EntryKey::kSuspects, EntryKey::kForgotten, EntryKey::kJoined};
+                        EntryKey::kSuspects, EntryKey::kForgotten, EntryKey::kJoined,
+                        EntryKey::kMachine};
   /// Own entries of these keys are coalesced by flow control; others never wait.
   KeySet limited_keys = {EntryKey::kReplication, EntryKey::kLoad};
   DeltaOrder order = DeltaOrder::kDepth;  // views are less stale (`syntropy simulate --precise`)

@@ -75,6 +75,12 @@ std::error_code create_private_folder(const std::string& path) {
   return {};
 }
 
+std::error_code rename_durably(const std::string& from, const std::string& to) {
+  if (::rename(from.c_str(), to.c_str()) != 0) return errno_as_code();
+  const std::error_code error = sync_names_in(folder_above(to));
+  return error ? error : sync_names_in(folder_above(from));
+}
+
 bool has_files_for_all_users(const std::string& folder, std::string_view extension) {
   const auto allows = [](const std::filesystem::path& path, mode_t bit) {
     struct stat about {};

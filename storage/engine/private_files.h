@@ -21,6 +21,9 @@ bool create_private_file(const std::string& path);
 /// exists is no error. Returns the system's error.
 std::error_code create_private_folder(const std::string& path);
 
+/// Renames a file or a folder, and syncs the folders of both names. Returns the system's error.
+std::error_code rename_durably(const std::string& from, const std::string& to);
+
 /// Whether the modes let every user enter the folder and read one of its files with this extension.
 bool has_files_for_all_users(const std::string& folder, std::string_view extension);
 

@@ -171,4 +171,11 @@ Status RocksInspection::verify(const File& table_file) const {
   return {from_rocks(status).code(), table_file.path + ": " + status.ToString()};
 }
 
+bool is_file_of_engine(std::string_view name) {
+  constexpr std::string_view kNames[] = {"IDENTITY", "LOCK",           "LOG",
+                                         "SALVAGE",  "changes.synced", "lost"};
+  return is_store_file(name) || std::ranges::count(kNames, name) != 0 ||
+         name.starts_with("OPTIONS-") || name.starts_with("LOG.old.");
+}
+
 }  // namespace syntropy

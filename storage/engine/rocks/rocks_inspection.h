@@ -20,6 +20,9 @@
 
 namespace syntropy {
 
+/// Whether the engine keeps a file or a folder of that name in its directory.
+bool is_file_of_engine(std::string_view name);
+
 class RocksInspection {
  public:
   /// Opens the store in `dir`. Errors:
