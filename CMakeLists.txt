@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(
   syntropy
-  VERSION 1.0.0
+  VERSION 1.1.0
   DESCRIPTION "A durable key-value store that speaks the Redis protocol"
   LANGUAGES CXX)
 
@@ -66,8 +66,8 @@ if(SYNTROPY_BUILD_C_LIBRARY AND NOT SYNTROPY_BUILD_FUZZERS)
   include(SyntropyCLibrary)
 endif()
 if(SYNTROPY_BUILD_PROGRAMS)
-  foreach(folder server/admin server/admin/dashboard server/backup tools/simulate tools/cli
-                 tools/bench_support)
+  foreach(folder server/admin server/admin/dashboard server/backup server/machine tools/simulate
+                 tools/cli tools/bench_support)
     add_subdirectory(${folder})
   endforeach()
 endif()

@@ -14,6 +14,12 @@ Result<std::vector<ClusterMember>> NodeCaller::members_at(const ClusterMember& n
   return parse_cluster_nodes(*text);
 }
 
+MachineView NodeCaller::machines_at(const ClusterMember& node) {
+  // Any other node would count an error for each time that it is asked.
+  if (!parse_info(reply_text(ask(node, {"INFO", "cluster"}))).contains("machine_role")) return {};
+  return MachineView::read(reply_text(ask(node, {"CLUSTER", "MACHINES"})));
+}
+
 Result<bool> NodeCaller::is_serving(const ClusterMember& node) {
   const Result<std::string> info = ask_text(node, {"CLUSTER", "INFO"});
   if (!info.ok()) return info.status();

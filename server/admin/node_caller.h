@@ -14,6 +14,7 @@
 #include "server/protocol/resp/reply_reader.h"
 #include "server/protocol/resp/request_writer.h"
 #include "server/services/health/info_fields.h"
+#include "server/services/health/machine_view.h"
 
 namespace syntropy {
 
@@ -31,6 +32,8 @@ class NodeCaller {
   Result<std::vector<ClusterMember>> members_at(const ClusterMember& node);
   /// Whether the node says that the cluster serves keys.
   Result<bool> is_serving(const ClusterMember& node);
+  /// As that node sees them. There are none if the cluster was placed by hand, or the node can't be asked.
+  MachineView machines_at(const ClusterMember& node);
   /// nullopt: the node stores no secret, as it has the option `cluster-secret` or is too old.
   Result<std::optional<std::string>> stored_secret(const ClusterMember& node);
 };

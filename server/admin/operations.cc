@@ -414,8 +414,11 @@ bool waits_for_place(NodeCaller& nodes, const ClusterMember& node) {
 }
 
 ClusterMembers placed_members(NodeCaller& nodes, ClusterMembers members) {
+  const auto self = find_myself(members);
+  const MachineView machines = self.ok() ? nodes.machines_at(**self) : MachineView();
   std::erase_if(members, [&](const ClusterMember& node) {
-    return waits_for_place(nodes, node) && !option_of(nodes, node, "seeds").empty();
+    return machines.find(node.id) != nullptr ||
+           (waits_for_place(nodes, node) && !option_of(nodes, node, "seeds").empty());
   });
   return members;
 }
@@ -424,6 +427,14 @@ Result<OperationSteps> rebalance_operation(NodeCaller& nodes, const ClusterMembe
                                            SlotLoad by,
                                            const std::map<std::string, double>& weights,
                                            double threshold_percent) {
+  const auto self = find_myself(members);
+  if (const MachineView view = self.ok() ? nodes.machines_at(**self) : MachineView();
+      !view.machines.empty() && !view.is_paused) {
+    return Status::invalid_argument(
+        "machines balance their slots by themselves, and would undo this. To place slots by hand, "
+        "send "
+        "one of them CONFIG SET machine-placement no");
+  }
   const ClusterMembers placed = placed_members(nodes, members);
   if (by == SlotLoad::kCount)
     return with_functions(

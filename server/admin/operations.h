@@ -106,11 +106,12 @@ Result<OperationSteps> move_operation(const ClusterMembers& members,
 /// Whether the node must be strict, and has neither slots nor the replicas to serve any. False if it
 /// can't be asked.
 bool waits_for_place(NodeCaller& nodes, const ClusterMember& node);
-/// The members that may be given slots: all but those that have come by their seeds and wait for a
+/// The members that may be given slots: all but fronts, and those that have come by their seeds and wait for a
 /// place. An operator has added any other node on purpose.
 ClusterMembers placed_members(NodeCaller& nodes, ClusterMembers members);
 
 /// Evens out the load `by` over placed_members(); see plan_rebalance(). No steps: every primary has its share.
+/// Refused while machines place their shards.
 Result<OperationSteps> rebalance_operation(NodeCaller& nodes, const ClusterMembers& members,
                                            SlotLoad by,
                                            const std::map<std::string, double>& weights,

@@ -2,6 +2,7 @@
 syntropy_library(
   syntropy_routing
   SOURCES cluster_plan.cc primary_watch.cc redirect.cc moves/slot_choice.cc
+          machines/machine_report.cc
   LINK syntropy_membership syntropy_storage_base fmt::fmt)
 syntropy_lump(syntropy_routing 8)
 
@@ -43,6 +44,8 @@ syntropy_library(
           sets/succession.cc
           settings/settings_driver.cc
           shard_peers.cc
+          machines/front_agent.cc
+          machines/node_agent.cc
   LINK syntropy_membership
        syntropy_moves
        syntropy_routing

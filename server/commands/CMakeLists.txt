@@ -100,6 +100,7 @@ syntropy_library(
     streams/idempotence.cc
     streams/stream_removals.cc
     cluster/site.cc
+    cluster/cluster_machines.cc
   LINK syntropy_sites syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
        OpenSSL::Crypto syntropy::xxhash

@@ -18,15 +18,20 @@ std::uint64_t StorageConfig::effective_max_memory() const {
   constexpr std::uint64_t kLeast = 32 * kMiB;
   constexpr std::uint64_t kMost = 1024 * kGiB;
   const std::uint64_t limit = max_memory.resolve(memory_bytes);
-  return std::clamp(limit != 0 ? limit : memory_bytes / 2, kLeast, kMost);
+  return std::clamp((limit != 0 ? limit : memory_bytes / 2) / memory_shares, kLeast, kMost);
 }
 
 StoreMemory StorageConfig::memory() const {
+  const auto own_share = [this](const std::optional<std::uint64_t>& bytes) {
+    return bytes ? std::optional(*bytes / memory_shares) : std::nullopt;
+  };
+  const std::optional<std::uint64_t> block_bytes = own_share(block_cache_size);
+  const std::optional<std::uint64_t> row_bytes = own_share(row_cache_size);
   StoreMemory memory;
-  if (block_cache_size && max_memory == MemoryLimit{}) {
-    const std::uint64_t beyond = *block_cache_size - std::min(*block_cache_size, 32 * kMiB);
-    memory.block_cache = *block_cache_size;
-    memory.row_cache = row_cache_size.value_or(*block_cache_size);
+  if (block_bytes && max_memory == MemoryLimit{}) {
+    const std::uint64_t beyond = *block_bytes - std::min(*block_bytes, 32 * kMiB);
+    memory.block_cache = *block_bytes;
+    memory.row_cache = row_bytes.value_or(*block_bytes);
     memory.write_buffer = write_buffer_size.value_or(std::clamp(beyond / 4, 4 * kMiB, 64 * kMiB));
     return memory;
   }
@@ -38,18 +43,21 @@ StoreMemory StorageConfig::memory() const {
     return whole - std::min(whole, part);
   };
   const std::uint64_t caches = left_by(all, 3 * memory.write_buffer);
-  const std::uint64_t blocks = std::max(
-      {caches / 4, 8 * kMiB, row_cache_size ? left_by(caches, *row_cache_size) : std::uint64_t{0}});
-  memory.block_cache = block_cache_size.value_or(blocks);
-  memory.row_cache = row_cache_size.value_or(left_by(caches, memory.block_cache));
-  memory.adapts = !block_cache_size && !row_cache_size;
+  const std::uint64_t blocks =
+      std::max({caches / 4, 8 * kMiB, row_bytes ? left_by(caches, *row_bytes) : std::uint64_t{0}});
+  memory.block_cache = block_bytes.value_or(blocks);
+  memory.row_cache = row_bytes.value_or(left_by(caches, memory.block_cache));
+  memory.adapts = !block_bytes && !row_bytes;
   return memory;
 }
 
 std::uint64_t Config::stored_bytes_limit() const {
-  if (eviction.max_stored_bytes != 0) return eviction.max_stored_bytes;
-  if (eviction.policy == EvictionPolicy::kNone) return 0;
-  return storage.max_memory.resolve(storage.memory_bytes);
+  std::uint64_t bytes = eviction.max_stored_bytes;
+  if (bytes == 0 && eviction.policy != EvictionPolicy::kNone)
+    bytes = storage.max_memory.resolve(storage.memory_bytes);
+  // One share of a machine's memory is for a node that comes or goes, and has its rows only for a while.
+  const std::uint64_t shares = std::max<std::uint64_t>(storage.memory_shares - 1, 1);
+  return bytes / shares + (bytes % shares != 0 ? 1 : 0);
 }
 
 std::uint64_t Config::backlog_bytes() const {

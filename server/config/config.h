@@ -190,6 +190,8 @@ struct StorageConfig {
   bool merkle_trees = true;
   /// Memory that this process may use, by which auto goes. No option: the server sets it.
   std::uint64_t memory_bytes = std::numeric_limits<std::uint64_t>::max();
+  /// Among how many nodes the memory and the caches are divided. No option: the server sets it.
+  std::uint64_t memory_shares = 1;
   MemoryLimit max_memory;                          // of the store; 0 = auto: half of memory_bytes
   std::optional<std::uint64_t> block_cache_size;   // nullopt = auto
   std::optional<std::uint64_t> row_cache_size;     // nullopt = auto, 0 = no row cache
@@ -332,6 +334,23 @@ struct ClusterConfig {
 };
 inline constexpr int kClusterPortDistance = 10000;
 
+struct MachineConfig {
+  bool is_front = false;  // the option `machine`
+  std::string front_id;   // of a node that a front has started; empty = it is none
+  int shards = 1;
+  int lost_after_s = 600;  // 0 = never
+  int ports = 0;           // 0 = kPortsPerShard for each shard
+  bool placement = true;
+
+  static constexpr int kPortsPerShard = 8;
+  /// Whether the process is a front or one of its nodes.
+  bool is_part() const { return is_front || !front_id.empty(); }
+  int effective_ports() const { return ports != 0 ? ports : kPortsPerShard * shards; }
+  /// Among how many nodes a machine divides its memory: three for each primary, and one that comes or goes.
+  std::uint64_t node_shares() const { return 3 * static_cast<std::uint64_t>(shards) + 1; }
+  bool operator==(const MachineConfig&) const = default;
+};
+
 struct SiteConfig {
   int port = 0;                  // 0 = the client port plus 20000
   std::string announce_address;  // host or host:port; empty = by `bind`
@@ -357,6 +376,7 @@ struct Config {
   BackupConfig backup;
   ReplicationConfig replication;
   ClusterConfig cluster;
+  MachineConfig machine;
   SiteConfig site;
   /// Options of Redis that have no effect here, by name, where they differ from their defaults: for
   /// CONFIG GET and REWRITE.
@@ -364,6 +384,8 @@ struct Config {
 
   /// The port to which other nodes send clients; 0 = none.
   int client_port() const { return tls.between_nodes() && tls.port != 0 ? tls.port : network.port; }
+  /// Whether the options that hold for a whole replica set hold for all nodes here.
+  bool shares_options() const { return !cluster.replica_set.empty() || machine.is_part(); }
   /// The bus' port; 0 = any free one. Above 65535 when the client port leaves no room for it.
   int effective_cluster_port() const;
   /// `max-stored-bytes` if it is set; else `maxmemory` if the policy evicts. 0 = no limit.

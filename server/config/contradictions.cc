@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <utility>
+
 namespace syntropy {
 namespace {
 
@@ -48,12 +51,40 @@ void add_of_formation(const Config& config, std::vector<std::string>* found) {
             "'cluster-databases' is above 'databases': raise that too");
 }
 
+void add_of_machine(const Config& config, std::vector<std::string>* found) {
+  const auto refuse_if = [found](bool is_wrong, std::string why) {
+    if (is_wrong) found->push_back(std::move(why));
+  };
+  const MachineConfig& machine = config.machine;
+  refuse_if(!config.cluster.replica_set.empty(),
+            "'machine' takes the place of 'replica-set': leave that out. The data stays");
+  refuse_if(config.cluster.shards != 0,
+            "machines choose the number of shards: leave out 'cluster-shards'. The data stays");
+  refuse_if(!config.cluster.enabled, "machines are a cluster: leave out 'cluster-enabled no'");
+  refuse_if(config.cluster.seeds.empty(),
+            "'machine' needs 'seeds', such as a.example,b.example,c.example");
+  refuse_if(!machine.front_id.empty(),
+            "'machine-front' is only for the nodes that a machine starts");
+  refuse_if(config.client_port() == 0,
+            "'machine' needs a 'port' or a 'tls-port', after which its nodes listen");
+  refuse_if(
+      static_cast<uint64_t>(machine.effective_ports()) < machine.node_shares(),
+      fmt::format("'machine-ports' must be at least {} for so many shards", machine.node_shares()));
+  const int last_port =
+      std::max(config.client_port(), config.effective_cluster_port()) + machine.effective_ports();
+  refuse_if(
+      last_port > kMaxPort,
+      fmt::format("the nodes of this machine would need the ports up to {}: choose lower ports",
+                  last_port));
+}
+
 }  // namespace
 
 std::vector<std::string> contradictions(const Config& config) {
   std::vector<std::string> found;
   if (config.cluster.has_peers()) add_of_cluster(config, &found);
   add_of_formation(config, &found);
+  if (config.machine.is_front) add_of_machine(config, &found);
   if (!config.security.users.empty() && !config.security.acl_file.empty()) {
     found.emplace_back(
         "users are defined by 'user' lines and by 'aclfile': keep only one of the two");

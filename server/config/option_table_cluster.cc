@@ -163,6 +163,36 @@ void add_formation(TableBuilder& table) {
                            kMaxInt));
 }
 
+Status check_front_id(const std::string& id) {
+  if (id.empty() || NodeId::parse(id).ok()) return {};
+  return Status::invalid_argument("argument must be a node id of 40 hexadecimal digits");
+}
+
+void add_machines(TableBuilder& table) {
+  table.add("machine", kAtStart,
+            "Run as a machine of a cluster that places its own shards. This process starts the "
+            "nodes that hold the data, and forwards clients to them. It needs seeds, and has the "
+            "defaults of a replica set.",
+            bool_option(SYNTROPY_FIELD(bool, machine.is_front)));
+  table.add("machine-shards", kAtStart,
+            "Primaries on each machine. The lowest value among the machines counts.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, machine.shards), "shards", 1, 16));
+  table.add(
+      "machine-lost-after", kChangeable,
+      "The copies of a machine that is silent this long are made anew on the others; 0 is "
+      "never. The longest time among the machines counts.",
+      integer_option(SYNTROPY_FIELD(std::int64_t, machine.lost_after_s), "seconds", 0, kMaxInt));
+  table.add("machine-ports", kAtStart,
+            "How many ports after 'port' the nodes of this machine may use; 0 is 8 for each shard.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, machine.ports), "ports", 0, 1000));
+  table.add("machine-placement", kChangeable,
+            "While any machine says no, the cluster begins no copy, move or hand-over.",
+            bool_option(SYNTROPY_FIELD(bool, machine.placement)));
+  table.add("machine-front", kAtStart,
+            "A machine gives this to the nodes that it starts. Don't set it.",
+            string_option(SYNTROPY_FIELD(std::string, machine.front_id), "<id>", check_front_id));
+}
+
 void add_bus(TableBuilder& table) {
   table.begin(OptionGroup::kCluster);
   table.add("cluster-enabled", kAtStart, "Run as a cluster node.",
@@ -328,6 +358,7 @@ void add_cluster_options(TableBuilder& table) {
   add_replication(table);
   add_bus(table);
   add_formation(table);
+  add_machines(table);
   add_failover(table);
   add_sites(table);
 }

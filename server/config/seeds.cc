@@ -69,8 +69,11 @@ void apply_declared_defaults(Config& config,
   if (!declared.seeds.empty() && !declared.secret.empty() && !is_named("bind")) {
     config.network.bind = {{"*", false}, {"::*", true}};
   }
-  if (declared.shards != 0 && !is_named("cluster-enabled")) config.cluster.enabled = true;
-  if (declared.replica_set.empty()) return;
+  const bool is_front = config.machine.is_front;
+  if ((declared.shards != 0 || is_front) && !is_named("cluster-enabled"))
+    config.cluster.enabled = true;
+  if (is_front && !is_named("cluster-routing")) config.cluster.routing = ClusterRouting::kProxy;
+  if (declared.replica_set.empty() && !is_front) return;
   // A set that has grown into a cluster keeps its databases, and all its other defaults.
   if (declared.enabled && !is_named("cluster-databases"))
     config.cluster.databases = config.general.databases;

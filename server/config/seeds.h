@@ -1,4 +1,4 @@
-// The option `seeds`, and the defaults that it and `replica-set` change.
+// The option `seeds`, and the defaults that it, `replica-set` and `machine` change.
 //
 //   seeds := seed (("," | " ")+ seed)*
 //   seed  := host [":" port] ["@" bus-port]        an IPv6 address with a port stands in brackets

@@ -41,7 +41,7 @@ add_dependencies(syntropy_build_commit syntropy_find_commit)
 syntropy_executable(
   syntropyd
   SOURCES daemon.cc log_format.cc main.cc start_check.cc
-  LINK syntropy_build_commit syntropy_dashboard syntropy_node_archiver syntropy_node syntropy::jemalloc
+  LINK syntropy_build_commit syntropy_machine syntropy_node_archiver syntropy_node syntropy::jemalloc
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropyd 8)
 

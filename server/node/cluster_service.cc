@@ -37,12 +37,23 @@ PlaceFact place_of(const Config& config) {
           .listening = {port(0, plain), port(0, config.tls.port)}};
 }
 
+std::optional<MachineFact> machine_of(const Config& config) {
+  if (config.machine.is_front) return MachineFact{FrontFact()};
+  const Result<NodeId> front = NodeId::parse(config.machine.front_id);
+  return front.ok() ? std::optional(MachineFact{.machine = *front}) : std::nullopt;
+}
+
+// On a machine, the planner alone says where a node belongs.
+bool moves_replicas(const Config& config) {
+  return config.cluster.allow_replica_migration && !machine_of(config);
+}
+
 FormationOptions formation_options(const Config& config) {
   const ClusterConfig& cluster = config.cluster;
   FormationOptions options;
   if (auto seeds = parse_seeds(cluster.seeds, config); seeds.ok()) options.seeds = *seeds;
   options.node_timeout_ms = cluster.node_timeout_ms;
-  options.has_set_defaults = !cluster.replica_set.empty();
+  options.has_set_defaults = !cluster.replica_set.empty() || machine_of(config);
   if (cluster.is_set()) {
     const auto replicas = static_cast<uint32_t>(std::max<size_t>(options.seeds.size(), 1) - 1);
     options.shape = {cluster.replica_set, 1, replicas,
@@ -52,15 +63,23 @@ FormationOptions formation_options(const Config& config) {
   options.shape = {{}, static_cast<uint32_t>(cluster.shards),
                    static_cast<uint32_t>(cluster.replicas),
                    static_cast<uint32_t>(cluster.databases)};
+  if (config.machine.is_front) options.shape.shards = 1;  // that its first node founds
   // Replicas that a majority needs are not spare.
   const int64_t needed = cluster.write_acks != WriteAcks::kOne ? 2 : 0;
-  if (cluster.allow_replica_migration)
+  if (moves_replicas(config))
     options.migration_barrier = static_cast<size_t>(std::max(cluster.migration_barrier, needed));
   return options;
 }
 
 Status check_identity(const Config& config, const MembershipState& state) {
   if (state.own == nullptr || state.others.empty()) return {};
+  if (is_front(*state.own) != config.machine.is_front) {
+    return Status::invalid_argument(config.machine.is_front
+                                        ? "'dir' has the store of a node beside the folder "
+                                          "'nodes': move the store into a numbered folder there"
+                                        : "this folder belongs to a machine, and its data is in "
+                                          "the folder 'nodes': start it with 'machine yes'");
+  }
   // The log of a witness says that it has rows which it lacks.
   const auto place = fact_or_default<PlaceFact>(state.own->value(EntryKey::kPlace));
   if (place.is_witness != config.cluster.is_witness) {
@@ -115,7 +134,8 @@ MembershipOptions membership_options(const Config& config) {
   options.election.repl_ping_period_ms =
       static_cast<uint32_t>(config.replication.ping_replica_period_s) * 1000;
   options.require_full_coverage = config.cluster.require_full_coverage;
-  options.allow_replica_migration = config.cluster.allow_replica_migration;
+  options.allow_replica_migration = moves_replicas(config);
+  options.machine = machine_of(config);
   options.wants_strict = config.cluster.strict;
   options.software = server_version();
   return options;

@@ -55,6 +55,8 @@ Result<Config> config_of(const NodeOptions& options) {
   if (invocation->config.monitor.dashboard_port != 0) {
     return Status::invalid_argument("an embedded node has no dashboard: remove 'dashboard-port'");
   }
+  if (invocation->config.machine.is_part())
+    return Status::invalid_argument("an embedded node can't be a machine: remove 'machine'");
   return std::move(invocation->config);
 }
 

@@ -18,6 +18,8 @@
 #include "server/config/options.h"
 #include "server/config/paths.h"
 #include "server/config/secrets.h"
+#include "server/machine/front.h"
+#include "server/machine/machine_node.h"
 #include "server/node/daemon.h"
 #include "server/node/log.h"
 #include "server/node/log_format.h"
@@ -101,8 +103,19 @@ Status open_log_of(const Config& config) {
   return open_log(log);
 }
 
+// Unset: the process is no front.
+Result<std::optional<NodeFolders>> open_node_folders(const Config& config) {
+  if (!config.machine.is_front) return std::optional<NodeFolders>();
+  if (Status fits = check_machine(config, /*is_running=*/false); !fits.ok()) return fits;
+  Result<NodeFolders> folders = NodeFolders::open(config);
+  if (!folders.ok()) return folders.status();
+  return std::optional(std::move(*folders));
+}
+
 int serve(const Invocation& invocation) {
   const Config& config = invocation.config;
+  const Result<std::unique_ptr<MachineNode>> machine_node = MachineNode::open(config);
+  if (!machine_node.ok()) return fail(machine_node.status());
   const Supervision supervised_by = supervisor(config.general);
   const bool daemonize = config.general.daemonize && supervised_by == Supervision::kNone;
   Daemon daemon;
@@ -113,31 +126,43 @@ int serve(const Invocation& invocation) {
   if (!ready.ok()) return fail(ready);
   use_log_format(config.log.format);
   logger().info("syntropyd {} starts, process {}", version_text(), ::getpid());
-  log_settings(invocation);
+  if (!*machine_node) log_settings(invocation);
+  Result<std::optional<NodeFolders>> folders = open_node_folders(config);
+  if (!folders.ok()) return log_and_fail(folders.status());
   Probes probes;
   ready = probes.listen(config);
   if (!ready.ok()) return log_and_fail(ready);
   Result<std::unique_ptr<Server>> server = Server::open(config, invocation.file);
   if (!server.ok()) return log_and_fail(server.status());
-  Result<std::unique_ptr<NodeArchiver>> archiver = NodeArchiver::open((*server)->context());
+  ServerContext& context = (*server)->context();
+  Result<std::unique_ptr<NodeArchiver>> archiver = NodeArchiver::open(context);
   if (!archiver.ok()) return log_and_fail(archiver.status());
   (*server)->handle_signals();
   ready = (*server)->listen();
   if (!ready.ok()) return log_and_fail(ready);
-  Result<std::unique_ptr<Dashboard>> dashboard = Dashboard::open((*server)->context());
+  Result<std::unique_ptr<Dashboard>> dashboard = Dashboard::open(context);
   if (!dashboard.ok()) return log_and_fail(dashboard.status());
+  if (*machine_node) ready = (*machine_node)->watch(context);
+  if (!ready.ok()) return log_and_fail(ready);
+  std::optional<Front> front;
+  if (std::optional<NodeFolders>& nodes = *folders) front.emplace(context, std::move(*nodes));
   const std::string pid_file = locate_file(config, config.general.pid_file);
   const PidFile written(daemonize && pid_file.empty() ? kDaemonPidFile : pid_file);
   logger().info("ready to accept connections on port {}", (*server)->port());
   daemon.ready();
   tell_supervisor(supervised_by);
-  probes.watch(&(*server)->context());
+  probes.watch(&context);
   if (*archiver) (*archiver)->start();
+  Status nodes_ended;
   const Status ended = (*server)->run([&] {
     probes.watch(nullptr);
     dashboard->reset();
     archiver->reset();
+    if (front) nodes_ended = front->stop();
+    front.reset();
+    if (*machine_node) (*machine_node)->unwatch();
   });
+  if (!nodes_ended.ok()) return log_and_fail(nodes_ended);
   logger().info("the node has stopped");
   return ended.ok() ? 0 : 1;
 }

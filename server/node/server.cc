@@ -83,6 +83,7 @@ void log_without_effect(const Config& previous, const Config& next) {
 /// What is `auto` goes by the memory that this process may use.
 Config with_limits(Config config) {
   config.storage.memory_bytes = process_limits().memory_bytes;
+  if (!config.machine.front_id.empty()) config.storage.memory_shares = config.machine.node_shares();
   return config;
 }
 
@@ -747,8 +748,9 @@ void Server::settle_purge() {
 }
 
 void Server::evict_clients() {
-  const uint64_t limit =
-      config_.current()->clients.max_memory.resolve(process_limits().memory_bytes);
+  const ConfigStore::Snapshot config = config_.current();
+  const uint64_t limit = config->clients.max_memory.resolve(process_limits().memory_bytes) /
+                         config->storage.memory_shares;
   // It looks at every client, so less often when very many only wait.
   constexpr size_t kWaitersPerRound = 5000;
   if (limit == 0 ||

@@ -20,11 +20,14 @@
 #include "server/config/bind_host.h"
 #include "server/config/paths.h"
 #include "server/execution/access_checks.h"
+#include "server/machine/node_config.h"
+#include "server/machine/node_folders.h"
 #include "server/node/certificates.h"
 #include "server/node/cluster_service.h"
 #include "server/services/access/user_files.h"
 #include "server/services/settings/settings_file.h"
 #include "server/system/descriptor.h"
+#include "server/system/process_limits.h"
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "storage/engine/unwritten_engine.h"
 #include "storage/keyspace/keyspace.h"
@@ -211,6 +214,24 @@ Status check_ports(const Config& config, bool is_running) {
 
 }  // namespace
 
+Status check_machine(const Config& config, bool is_running) {
+  if (Status fits = check_node_shares(config, process_limits().memory_bytes); !fits.ok())
+    return fits;
+  if (access_error("/proc/self/exe", X_OK) != 0)
+    return Status::invalid_argument(
+        "a machine starts its nodes through /proc, which is not mounted");
+  // The front's own ports come first, because a second start of a running machine fails there.
+  if (Status free = check_ports(config, is_running); !free.ok()) return free;
+  for (const unsigned number : node_numbers(config)) {
+    const Status free = check_ports(node_config(config, {}, number), is_running);
+    if (free.ok()) continue;
+    return Status::io_error(fmt::format(
+        "the nodes of this machine use the {} ports after each of its own ('machine-ports'): {}",
+        config.machine.effective_ports(), free.message()));
+  }
+  return {};
+}
+
 StartCheck check_start(const Config& config) {
   StartCheck check;
   const auto note = [&check](const Status& status) {
@@ -234,7 +255,8 @@ StartCheck check_start(const Config& config) {
     if (!check.is_running && !is_new)
       note(store.ok() ? check_store(config, **store) : store.status());
   }
-  note(check_ports(config, check.is_running));
+  if (config.machine.is_front && !check.is_running) note(NodeFolders::check(config).status());
+  note((config.machine.is_front ? check_machine : check_ports)(config, check.is_running));
   note(check_unix_socket(config));
   return check;
 }

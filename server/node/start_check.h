@@ -21,4 +21,7 @@ struct StartCheck {
 
 StartCheck check_start(const Config& config);
 
+/// Of `machine yes`: whether its nodes have the memory and the ports that they need. A start asks this too.
+Status check_machine(const Config& config, bool is_running);
+
 }  // namespace syntropy

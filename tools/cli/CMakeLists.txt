@@ -78,6 +78,7 @@ syntropy_executable(
     certificates.cc
     certificates/authority.cc
     cluster.cc
+    machines.cc
     cluster_client.cc
     compare.cc
     compare/compare_rows.cc

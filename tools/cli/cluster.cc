@@ -16,6 +16,7 @@
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/endpoint.h"
+#include "tools/cli/machines.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -24,6 +25,7 @@ namespace {
 using SteadyClock = std::chrono::steady_clock;
 
 constexpr std::chrono::seconds kSettleTimeout{15};
+constexpr size_t kStepsInStatus = 5;
 
 struct ClusterOptions {
   NodeAddress entry;  // any node of the cluster
@@ -249,7 +251,14 @@ int show_cluster(const ClusterOptions& options) {
   const auto members = cluster.members();
   if (!members.ok()) return report_failure(members.status());
   const std::vector<HealthProblem> problems = cluster.problems(*members);
-  print_members(*members, problems);
+  const MachineView machines = cluster.machines_at(ClusterClient::entry());
+  ClusterMembers nodes = *members;
+  std::erase_if(nodes,
+                [&](const ClusterMember& node) { return machines.find(node.id) != nullptr; });
+  print_members(nodes, problems);
+  if (!machines.machines.empty())
+    std::printf("%s%s", machine_table_text(machines).c_str(),
+                placement_text(machines, kStepsInStatus).c_str());
   const Result<bool> serves = cluster.is_serving(ClusterClient::entry());
   if (!serves.ok()) return report_failure(serves.status());
   const bool ok = *serves;
@@ -373,11 +382,47 @@ int add_to_cluster(const ClusterOptions& options) {
   return carry_out(options, *members, ClusterClient::entry(), *steps);
 }
 
+int show_plan(const ClusterOptions& options) {
+  ClusterClient cluster(options.entry);
+  const Result<MachineView> plan = ask_placement(cluster, options.target);
+  if (!plan.ok()) return report_failure(plan.status());
+  std::printf("%s%s", machine_table_text(*plan).c_str(), placement_text(*plan, SIZE_MAX).c_str());
+  return kExitOk;
+}
+
+int empty_machine(const ClusterOptions& options, const ClusterMembers& members) {
+  ClusterClient cluster(options.entry);
+  const Result<MachineView> plan = ask_placement(cluster, options.nodes.front());
+  if (!plan.ok()) return report_failure(plan.status());
+  const std::string address = field_text(plan->without, "address");
+  const std::string state = field_text(plan->without, "state");
+  std::printf(
+      "%sremove the machine %s%s\n", placement_text(*plan, SIZE_MAX).c_str(), address.c_str(),
+      state == "silent" || state == "lost" ? ", and give up the writes that only it has" : "");
+  const Result<bool> yes = confirmed(options);
+  if (!yes.ok()) return report_failure(yes.status());
+  if (!*yes) {
+    std::puts("nothing was changed");
+    return kExitOk;
+  }
+  std::fflush(stdout);
+  cluster.learn_ports();
+  if (const Status removed = remove_machine(cluster, members, *plan); !removed.ok())
+    return report_failure(removed);
+  std::printf(
+      "%s has left the cluster, and may be switched off. If it is a seed, take it out of 'seeds'\n",
+      address.c_str());
+  return kExitOk;
+}
+
 int remove_from_cluster(const ClusterOptions& options) {
   ClusterClient cluster(options.entry);
   const auto members = cluster.members();
   if (!members.ok()) return report_failure(members.status());
   const auto found = find_member(*members, options.nodes.front());
+  const MachineView machines = cluster.machines_at(ClusterClient::entry());
+  if (!machines.machines.empty() && (!found.ok() || machines.find((*found)->id) != nullptr))
+    return empty_machine(options, *members);
   if (!found.ok()) return report_failure(found.status());
   const ClusterMember& leaving = **found;
   const ClusterMembers placed = placed_members(cluster, *members);
@@ -517,6 +562,17 @@ void add_load_option(CLI::App& command, SlotLoad* by) {
       ->transform(CLI::CheckedTransformer(loads).description("slots|keys|bytes|traffic"));
 }
 
+void add_rebalance_options(CLI::App* command, ClusterOptions* options) {
+  add_load_option(*command, &options->by);
+  command->add_option("--weight", options->weights,
+                      "NODE=WEIGHT: relative share of a node (default 1); 0 removes all its slots");
+  command
+      ->add_option("--threshold", options->threshold,
+                   "Do nothing if every primary is within this percentage of its share")
+      ->capture_default_str()
+      ->check(CLI::Range(0.0, 100.0));
+}
+
 }  // namespace
 
 void add_cluster_command(CLI::App& app, int* exit_code) {
@@ -540,11 +596,15 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
     command->callback([options, run, exit_code] { *exit_code = run(*options); });
     return std::pair(command, options);
   };
+  declare("status", "Show the nodes, their slots and their problems", show_cluster,
+          /*changes=*/false)
+      .first->footer("Exit code: 0 ok, 1 a node has a problem or a warning, 2 unreachable.");
   {
     auto [command, options] =
-        declare("status", "Show the nodes, their slots and their problems", show_cluster,
+        declare("plan", "Show the machines, and the steps of their planner", show_plan,
                 /*changes=*/false);
-    command->footer("Exit code: 0 ok, 1 a node has a problem or a warning, 2 unreachable.");
+    command->add_option("--without", options->target,
+                        "Show the steps that would remove this machine");
   }
   {
     auto [command, options] =
@@ -560,21 +620,13 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
   }
   {
     auto [command, options] =
-        declare("remove", "Move a node's slots to the others and remove it", remove_from_cluster);
-    command->add_option("node", options->nodes, "The node")->required()->expected(1);
+        declare("remove", "Empty a machine or a node, and remove it", remove_from_cluster);
+    command->add_option("node", options->nodes, "The machine or the node")->required()->expected(1);
   }
   {
     auto [command, options] =
         declare("rebalance", "Give every primary its share of the slots", rebalance);
-    add_load_option(*command, &options->by);
-    command->add_option(
-        "--weight", options->weights,
-        "NODE=WEIGHT: relative share of a node (default 1); 0 removes all its slots");
-    command
-        ->add_option("--threshold", options->threshold,
-                     "Do nothing if every primary is within this percentage of its share")
-        ->capture_default_str()
-        ->check(CLI::Range(0.0, 100.0));
+    add_rebalance_options(command, options.get());
   }
   {
     auto [command, options] = declare("failover", "Promote a replica to primary", fail_over);

@@ -29,6 +29,7 @@ struct NodeStatus {
   uint64_t process_id = 0;
   uint64_t uptime_s = 0;
   bool loading = false;
+  bool is_on_machine = false;  // a front or one of its nodes
 
   uint64_t clients = 0;
   uint64_t max_clients = 0;

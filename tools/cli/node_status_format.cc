@@ -33,7 +33,8 @@ std::string sync_age(const NodeStatus& status) {
 }
 
 void add_keys(const NodeStatus& status, Screen* screen) {
-  if (status.databases.empty()) screen->line("keys", "none");
+  if (status.databases.empty())
+    screen->line("keys", "none{}", status.is_on_machine ? " in this process of the machine" : "");
   // One screen: whoever uses many databases gets them all in JSON.
   constexpr size_t kShown = 8;
   for (size_t i = 0; i < status.databases.size() && i < kShown; ++i) {

@@ -4,9 +4,11 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "server/admin/machines_json.h"
 #include "server/protocol/client/node_connection.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/machines.h"
 #include "tools/cli/node_status.h"
 
 namespace syntropy {
@@ -62,6 +64,7 @@ Result<NodeStatus> ask(const NodeAddress& address) {
   const bool known = policy.ok() && policy->size() == 2;
   const InfoFields fields = parse_info(*info);
   Result<NodeStatus> status = read_node_status(fields, known ? (*policy)[1] : std::string());
+  if (status.ok()) status->is_on_machine = fields.contains("machine_role");
   if (status.ok() &&
       (field_number(fields, "cluster_enabled") != 0 || fields.contains("replica_set")))
     status->elsewhere = problems_elsewhere(address, &*status);
@@ -83,10 +86,18 @@ int show_status(const StatusOptions& options) {
     return kExitFailed;
   }
   if (!status.ok()) return report_failure(status.status());
+  const MachineView machines =
+      status->is_on_machine ? ClusterClient(options.address).machines_at(ClusterClient::entry())
+                            : MachineView();
   if (options.json) {
-    print(status_json(*status, address));
+    nlohmann::json json = status_json(*status, address);
+    if (status->is_on_machine) json["machines"] = machines_json(machines);
+    print(json);
   } else {
     std::fputs(status_text(*status, address).c_str(), stdout);
+    if (status->is_on_machine)
+      std::printf("\n%s%s", machine_table_text(machines).c_str(),
+                  placement_text(machines, 1).c_str());
   }
   return status->problems().empty() ? kExitOk : kExitUnhealthy;
 }

@@ -79,7 +79,7 @@ Result<Topology> TopologyFinder::ask_cluster(const NodeAddress& seed, NodeConnec
   if (!ranges.ok()) return ranges.status();
   ports_->learn(connection);
   std::map<std::string, size_t> by_primary;
-  Topology found{.shards = {}, .is_cluster = true};
+  Topology found{.shards = {}, .is_cluster = true, .is_of_machines = is_of_machines_};
   for (const RespReply& range : ranges->elements) {
     std::vector<NodeAddress> nodes;
     for (size_t i = 2; i < range.elements.size(); ++i) {
@@ -101,6 +101,9 @@ Result<Topology> TopologyFinder::ask_cluster(const NodeAddress& seed, NodeConnec
   const auto members = options_.lists_slotless ? ask_members(connection) : Status::not_found("");
   for (size_t i = 0; members.ok() && i < members->size(); ++i) {
     const ClusterMember& member = (*members)[i];
+    // Machines start many empty nodes. Only one with two replicas is about to get slots.
+    if (is_of_machines_ && std::ranges::count(*members, member.id, &ClusterMember::primary) < 2)
+      continue;
     if (member.is_primary() && member.slots.empty() && !member.failed)
       found.slotless.push_back(ports_->reachable(address_beside(seed, member.host, member.port)));
   }
@@ -177,6 +180,7 @@ Result<Topology> TopologyFinder::ask(const NodeAddress& seed) {
   was_reached_ = true;
   const InfoFields info = parse_info(reply->text);
   is_cluster_ |= field_number(info, "cluster_enabled") != 0;
+  is_of_machines_ |= info.contains("machine_role");
   Result<Topology> found = Topology{{{seed}}};
   if (info.contains("sentinel_masters")) {
     found = ask_sentinel(seed, *connection);

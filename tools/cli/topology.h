@@ -27,6 +27,7 @@ struct Topology {
   std::vector<NodeAddress> slotless = {};  // primaries, if they were asked for
   bool is_cluster = false;
   bool is_syntropy = false;
+  bool is_of_machines = false;  // then `slotless` has only the primaries of new shards
 
   /// Whether the same primaries serve the same slots.
   bool has_same_owners(const Topology& other) const;
@@ -68,6 +69,7 @@ class TopologyFinder {
   size_t turn_ = 0;
   bool was_reached_ = false;
   bool is_cluster_ = false;
+  bool is_of_machines_ = false;
 };
 
 }  // namespace syntropy

@@ -1,6 +1,6 @@
 # The web page, /metrics and /healthz. Part of syntropyd, not of libsyntropy.a.
-set(page api.js curve.js dialogs.js dom.js icon.svg index.html main.js node.js overview.js sites.js
-         slots.js style.css)
+set(page api.js curve.js dialogs.js dom.js icon.svg index.html machines.js main.js node.js overview.js
+         sites.js slots.js style.css)
 list(TRANSFORM page PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/page/)
 add_custom_command(
   OUTPUT page_files.cc

@@ -65,6 +65,8 @@ Result<ActionPlan> failover_action(const ActionInput& input) {
 Result<ActionPlan> remove_action(const ActionInput& input) {
   const auto node = find_member(input.members, field_text(input.fields, "node"));
   if (!node.ok()) return node.status();
+  if (input.nodes.machines_at(**node).find((*node)->id) != nullptr)
+    return Status::invalid_argument("That is a machine. Remove it with 'syntropy cluster remove'.");
   return plan_of(remove_operation(placed_members(input.nodes, input.members), **node),
                  (*node)->address());
 }

@@ -7,6 +7,7 @@
 
 #include "server/admin/node_calls.h"
 #include "server/commands/table.h"
+#include "server/services/health/health_board.h"
 #include "server/services/health/problems.h"
 #include "server/services/stats/latency.h"
 #include "server/services/stats/stats.h"
@@ -172,6 +173,29 @@ class Exposition {
         fmt::format("{0}_bucket{{{1}le=\"+Inf\"}} {3}\n{0}_sum{2} {4}\n{0}_count{2} {3}\n", name,
                     before, labels.empty() ? "" : "{" + labels + "}", counts.total, sum_s);
   }
+  // Takes in the text of another process, and gives each of its series one more label.
+  void merge(std::string_view other, const std::string& label) {
+    std::string* family = nullptr;
+    bool is_new = false;
+    while (!other.empty()) {
+      const std::string_view line = other.substr(0, other.find('\n'));
+      other.remove_prefix(std::min(other.size(), line.size() + 1));
+      constexpr std::string_view kHelp = "# HELP ";
+      if (line.starts_with(kHelp)) {
+        family = &families_[std::string(
+            line.substr(kHelp.size(), line.find(' ', kHelp.size()) - kHelp.size()))];
+        is_new = family->empty();
+      }
+      const size_t name_end = line.find_first_of("{ ");
+      if (family == nullptr || name_end == std::string_view::npos) continue;
+      if (!line.starts_with('#')) {
+        *family += fmt::format("{}{{{}{}{}\n", line.substr(0, name_end), label,
+                               line[name_end] == '{' ? "," : "} ", line.substr(name_end + 1));
+      } else if (is_new) {
+        *family += fmt::format("{}\n", line);
+      }
+    }
+  }
   std::string text() const {
     std::string all;
     for (const auto& family : families_) all += family.second;
@@ -266,7 +290,7 @@ HttpResponse metrics_of(ServerContext& server) {
     info.merge(parse_info(reply_text(calls.ask_self({"CLUSTER", "INFO"}))));
   Exposition out;
   add_histograms(server, &out);
-  out.add("redis_up", "Always 1.", {}, 1);
+  out.add("redis_up", "1, or 0 for a node of a machine that does not answer.", {}, 1);
   std::string labels;
   for (const char* name : {"role", "redis_version", "redis_mode", "syntropy_version", "tcp_port"}) {
     labels += (labels.empty() ? "" : ",") + metric_label(name, field_text(info, name));
@@ -279,6 +303,10 @@ HttpResponse metrics_of(ServerContext& server) {
             metric_label("level", severity_name(problem.level)) + "," +
                 metric_label("kind", problem.kind) + "," + metric_label("node", problem.node),
             1);
+  }
+  for (const MachineBoard::Answer& node : server.health->machines().ask_nodes("METRICS")) {
+    const std::string label = metric_label("machine_node", std::to_string(node.node));
+    node.text ? out.merge(*node.text, label) : out.add("redis_up", "", label, 0);
   }
   return {200, out.text(), "text/plain; version=0.0.4; charset=utf-8"};
 }

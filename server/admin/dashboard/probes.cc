@@ -7,14 +7,17 @@
 #include "server/admin/dashboard/metrics.h"
 #include "server/commands/server/health_facts.h"
 #include "server/config/bind_host.h"
+#include "server/services/health/health_board.h"
 
 namespace syntropy {
 
 HttpResponse readiness(const ServerContext& server) {
   if (server.is_draining) return {503, "stopping\n"};
   const HealthFacts facts = health_facts(server);
-  if (facts.ready()) return {200, "ok\n"};
   HttpResponse response{503, ""};
+  for (const MachineBoard::Answer& node : server.health->machines().ask_nodes("READY"))
+    response.body += node.text.value_or("node-down\n");
+  if (facts.ready() && response.body.empty()) return {200, "ok\n"};
   for (const HealthProblem& problem : find_problems(facts)) {
     if (problem.level == Severity::kCritical) response.body += problem.kind + "\n";
   }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "server/admin/machines_json.h"
 #include "server/cluster/cluster.h"
 #include "server/commands/cluster/cluster_view.h"
 #include "server/config/config_store.h"
@@ -74,6 +75,7 @@ json shards_json(Cluster& cluster) {
   json shards = json::object();
   for (const ClusterView::Member& member : view.members) {
     const NodeId leader = view.leader_of(member);
+    if (view.is_placeless(member)) continue;
     json& shard = shards[(view.find(leader) != nullptr ? leader : member.id).hex()];
     shard["nodes"].push_back(member.id.hex());
     for (const SlotRange& range : member.slots.ranges())
@@ -199,7 +201,10 @@ json Survey::survey_cluster(const Members& members) {
   result["moves"] = json::array();
   std::vector<NodeCalls::Question> questions;
   for (const ClusterMember& member : members) {
-    if (member.myself) result["self"] = member.id;
+    if (member.myself) {
+      result["self"] = member.id;
+      result["machines"] = machines_json(cluster_.calls.machines_at(member));
+    }
     if (!can_be_asked(member)) continue;
     questions.push_back({member, {"INFO", "default", "problems", "recent", "sites"}});
     if (!member.slots.empty()) questions.push_back({member, {"CLUSTER", "GETSLOTMIGRATIONS"}});

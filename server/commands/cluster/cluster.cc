@@ -202,6 +202,10 @@ constexpr CommandSpec kClusterSubcommands[] = {
                                  with_peers<cluster_listsetaside_command>, "7.0.0",
                                  "Lists the writes that this shard has set aside after failovers.",
                                  "O(N) where N is the size of all entries")),
+    varying(keyless_spec(
+        "machines", -2, kAsk, in_cluster<cluster_machines_command>, "7.0.0",
+        "Lists the machines, the running step of their planner, and the steps to come.", kPerNode,
+        "[WITHOUT machine]")),
     keyless_spec("meet", -4, kChange, in_cluster<cluster_meet_command>, "3.0.0",
                  "Introduces a node to this one, and so to its cluster.", "O(1)",
                  "ip port [cluster-bus-port]"),
@@ -219,6 +223,9 @@ constexpr CommandSpec kClusterSubcommands[] = {
     keyless_spec("recover", -2, kChange, in_cluster<cluster_recover_command>, "7.0.0",
                  "Makes this node the primary of a shard that has lost its majority.", kPerNode,
                  "[lost-node-id ...]"),
+    keyless_spec("removemachine", -3, kChange, in_cluster<cluster_removemachine_command>, "7.0.0",
+                 "Has the cluster empty a machine, and then forget it.", kPerNode,
+                 "machine [CANCEL]"),
     varying(keyless_spec(
         "replicas", 3, kAdmin | kAsk, in_cluster<cluster_replicas_command>, "5.0.0",
         "Describes the replicas of a primary in the form of CLUSTER NODES.", "O(1)", "node-id")),
@@ -247,7 +254,8 @@ constexpr CommandSpec kClusterSubcommands[] = {
                "5.0.0", "`CLUSTER REPLICAS`"),
     keyless_spec(
         "slot-stats", -4, kStale | kWorker | kAsksLoop, in_cluster<cluster_slot_stats_command>,
-        "8.0.0", "Returns size and usage statistics for this shard's slots.",
+        "8.0.0",
+        "Returns size and usage statistics for this shard's slots.",
         "O(N) where N is the number of slots, O(N*log(N)) with ORDERBY",
         "<SLOTSRANGE start-slot end-slot [RECENT]|ORDERBY metric [LIMIT limit] [ASC|DESC]>"),
     deprecated(varying(keyless_spec(

@@ -85,6 +85,9 @@ void cluster_slot_stats_command(Call& call);
 void cluster_cancelslotmigrations_command(Call& call);
 void cluster_getslotmigrations_command(Call& call);
 void cluster_migrateslots_command(Call& call);
+// cluster_machines.cc: a cluster that places its own shards
+void cluster_machines_command(Call& call);
+void cluster_removemachine_command(Call& call);
 // cluster_nodes.cc: who is in, and in which part
 void cluster_failover_command(Call& call);
 void failover_command(Call& call);

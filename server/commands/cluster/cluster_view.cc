@@ -215,6 +215,11 @@ std::vector<const ClusterView::Member*> ClusterView::replicas_of(const NodeId& p
   return replicas;
 }
 
+bool ClusterView::is_placeless(const Member& member) const {
+  return member.is_on_machine && member.slots.empty() &&
+         std::ranges::count(members, member.shard, &Member::shard) == 1;
+}
+
 NodeId ClusterView::leader_of(const Member& member) const {
   const Member* const primary = member.primary ? find(member.primary) : &member;
   if (primary == nullptr) return member.primary;
@@ -242,6 +247,7 @@ ClusterView view_cluster(const Membership& membership, TimeMs now) {
   view.members.reserve(membership.members().size() + 1);
   for (const MemberRecordPtr& record : membership.members()) {
     view.members.push_back(view_member(membership, record->id));
+    view.members.back().is_on_machine = !record->value(EntryKey::kMachine).empty();
   }
   for (const SlotRun& run : view.runs) {
     ClusterView::Member* const owner = find_member(view.members, run.owner);
@@ -357,7 +363,8 @@ void reply_shards(const ClusterView& view, ReplyWriter& reply) {
     if (leader != member.id && !member.contact) followers[leader].push_back(&member);
   }
   for (const ClusterView::Member& primary : view.members) {
-    if (primary.contact || view.leader_of(primary) != primary.id) continue;
+    if (primary.contact || view.leader_of(primary) != primary.id || view.is_placeless(primary))
+      continue;
     ++count;
     reply.map(2);
     reply.bulk("slots");

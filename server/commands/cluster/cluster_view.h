@@ -35,6 +35,7 @@ struct ClusterView {
     bool complete = false;  // has all of its primary's data, or is one
     Liveness liveness = Liveness::kAlive;
     bool contact = false;
+    bool is_on_machine = false;  // a front or one of its nodes
     SlotRanges slots;
     PlaceFact place;
     bool is_named = false;  // clients are told its hostname
@@ -57,6 +58,8 @@ struct ClusterView {
   const Member* find(const NodeId& id) const;
   /// The primary of the member's shard. A failed primary that was replaced still calls itself a primary; it and its replicas belong to its successor.
   NodeId leader_of(const Member& member) const;
+  /// Whether the member is the front of a machine, or a node of one that waits for a shard.
+  bool is_placeless(const Member& member) const;
   /// In the order of ids.
   std::vector<const Member*> replicas_of(const NodeId& primary) const;
 };

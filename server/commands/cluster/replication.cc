@@ -515,6 +515,8 @@ void info_replication(const Call& call, InfoSection& out) {
 
 void info_cluster(const Call& call, InfoSection& out) {
   out.flag("cluster_enabled", call.server.has_slots());
+  if (const MachineConfig machine = call.server.config.current()->machine; machine.is_part())
+    out.field("machine_role", machine.is_front ? "front" : "node");
 }
 
 std::optional<uint64_t> wait_timeout(Call& call, size_t index) {

@@ -121,6 +121,8 @@ void backup_changes_command(Call& call) {
   if (!session) return;
   const Result<BackupSession::Changes> changes = session->take_changes();
   if (!changes.ok()) return reply_backup_error(call, changes.status());
+  call.server.health->machines().note_archiver(/*is_standby=*/false,
+                                               call.server.clock.monotonic_us() / 1000);
   const MassDeletion deletion = call.server.health->deletions().last_mass_deletion();
   call.reply.array(7);
   call.reply.bulk(changes->items);
@@ -146,6 +148,8 @@ void backup_keep_command(Call& call) {
   }
   const Result<BackupSession::Standing> standing = session->keep_from(*offset, slots);
   if (!standing.ok()) return reply_backup_error(call, standing.status());
+  call.server.health->machines().note_archiver(/*is_standby=*/true,
+                                               call.server.clock.monotonic_us() / 1000);
   call.reply.array(2);
   call.reply.integer(static_cast<int64_t>(standing->offset));
   call.reply.integer(standing->is_primary ? 1 : 0);

@@ -12,6 +12,7 @@
 #include "server/services/clients/client.h"
 #include "server/services/follower.h"
 #include "server/services/health/health_board.h"
+#include "server/services/health/machine_problems.h"
 #include "server/services/health/site_problems.h"
 #include "server/services/settings/settings_keeper.h"
 #include "server/services/stats/stats.h"
@@ -86,10 +87,12 @@ HealthProblem seed_problem(const FormationProblem& problem, bool has_place) {
 }
 
 void add_seed_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
-  const ClusterConfig config = server.config.current()->cluster;
+  const auto config = server.config.current();
   facts->is_set = routing.is_set;
+  facts->is_on_machine = config->machine.is_part();
+  const bool forms_by_itself = config->cluster.shards != 0 || facts->is_on_machine;
   facts->has_place = routing.is_set ? routing.primary || routing.leads_set()
-                                    : config.shards == 0 || routing.owner_of(0) != nullptr;
+                                    : !forms_by_itself || routing.owner_of(0) != nullptr;
   for (const FormationProblem& problem : server.cluster->seed_problems()) {
     facts->of_seeds.push_back(seed_problem(problem, facts->has_place));
   }
@@ -119,6 +122,21 @@ bool waits_for_place(const Routing& routing) {
   };
   return !routing.primary && routing.quorum.mode == Consistency::kSwitching &&
          !routing.quorum.obstacle.empty() && std::ranges::none_of(routing.owner, is_own);
+}
+
+// Machines start nodes and fill them all the time. That is no problem if the node's shard has no slots, or
+// has three other complete members.
+bool is_dispensable(const Routing& routing, const Routing::Node& node) {
+  const NodeId& primary = node.primary ? node.primary : node.id;
+  const auto leader = std::ranges::find(routing.nodes, primary, &Routing::Node::id);
+  if (leader == routing.nodes.end()) return false;
+  if (std::ranges::count(routing.owner, leader - routing.nodes.begin()) == 0) return true;
+  const auto is_other_copy = [&](const Routing::Node& other) {
+    return (other.id == primary || other.primary == primary) && other.id != node.id &&
+           other.is_complete && !other.failed;
+  };
+  return node.primary &&
+         std::ranges::count_if(routing.nodes, is_other_copy) >= int64_t{kMachineCopies};
 }
 
 HealthProblem no_place_problem(const Routing& routing, const std::string& address) {
@@ -161,39 +179,8 @@ void add_member_facts(const Routing& routing, const ShardStanding& standing,
     facts->no_margin = {standing.config.members.size(), standing.missing};
 }
 
-void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
-  // While the node starts, its routing has no nodes.
-  facts->cut_off = routing.nodes.empty() || !server.cluster->gate().may_serve(
-                                                server.clock.lease_ms(), server.clock.wall_ms());
-  facts->covered = routing.covered;
-  add_seed_facts(server, routing, facts);
-  const ReplicationStatus replication = server.cluster->replication();
-  for (const Routing::Node& node : routing.nodes) {
-    const std::string address = known_address(node);
-    if (node.id == routing.self) facts->address = address;
-    const auto has_caught_up = [&](const ReplicationStatus::Replica& replica) {
-      return replica.id == node.id && replica.caught_up;
-    };
-    facts->members.push_back(
-        {.address = address.empty() ? node.id.hex() : address,
-         .shard = server.health->shard_of(node.id).hex(),
-         .failed = node.failed,
-         .is_behind = node.primary == routing.self && !node.place.is_witness &&
-                      std::ranges::none_of(replication.replicas, has_caught_up),
-         .is_old = node.formats < FormatLevel::kAllTypes,
-         .is_witness = node.place.is_witness,
-         .zone = node.place.zone,
-         .has_stepped_aside = !node.primary && !node.is_complete});
-  }
-  for (const uint16_t owner : routing.owner) {
-    if (owner < facts->members.size()) ++facts->members[owner].slots;
-  }
-  facts->rollbacks = server.keyspace.set_aside().rollbacks;
-  facts->repaired_rows = replication.mended_rows;
-  for (const ReplicationStatus::Replica& replica : replication.replicas) {
-    if (replica.equal_ms != UINT64_MAX)
-      facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
-  }
+void add_shard_facts(const ServerContext& server, const Routing& routing,
+                     const ReplicationStatus& replication, HealthFacts* facts) {
   std::string primary = known_address(replication.primary);
   if (primary.empty()) primary = routing.primary.hex();
   if (!routing.is_set && waits_for_place(routing)) {
@@ -213,6 +200,51 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
   const ReplicationLog* const log = server.keyspace.replication_log();
   facts->copying = replication.primary.state == ReplicationStatus::Link::State::kSyncing ||
                    (log != nullptr && log->position().history.empty());
+}
+
+void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
+  // While the node starts, its routing has no nodes.
+  facts->cut_off = routing.nodes.empty() || !server.cluster->gate().may_serve(
+                                                server.clock.lease_ms(), server.clock.wall_ms());
+  facts->covered = routing.covered;
+  add_seed_facts(server, routing, facts);
+  const ReplicationStatus replication = server.cluster->replication();
+  for (const Routing::Node& node : routing.nodes) {
+    const std::string address = known_address(node);
+    if (node.id == routing.self) facts->address = address;
+    const auto has_caught_up = [&](const ReplicationStatus::Replica& replica) {
+      return replica.id == node.id && replica.caught_up;
+    };
+    facts->members.push_back(
+        {.address = address.empty() ? node.id.hex() : address,
+         .shard = server.health->shard_of(node.id).hex(),
+         .failed = node.failed,
+         .is_behind = node.primary == routing.self && !node.place.is_witness &&
+                      std::ranges::none_of(replication.replicas, has_caught_up) &&
+                      !(facts->is_on_machine && is_dispensable(routing, node)),
+         .is_old = node.formats < FormatLevel::kAllTypes,
+         .is_witness = node.place.is_witness,
+         .zone = node.place.zone,
+         .has_stepped_aside = !node.primary && !node.is_complete});
+  }
+  for (const uint16_t owner : routing.owner) {
+    if (owner < facts->members.size()) ++facts->members[owner].slots;
+  }
+  facts->rollbacks = server.keyspace.set_aside().rollbacks;
+  facts->repaired_rows = replication.mended_rows;
+  for (const ReplicationStatus::Replica& replica : replication.replicas) {
+    if (replica.equal_ms != UINT64_MAX)
+      facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
+  }
+  if (const auto report = server.health->machines().report(); report && facts->has_place)
+    facts->of_machines = machine_problems(*report);
+  const auto self = std::ranges::find(routing.nodes, routing.self, &Routing::Node::id);
+  if (facts->is_on_machine && self != routing.nodes.end() && is_dispensable(routing, *self)) {
+    facts->lacks_replicas = false;
+    facts->cut_off = facts->cut_off && server.config.current()->machine.is_front;
+    return;
+  }
+  add_shard_facts(server, routing, replication, facts);
 }
 
 }  // namespace

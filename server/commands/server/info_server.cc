@@ -72,7 +72,8 @@ void info_limits(const Call& call, InfoSection& out) {
   const auto config = call.server.config.current();
   Keyspace& keyspace = call.server.keyspace;
   const SizeLedger::State state = keyspace.sizes().state();
-  out.bytes("maxmemory", config->storage.max_memory.resolve(config->storage.memory_bytes));
+  const StorageConfig& storage = config->storage;
+  out.bytes("maxmemory", storage.max_memory.resolve(storage.memory_bytes) / storage.memory_shares);
   out.field("maxmemory_policy", kEvictionPolicyNames[static_cast<size_t>(config->eviction.policy)]);
   out.field("stored_bytes_status", kStates[static_cast<size_t>(state)]);
   if (state != SizeLedger::State::kOff) out.bytes("stored_bytes", keyspace.sizes().bytes());

@@ -15,6 +15,7 @@
 #include "membership/base/node_id.h"
 #include "server/services/health/archive_board.h"
 #include "server/services/health/deletion_watch.h"
+#include "server/services/health/machine_board.h"
 #include "server/services/health/problems.h"
 #include "server/services/health/slot_rates.h"
 
@@ -64,6 +65,7 @@ class HealthBoard {
   Recent recent() const;
   SlotRates& slot_rates() { return slot_rates_; }
   ArchiveBoard& archive() { return archive_; }
+  MachineBoard& machines() { return machines_; }
   DeletionWatch& deletions() { return deletions_; }
   /// Unix time of the newest moment that a backup holds. 0: this node knows of none.
   uint64_t last_backup_ms() const { return last_backup_ms_; }
@@ -85,6 +87,7 @@ class HealthBoard {
 
   SlotRates slot_rates_;
   ArchiveBoard archive_;
+  MachineBoard machines_;
   DeletionWatch deletions_;
   std::atomic<uint64_t> last_backup_ms_ = 0;
   mutable std::mutex mutex_;  // guards all below

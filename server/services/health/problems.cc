@@ -31,6 +31,7 @@ class ProblemFinder {
     check_replication();
     check_access();
     add_by_kind(facts_.of_sites);
+    for (const HealthProblem& problem : facts_.of_machines) add(problem);
     std::stable_sort(found_.begin(), found_.end(),
                      [](const auto& a, const auto& b) { return a.level < b.level; });
     return std::move(found_);
@@ -63,6 +64,7 @@ class ProblemFinder {
   void check_cluster();
   void check_access();
   void check_zones(const std::map<std::string, Shard>& shards);
+  void check_hosts(const std::map<std::string, Shard>& shards);
   void check_shard(const Shard& shard);
 
   const HealthFacts& facts_;
@@ -357,6 +359,38 @@ void ProblemFinder::check_zones(const std::map<std::string, Shard>& shards) {
   }
 }
 
+// Only what the operator could mend with the hosts that there are.
+void ProblemFinder::check_hosts(const std::map<std::string, Shard>& shards) {
+  std::map<std::string, size_t> primaries;  // by host
+  for (const HealthFacts::Member& member : facts_.members) {
+    if (!member.failed) primaries[host_of_address(member.address)] += member.slots != 0 ? 1 : 0;
+  }
+  for (const auto& [id, shard] : shards) {
+    const HealthFacts::Member& owner =
+        **std::ranges::max_element(shard, {}, &HealthFacts::Member::slots);
+    if (owner.slots == 0 || std::ranges::any_of(shard, &HealthFacts::Member::failed)) continue;
+    const std::string own_host = host_of_address(owner.address);
+    std::map<std::string, size_t> members;  // by host
+    for (const HealthFacts::Member* member : shard) {
+      const std::string host = host_of_address(member->address);
+      const size_t fair = (shard.size() + primaries.size() - 1) / primaries.size();
+      if (++members[host] > fair && 2 * members[host] >= shard.size()) {
+        add(Severity::kWarning, "majority-on-host", owner.address,
+            fmt::format("The shard of {} has no majority without the host {}", owner.address, host),
+            "Move one of its nodes to another host. With 'machine yes', a cluster places its nodes "
+            "by itself.");
+      }
+      if (primaries[own_host] < primaries[host] + 2) continue;
+      add(Severity::kWarning, "primaries-on-host", {},
+          fmt::format("The host {} has {} primaries, and {} has {}", own_host, primaries[own_host],
+                      host, primaries[host]),
+          fmt::format("Run 'syntropy cluster failover {}'. With 'machine yes', a cluster does that "
+                      "by itself.",
+                      member->address));
+    }
+  }
+}
+
 void ProblemFinder::check_cluster() {
   std::map<std::string, Shard> shards;
   uint32_t owned = 0;
@@ -366,6 +400,7 @@ void ProblemFinder::check_cluster() {
   }
   for (const auto& shard : shards) check_shard(shard.second);
   check_zones(shards);
+  if (!facts_.is_set && !facts_.is_on_machine) check_hosts(shards);
   if (owned >= kSlotCount || !facts_.has_place) return;
   add(Severity::kCritical, "slots-unassigned", {},
       fmt::format("{} slots have no owner{}", kSlotCount - owned,
@@ -408,13 +443,17 @@ void ProblemFinder::check_shard(const Shard& shard) {
       continue;
     }
     const bool last = up == 1 && owner.slots != 0;
+    if (facts_.is_on_machine && !last) {
+      add(Severity::kNotice, "node-down", node, node + " is down", "Check its machine.");
+      continue;
+    }
     add(Severity::kWarning, last ? ProblemName("last-copy") : ProblemName("node-down"), node,
         node + (last ? " is down, and one copy of its data is left" : " is down"),
         fmt::format("Start {}. It catches up by itself. If it is gone for good, add another node "
                     "and remove this one.",
                     node));
   }
-  if (shard.size() == 1 && up == 1 && owner.slots != 0) {
+  if (shard.size() == 1 && up == 1 && owner.slots != 0 && !facts_.is_on_machine) {
     add(Severity::kNotice, "no-replica", owner.address, owner.address + " has no replica",
         "Add a replica. Without one, its keys are not served if this node fails.");
   }

@@ -87,12 +87,14 @@ struct HealthFacts {
   std::vector<Member> members;    // with this node; empty outside a cluster
   std::vector<Replica> replicas;  // of this node, if they have a proof
   bool is_set = false;
+  bool is_on_machine = false;  // it is a front, or one of its nodes
   bool has_place = true;    // false: it has seeds, and has yet to join or to found
   bool is_joining = false;  // its site has yet to copy a peer
   bool cut_off = false;
   bool covered = true;  // Routing::covered
   std::vector<HealthProblem> of_seeds;
   std::vector<HealthProblem> of_sites;
+  std::vector<HealthProblem> of_machines;
   std::optional<int64_t> certificate_life_s;    // until the first one expires; negative: it has
   std::vector<std::string> differing_settings;  // from those of its set, as "user ann"
   // Only in a replica set or a strict shard (server/cluster/standing.h).
@@ -127,6 +129,11 @@ struct HealthFacts {
     return commits && !copying && uncounted.empty() && old_id.empty();
   }
 };
+
+/// Of "host:port".
+inline std::string host_of_address(const std::string& address) {
+  return address.substr(0, address.rfind(':'));
+}
 
 /// The worst first. No two of them are is_same().
 std::vector<HealthProblem> find_problems(const HealthFacts& facts);

@@ -49,7 +49,7 @@ Status SettingsKeeper::open(Await await) {
   const Result<StoredSettings> stored = load_settings(config->storage.dir);
   if (!stored.ok()) return stored.status();
   is_set_ = config->cluster.is_set();
-  has_set_name_ = !config->cluster.replica_set.empty();
+  has_set_name_ = config->shares_options();
   table_.note_stored(table_.merge(stored->table));
   SettingValues last_digests = stored->file_digests;
   // An older version read more into that line. The upgrade is no edit, and must not undo a password.

@@ -95,7 +95,7 @@ class SettingsKeeper {
   Await await_;
   std::atomic<bool> has_table_{false};
   std::atomic<bool> is_set_{false};
-  std::atomic<bool> has_set_name_{false};  // a replica set, or a cluster that has grown from one
+  std::atomic<bool> has_set_name_{false};  // Config::shares_options()
   std::atomic<bool> must_retry_{false};    // an option was refused, or the digests aren't stored
   uint64_t opened_ms_ = 0;                 // Unix time
 

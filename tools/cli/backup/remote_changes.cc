@@ -139,7 +139,13 @@ void RemoteChanges::look_around() {
   looked_ms_ = steady_ms();
   if (!topology.ok()) return;
   for (const NodeAddress& node : topology->slotless) {
-    if (!known_.contains(node.text())) new_primary_ = node.text();
+    // A machine gives a new node the port of one that has gone.
+    const auto is_it = [&node](const Shard& shard) {
+      return shard.primary && shard.address == node.text();
+    };
+    const bool is_known = topology->is_of_machines ? std::ranges::any_of(shards_, is_it)
+                                                   : known_.contains(node.text());
+    if (!is_known) new_primary_ = node.text();
   }
   for (const ShardNodes& nodes : topology->shards) {
     const auto shard = std::ranges::find(shards_, nodes.primary.text(), &Shard::address);

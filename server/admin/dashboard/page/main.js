@@ -75,6 +75,9 @@ function draw() {
   if (!cluster) return;
   const node = chosenNode(cluster);
   const {address} = cluster.nodes[cluster.self];
+  const size = cluster.machines
+    ? plural(cluster.machines.list.length, 'machine')
+    : plural(Object.keys(cluster.nodes).length, 'node');
   const page = node ? nodePage({...state, node}) : overview(state);
   show(
     main,
@@ -91,7 +94,7 @@ function draw() {
     cluster.set
       ? `replica set ${cluster.set}, seen from ${address}`
       : cluster.clustered
-        ? `${plural(Object.keys(cluster.nodes).length, 'node')}, seen from ${address}`
+        ? `${size}, seen from ${address}`
         : address,
   );
   show(byId('account'), isLoggedIn() ? `Log out ${cluster.user}` : 'Log in');

@@ -3,6 +3,7 @@ import {h, number, short, bytes, duration, time, slotsText, plural, sum} from '.
 import {curve} from './curve.js';
 import {actionButton} from './dialogs.js';
 import {slotMap, colour} from './slots.js';
+import {machineTable} from './machines.js';
 import {siteTable} from './sites.js';
 
 const kIcons = {good: '✓', notice: 'i', warning: '!', critical: '✕'};
@@ -289,7 +290,9 @@ function shardTable(cluster) {
       'div',
       {class: 'bar'},
       h('h2', {}, cluster.set ? 'Members' : 'Shards and nodes'),
-      !cluster.set && ['add', 'rebalance', 'move'].map((name) => actionButton(cluster, {name})),
+      !cluster.set &&
+        !cluster.machines &&
+        ['add', 'rebalance', 'move'].map((name) => actionButton(cluster, {name})),
     ),
     h(
       'table',
@@ -455,6 +458,7 @@ export const siteList = (cluster) => siteTable(cluster, icon);
 export function overview({cluster, slots, measure}) {
   return [
     keyFigures(cluster),
+    machineTable(cluster, icon),
     moveList(cluster),
     shardTable(cluster),
     siteList(cluster),

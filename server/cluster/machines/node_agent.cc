@@ -1,0 +1,208 @@
+#include "server/cluster/machines/node_agent.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "membership/machines/layout_watch.h"
+#include "server/cluster/standing.h"
+
+namespace syntropy {
+namespace {
+
+using OrderKind = PlacementStep::Kind;
+
+constexpr TimeMs kFirstRetryMs = 250;
+constexpr unsigned kMaxDoublings = 7;  // 32 s
+constexpr TimeMs kFiguresMs = 2000;    // they change all the time, and each change is a rumour
+
+std::string printable_error(std::string_view text) {
+  std::string shown(text.substr(0, kMaxStepErrorBytes));
+  std::ranges::replace_if(
+      shown, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return shown;
+}
+
+// The newest move of slots away from this node.
+std::optional<SlotMigration> last_export(const SlotMoves& mover) {
+  std::vector<SlotMigration> moves = mover.migrations();
+  const auto last =
+      std::find_if(moves.rbegin(), moves.rend(), [](const auto& move) { return move.exports; });
+  return last != moves.rend() ? std::optional(std::move(*last)) : std::nullopt;
+}
+
+NodeId machine_of(const Membership& membership, const NodeId& node) {
+  const MemberRecordPtr* const record = membership.members().find(node);
+  return record != nullptr ? machine_fact_of(**record).value_or(MachineFact()).machine : NodeId();
+}
+
+}  // namespace
+
+void NodeAgent::tick(const Local& local) {
+  const Membership& membership = cluster_.membership();
+  if (!membership.is_listening() && !membership.yields_to_twin()) {
+    take_first_slots();
+    end_stale_arrivals();
+    // A node that is cut off may have an old view. But an empty node risks nothing.
+    if (is_spare() || membership.health(cluster_.now()) != ClusterHealth::kCutOff)
+      follow(present_order(membership));
+  }
+  publish(local);
+  cluster_.obey_membership();
+}
+
+bool NodeAgent::holds_slots() const {
+  const Membership& membership = cluster_.membership();
+  const ShardSlots& agreed = membership.group().slots();
+  if (!agreed.served.empty() || !agreed.leaving.empty()) return true;
+  const OwnershipState& own = membership.epochs();
+  return !membership.primary() &&
+         !(own.slots.empty() && own.given.empty() && own.spare.empty() && agreed.arriving.empty());
+}
+
+bool NodeAgent::is_spare() const {
+  const Membership& membership = cluster_.membership();
+  return !membership.primary() && membership.group().known().nodes.size() == 1 && !holds_slots();
+}
+
+void NodeAgent::publish(const Local& local) {
+  Membership& membership = cluster_.membership();
+  const MachineFact before = membership.machine().value_or(MachineFact());
+  const std::shared_ptr<const ShardStanding> standing = cluster_.standing();
+  MachineFact fact = before;
+  NodeFact& node = fact.node;
+  node.counts = standing && standing->shard == membership.shard() &&
+                standing->vote == ShardStanding::VoteState::kCounts &&
+                standing->config.members.size() > 1;
+  node.holds_slots = holds_slots();
+  node.is_archived = local.is_archived;
+  node.mode = static_cast<uint8_t>(membership.group().leadership().mode);
+  node.moving = cluster_.mover().leaving();
+  const std::optional<SlotMigration> move =
+      node.moving.empty() ? std::nullopt : last_export(cluster_.mover());
+  node.moving_to = move ? membership.shard_of(move->target) : NodeId();
+  node.error = printable_error(move ? move->message : error_);
+  if (cluster_.now() >= figures_at_) {
+    figures_at_ = cluster_.now() + kFiguresMs;
+    const bool copies = membership.primary() && !node.counts;
+    node.rows = move ? move->rows : 0;
+    if (copies) node.rows = cluster_.replication().primary.synced_rows;
+    // The size matters only for the room on a disk. So a change of less than a sixteenth is not told.
+    const auto [low, high] = std::minmax(local.store_bytes, before.node.store_bytes);
+    if (high - low > low / 16) node.store_bytes = local.store_bytes;
+  }
+  if (fact != before) membership.set_machine(fact, cluster_.now());
+}
+
+// The founder starts one node, and no other until the slots have an owner.
+void NodeAgent::take_first_slots() {
+  Membership& membership = cluster_.membership();
+  if (membership.slots().owner_count() != 0 || !is_spare()) return;
+  const MemberRecordPtr* const front =
+      membership.members().find(machine_of(membership, membership.self()));
+  const std::optional<MachineFact> fact =
+      front != nullptr ? machine_fact_of(**front) : std::nullopt;
+  if (fact && fact->front && fact->front->is_founder)
+    (void)membership.add_slots(SlotRanges::all(), cluster_.now());
+}
+
+// When the rows of a failed move leave, the shard stops expecting their slots. That fails while its config
+// changes, and the shard would then never count as empty. As spare slots, they leave once more.
+void NodeAgent::end_stale_arrivals() {
+  Membership& membership = cluster_.membership();
+  const OwnershipState& own = membership.epochs();
+  if (membership.primary() || !own.spare.empty() || !membership.has_settled_slots()) return;
+  SlotRanges expected;
+  for (const ShardSlots::Arrival& arrival : membership.group().slots().arriving)
+    expected.add(arrival.slots.difference(own.slots));
+  if (!expected.empty()) membership.add_spare_slots(expected, cluster_.now());
+}
+
+void NodeAgent::follow(const PlacementStep& order) {
+  if (order && !is_own_part(order)) return;
+  if (std::exchange(tried_, order) != order) {
+    attempts_ = 0;
+    retry_at_ = 0;
+    error_.clear();
+  }
+  if (!order || cluster_.now() < retry_at_) return;
+  retry_at_ = cluster_.now() + (kFirstRetryMs << std::min(attempts_++, kMaxDoublings));
+  error_ = carry_out(order).message();
+}
+
+// False also if that part is done, or under way.
+bool NodeAgent::is_own_part(const PlacementStep& order) const {
+  const Membership& membership = cluster_.membership();
+  const bool is_named = order.node == membership.self();
+  const bool leads = !membership.primary() && membership.shard() == order.shard;
+  switch (order.kind) {
+    case OrderKind::kAdd:
+      return is_named && is_spare();
+    case OrderKind::kDrop:
+      return leads && !is_named && membership.shard_of(order.node) == order.shard;
+    case OrderKind::kLead:
+      return is_named && membership.primary() && membership.shard() == order.shard;
+    case OrderKind::kMove:
+      return leads && membership.epochs().slots.contains(order.slots) && !order.slots.empty() &&
+             cluster_.mover().leaving().empty();
+    case OrderKind::kNone:
+    case OrderKind::kStart:
+    case OrderKind::kDismiss:
+    case OrderKind::kAwait:
+      break;
+  }
+  return false;
+}
+
+Status NodeAgent::carry_out(const PlacementStep& order) {
+  Membership& membership = cluster_.membership();
+  switch (order.kind) {
+    case OrderKind::kAdd:
+      return membership.replicate(membership.primary_of_shard(order.shard), cluster_.now());
+    case OrderKind::kDrop:
+      return drop(order.node);
+    case OrderKind::kLead:
+      return membership.fail_over(FailoverMode::kDefault, cluster_.now());
+    case OrderKind::kMove:
+      return move(order);
+    case OrderKind::kNone:
+    case OrderKind::kStart:
+    case OrderKind::kDismiss:
+    case OrderKind::kAwait:
+      break;
+  }
+  return {};
+}
+
+Status NodeAgent::drop(const NodeId& member) {
+  Membership& membership = cluster_.membership();
+  const Leadership& leadership = membership.group().leadership();
+  std::set<NodeId> machines;
+  for (const NodeId& node : leadership.config.members) {
+    const bool follows = std::ranges::count(leadership.missing, node) == 0 &&
+                         membership.liveness(node) == Liveness::kAlive;
+    // A member that was dropped before is in the config until the next change.
+    if (node != member && follows && machine_of(membership, node))
+      machines.insert(machine_of(membership, node));
+  }
+  // During a change of the members, the former ones may still elect a primary without the new one.
+  const bool has_enough =
+      leadership.has_majority && !leadership.config.is_joint() && machines.size() >= kMachineCopies;
+  // A primary that was replaced has no slots either.
+  const bool is_empty =
+      !holds_slots() && membership.primary_of_shard(membership.shard()) == membership.self();
+  if (!has_enough && !is_empty)
+    return Status::unavailable("fewer than three other members follow the primary");
+  return membership.forget(member, cluster_.now());
+}
+
+Status NodeAgent::move(const PlacementStep& order) {
+  const NodeId target = cluster_.membership().primary_of_shard(order.to_shard);
+  if (!target) return Status::unavailable("the other shard has no primary");
+  const std::optional<SlotMigration> last =
+      attempts_ > 1 ? last_export(cluster_.mover()) : std::nullopt;
+  cluster_.mover().start(order.slots, target);
+  return last && !last->message.empty() ? Status::unavailable(last->message) : Status();
+}
+
+}  // namespace syntropy
