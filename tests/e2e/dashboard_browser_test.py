@@ -25,6 +25,7 @@ from faults import disks
 from harness.case import main
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.dashboard import DashboardCase, basic, eventually
+from harness.machines import Machines
 from harness.server import free_port
 from harness.sites import Site
 
@@ -280,6 +281,26 @@ class PageOfASet(BrowserCase):
         self.see(".answers", "at least 2 copies")
         self.assertEqual(self.texts(".said span:last-child")[0], "Yes")
         self.look("set-hung")
+
+
+class PageOfMachines(BrowserCase):
+    def test_it_shows_the_machines_and_the_steps_to_come(self):
+        machines, port = Machines(self.new_server, count=0), free_port()
+        first = machines.add("--dashboard-port", port)
+        machines.add()
+        machines.add()
+        machines.start()
+        self.resize(1300)
+        self.browser.get(f"http://127.0.0.1:{port}/")
+        self.see("#where", "3 machines")
+        self.see(".machines", "All shards are in their places")
+        first.text("CONFIG", "SET", "machine-placement", "no")
+        self.see(".machines", machines.add().start().address)
+        self.see(".machines ol", "Move 1365 slots")
+        self.look("machines")
+        first.text("CONFIG", "SET", "machine-placement", "yes")
+        self.see(".machines", "Now: ")
+        self.see(".machines", "All shards are in their places")
 
 
 class Prometheus(DashboardCase):

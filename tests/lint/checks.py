@@ -18,13 +18,13 @@ MAX_SOURCES_IN_A_FOLDER = 40
 # named here belongs to the layer of its parent.
 STORAGE_LAYERS = ("base", "row", "engine", "engine/logged", "engine/rocks", "log", "keyspace",
                   "merge", "upkeep", "types")
-MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "", "formation")
+MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "", "formation", "machines")
 SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",
                  "cluster/trees", "cluster/replication", "cluster/moves", "cluster", "sites",
                  "services/access", "services/lua", "services/health", "services/clients",
                  "services/stats", "services/scripts", "services/upkeep", "services", "execution",
                  "commands", "proxy", "migration", "dispatch", "network", "admin",
-                 "admin/dashboard", "backup", "node")
+                 "admin/dashboard", "backup", "machine", "node")
 
 
 def folders(parent, names):

@@ -44,6 +44,7 @@ syntropy_test(
           joining_test.cc
     older_disk_test.cc
     stale_lease_test.cc
+    machines/planner_test.cc
   LINK syntropy_membership)
 syntropy_lump_apart(detector/detector_serves_test.cc gossip/flow_control_test.cc)
 syntropy_lump_apart(detector/detector_faults_test.cc)

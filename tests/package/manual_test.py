@@ -457,7 +457,8 @@ class Sets(Example):
 
     def test_a_cluster_by_seeds(self):
         for machine in self.with_secret(9):
-            machine.serve(example("cluster", "--seeds").replace("FILE", "secret"), folder="/root")
+            machine.serve(example("cluster", "--cluster-shards").replace("FILE", "secret"),
+                          folder="/root")
         self.a.await_output("redis-cli -p 7379 CLUSTER NODES | grep -c slave", "6")
         self.a.await_output("redis-cli -p 7379 CLUSTER INFO", "cluster_state:ok")
 
@@ -526,6 +527,21 @@ class Embedding(unittest.TestCase):
 
 
 class Clusters(Example):
+    def test_machines(self):
+        machines = self.boot(4)
+        for machine in machines:
+            machine.sh(f"echo {netns.SUBNET}.4 d.example >>/etc/hosts; (umask 077; "
+                       f"echo {'5' * 64} >FILE)")
+            machine.serve(example("cluster", "--machine yes"))
+        status, plan, without, remove = lines("cluster", "--without")
+        self.a.await_output("syntropy cluster plan | grep -c 'primaries: 1, copies: 3'", "4")
+        self.a.fill()
+        self.a.await_output(status, "the cluster is ok")
+        self.check(plan, "all shards are in their places")
+        self.check(without, "Forget the machine")
+        self.confirm(remove, "may be switched off")
+        self.assertEqual(self.a.ask("DBSIZE"), "100")
+
     def test_created_by_hand_and_resized(self):
         for number, machine in enumerate(self.boot(7), 1):
             machine.sh(f"ip address add 10.0.0.{number}/24 dev eth0")
@@ -533,7 +549,7 @@ class Clusters(Example):
                 example("cluster", "--cluster-enabled").replace("10.0.0.1", f"10.0.0.{number}"))
         self.confirm(lines("cluster", "cluster create")[0], "done")
         self.a.fill()
-        status, *changes = lines("cluster", "rebalance")
+        status, *changes = lines("cluster", "cluster rebalance")
         self.check(status)
         for change in changes:
             self.confirm(change, "done")

@@ -163,16 +163,18 @@ class Image(InContainers):
                 (folder / key).chmod(volume["secret"]["defaultMode"])
         return folder
 
-    def start_pods(self, api):
-        """Runs the StatefulSet that the API server has."""
+    def start_pods(self, api, first=0):
+        """Runs the StatefulSet that the API server has, from the pod with the number `first`."""
         template = api.get("statefulset shop")["spec"]["template"]["spec"]
         (container,) = template["containers"]
         volumes = {volume["name"]: volume for volume in template["volumes"]}
-        variables = api.get(f"secret {container['envFrom'][0]['secretRef']['name']}")["data"]
+        variables = {name: value for source in container.get("envFrom", ())
+                     for name, value
+                     in api.get(f"secret {source['secretRef']['name']}")["data"].items()}
         hosts = self.hosts_file(f"shop-{number}.shop-members.default.svc shop"
-                                for number in range(3))
+                                for number in range(len(self.places)))
         pods = []
-        for number, place in enumerate(self.places):
+        for number, place in list(enumerate(self.places))[first:]:
             pod = f"shop-{number}"
             mounts = {mount["mountPath"]: self.mount_of(api, pod, volumes.get(mount["name"]))
                       for mount in container["volumeMounts"]}
@@ -197,7 +199,7 @@ class Image(InContainers):
         shutil.copy(packages()[".tgz"], api.folder)
         api.sh("kubectl label namespace default pod-security.kubernetes.io/warn=restricted")
         self.assertNotIn("PodSecurity",
-                         api.sh("exec 2>&1\n" + example("kubernetes", "helm install")))
+                         api.sh("exec 2>&1\n" + example("kubernetes", "--from-literal")))
         certificates = re.search(r"`(syntropy certificates .*?)`",
                                  (TOP / "docs/kubernetes.md").read_text())[1]
         Containers(self, self.root, place, {
@@ -231,6 +233,25 @@ class Image(InContainers):
         self.assertIn("10000000000", pods[1].sh(f"redis-cli {login} CONFIG GET max-stored-bytes"))
         self.check_restore(pods[0], "s3://shop/db --encryption-key-file /run/syntropy/backup/key",
                            "/var/tmp")
+
+    def test_the_chart_of_machines_grows(self):
+        api = ApiServer(self, self.network.add("api"), self.volume("api"))
+        shutil.copy(packages()[".tgz"], api.folder)
+        api.sh(example("kubernetes", "--from-literal"))
+        become, grow = lines("kubernetes", "machines=true")
+        api.sh(become)
+        self.assertIn("can't use backup.to", api.sh(f"{become},backup.to=s3://a/b 2>&1 || true"))
+        _, (pod, *_) = self.start_pods(api)
+        plan = "syntropy cluster plan -a change-me | grep -c 'primaries: 1, copies: 3'"
+        self.await_output(pod, plan, "3")
+        pod.sh("seq -f 'SET %g 1' 100 | redis-cli -e -h shop -a change-me")
+        before = api.get("statefulset shop")["spec"]["template"]
+        api.sh(grow)
+        self.assertEqual(api.get("statefulset shop")["spec"]["template"], before)
+        self.places.append(self.network.add("d"))
+        self.start_pods(api, first=3)
+        self.await_output(pod, plan, "4")
+        self.assertIn("100", pod.sh("redis-cli -h shop -a change-me DBSIZE"))
 
 
 class Workflows(unittest.TestCase):

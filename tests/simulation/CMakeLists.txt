@@ -29,8 +29,9 @@ syntropy_library(
 syntropy_lump(simulation 14)
 
 # A whole run links the server's commands, which the other users of `simulation` don't need.
+add_subdirectory(machines)
 add_subdirectory(relay)
-syntropy_library(cluster_simulation SOURCES simulation.cc LINK simulation_relay)
+syntropy_library(cluster_simulation SOURCES simulation.cc LINK simulation_relay machine_simulation)
 
 syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK cluster_simulation syntropy::jemalloc)
 

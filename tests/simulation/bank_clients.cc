@@ -116,8 +116,7 @@ void BankClients::show(const Expected& expected, const Seen& seen, size_t state)
 
 void BankClients::check() {
   for (size_t bank = 0; bank < kBanks; ++bank) {
-    const SlotMap& slots = world_.nodes().front()->membership().slots();
-    SimNode& owner = *world_.find(slots.owner(slot_of(key_of(bank, ""))));
+    SimNode& owner = world_.owner_of(slot_of(key_of(bank, "")));
     Tick tick(owner.keyspace());
     tick.begin_command(owner.clock().wall_ms(), ReadTier::kDisk);
     const std::optional<Seen> seen = read(tick, bank);
@@ -130,6 +129,7 @@ void BankClients::check() {
 void BankClients::check_set_aside(size_t bank, size_t last) {
   std::set<size_t> set_aside;
   for (const auto& node : world_.nodes()) {
+    if (!node->up()) continue;
     for (const SetAsideEntry& entry : node->set_aside()) {
       for (const Unit& unit : entry.units) {
         if (unit.requests[0][0] == key_of(bank, ""))

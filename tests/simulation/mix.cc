@@ -221,6 +221,11 @@ Mix draw_mix(uint64_t seed, const Narrowing& narrowing) {
   draw_workloads(SeededRandom(seeds.next()), narrowing, &mix);
   draw_troubles(SeededRandom(seeds.next()), narrowing, &mix);
   mix.names = seeds.one_in(8) || std::ranges::count(mix.troubles, Trouble::kFailResolver) != 0;
+  if (narrowing.machines) {
+    mix.nodes = 0;
+    mix.node_timeout_ms = std::min<TimeMs>(mix.node_timeout_ms, 750);  // their runs are long
+    mix.formats = {kNewestFormatLevel};
+  }
   return mix;
 }
 

@@ -97,6 +97,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   options.mover.strays_ms = settings_.node_timeout / 4;
   options.mover.rows_per_step = 10;
   options.mover.log_length = 5;
+  if (amend_) amend_(&options);
   return options;
 }
 

@@ -97,6 +97,8 @@ class SimNode {
   void set_tenant(Tenant* tenant) { tenant_ = tenant; }
   /// Before the first start(). The frontend kills the node before it goes.
   void set_frontend(Frontend* frontend) { frontend_ = frontend; }
+  /// Before the first start(). `amend` changes the options that each start and configure() have made.
+  void set_amendment(std::function<void(ClusterNodeOptions*)> amend) { amend_ = std::move(amend); }
   /// Null: it has none.
   Frontend* frontend() { return frontend_; }
 
@@ -194,6 +196,8 @@ class SimNode {
   /// The time by which it judges the others.
   TimeMs now() const { return clock_.transport_ms(); }
   const NodeId& id() const { return id_; }
+  /// After a reset of its cluster. Returns whether it has a new id.
+  bool renew_id() { return std::exchange(id_, membership().self()) != membership().self(); }
   WriterId writer() const { return keyspace_->stats().writer_id; }
   bool clients_wait() const;
   /// Whether it is down, or has no terms, or has settled as a member of its shard's config.
@@ -225,6 +229,7 @@ class SimNode {
   const Watch& watch_;
   Tenant* tenant_ = nullptr;
   Frontend* frontend_ = nullptr;
+  std::function<void(ClusterNodeOptions*)> amend_;
   SimClock clock_;
   PurgePolicy purge_;
   SeededRandom disk_random_;  // so that the disk moves no other draw

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "tests/simulation/machines/machine_simulation.h"
 #include "tests/simulation/simulation.h"
 
 namespace syntropy::testing {
@@ -22,6 +23,7 @@ constexpr const char* kUsage =
   --seeds N      so many seeds; --keep-going goes on after a violation
 Each seed draws its own mix. These flags narrow it:
   --set, --cluster, --few-primaries    the layout; few primaries can't elect, so their shards do
+  --machines                           machines that place their own shards; only the mode narrows that
   --strict, --merge                    the mode
   --witness, --was-standalone          a set with a witness, or whose first member has older values
   --long-writes, --long-rows, --patches   clients that write through spools, in place, or as patches
@@ -51,6 +53,7 @@ bool parse_flag(std::string_view word, Arguments* arguments) {
       {"--long-writes", &narrowing.long_writes},
       {"--long-rows", &narrowing.long_rows},
       {"--patches", &narrowing.patches},
+      {"--machines", &narrowing.machines},
       {"--moves", &narrowing.moves},
       {"--disks", &narrowing.disks}};
   for (const auto& [name, flag] : flags) {
@@ -163,6 +166,7 @@ void report_progress(const Arguments& arguments, uint64_t done, double seconds) 
                static_cast<unsigned long long>(arguments.from), left / 60);
 }
 
+template <class Run>
 bool run_seeds(const Arguments& arguments) {
   const auto began = std::chrono::steady_clock::now();
   SimulationFigures sum;
@@ -173,10 +177,10 @@ bool run_seeds(const Arguments& arguments) {
     if (done != 0 && done % kSeedsPerReport == 0)
       report_progress(arguments, done, seconds_since(began));
     const uint64_t seed = arguments.from + done;
-    Simulation simulation({.seed = seed,
-                           .narrowing = arguments.narrowing,
-                           .trace = arguments.one,
-                           .trace_key = arguments.key});
+    Run simulation({.seed = seed,
+                    .narrowing = arguments.narrowing,
+                    .trace = arguments.one,
+                    .trace_key = arguments.key});
     const std::string violation = simulation.run();
     add(simulation.figures(), &sum);
     for (size_t state = 0; state < kRareStateCount; ++state)
@@ -188,7 +192,8 @@ bool run_seeds(const Arguments& arguments) {
     ++violations;
   }
   print(done, sum, seconds_since(began));
-  if (arguments.one || done < arguments.seeds) return violations == 0;
+  if (arguments.one || arguments.narrowing.machines || done < arguments.seeds)
+    return violations == 0;
   const size_t missed = print_rare_states(reached);
   if (missed == 0 || done < kSeedsForRareStates || arguments.narrowing != Narrowing())
     return violations == 0;
@@ -209,5 +214,7 @@ int main(int count, char** words) {
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
-  return run_seeds(arguments) ? 0 : 1;
+  const auto run =
+      arguments.narrowing.machines ? run_seeds<MachineSimulation> : run_seeds<Simulation>;
+  return run(arguments) ? 0 : 1;
 }

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "tests/simulation/machines/machine_simulation.h"
 #include "tests/support/soak.h"
 
 namespace syntropy::testing {
@@ -90,6 +91,22 @@ TEST_F(ClusterSimulation, TransactionsOfAReplacedPrimaryAreSetAside) {
 
 TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
   EXPECT_GT(run_narrowed({.strict = true}, "--strict", 15).linearized, 0u);
+}
+
+TEST_F(ClusterSimulation, MachinesSettleAndLoseNothing) {
+  for (uint64_t seed = 1; seed <= quick_share(12); ++seed) {
+    ASSERT_EQ(MachineSimulation({.seed = seed}).run(), "")
+        << "replay: simulate_cluster --machines --seed " << seed;
+  }
+}
+
+// It is forgotten while it is down, so no gossip tells it that its nodes were dropped.
+TEST_F(ClusterSimulation, AMachineThatWasRemovedWhileItWasDownStopsItsNodes) {
+  EXPECT_EQ(MachineSimulation({.seed = 74}).run(), "");
+}
+
+TEST_F(ClusterSimulation, ANewShardIsEmptyAgainAfterAFailedMove) {
+  EXPECT_EQ(MachineSimulation({.seed = 377}).run(), "");
 }
 
 TEST(SimulationMix, SeedsDrawEveryFeatureAndEveryTroubleWithoutAFlag) {

@@ -62,11 +62,14 @@ World::World(const SimulationOptions& options)
         XXH3_64bits_withSeed(payload.data(), payload.size(), XXH3_64bits(state, sizeof(state)));
     observer_.sent(from, to, type, payload);
   };
-  for (size_t i = 0; i < mix_.nodes; ++i) {
-    nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, random_.next(), watch_));
-    nodes_.back()->install(mix_.formats[i]);
-  }
-  past_.lost_at.resize(mix_.nodes);
+  for (size_t i = 0; i < mix_.nodes; ++i) add_node().install(mix_.formats[i]);
+}
+
+SimNode& World::add_node() {
+  nodes_.push_back(
+      std::make_unique<SimNode>(nodes_.size(), network_, settings_, random_.next(), watch_));
+  past_.lost_at.push_back(0);
+  return *nodes_.back();
 }
 
 World::~World() {
@@ -205,6 +208,14 @@ std::vector<Engine*> World::other_stores(const SimNode& but) {
     if (node.get() != &but && !is_forgotten(*node)) stores.push_back(&node->engine());
   }
   return stores;
+}
+
+SimNode& World::owner_of(uint16_t slot) {
+  const auto owner = std::ranges::find_if(nodes_, [slot](const auto& node) {
+    return node->up() && node->membership().slots().owner(slot) == node->id();
+  });
+  assert(owner != nodes_.end());
+  return **owner;
 }
 
 SimNode* World::find(const NodeId& id) {

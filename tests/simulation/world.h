@@ -152,8 +152,12 @@ class World {
   const std::vector<std::unique_ptr<SimNode>>& nodes() const { return nodes_; }
   SimNode& node(size_t index) { return *nodes_[index]; }
   SimNode& any_node() { return *nodes_[random_.below(nodes_.size())]; }
+  /// One more, which is not started.
+  SimNode& add_node();
   /// Null if no node has this id.
   SimNode* find(const NodeId& id);
+  /// At rest: the primary that serves the slot.
+  SimNode& owner_of(uint16_t slot);
   /// The others that are up and in the same shard as this one, which is up.
   std::vector<SimNode*> peers_of(SimNode& node);
   /// SimNode::Watch::goes_on.

@@ -259,6 +259,7 @@ constexpr std::string_view kLater =
     "cluster|cancelmigration cluster|cancelslotmigrations cluster|dropsetaside "
     "cluster|getsetaside cluster|getslotmigrations cluster|listsetaside cluster|migrateslots "
     "cluster|recover "
+    "cluster|machines cluster|removemachine "
     "cluster|myshardid cluster|secret cluster|slot-stats commandlog delex delifeq digest "
     "hexpire hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat "
     "hpexpiretime hpttl hsetex httl increx msetex reconcile script|show sentinel site "

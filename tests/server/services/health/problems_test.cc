@@ -37,6 +37,22 @@ TEST(Problems, AShardLosesOneNodeAfterAnother) {
   EXPECT_EQ(kinds_of(facts), "shard-down@b node-down@a node-down@c ");
 }
 
+TEST(Problems, NodesThatHaveGatheredOnOneHost) {
+  HealthFacts facts;
+  facts.members = {{"a:1", "s", 8192}, {"b:1", "s"},       {"c:1", "s"},
+                   {"a:2", "t"},       {"b:2", "t", 8192}, {"c:2", "t"}};
+  EXPECT_EQ(kinds_of(facts), "");
+  std::swap(facts.members[3].slots, facts.members[4].slots);
+  EXPECT_EQ(kinds_of(facts), "primaries-on-host@ ");
+  std::swap(facts.members[3].slots, facts.members[4].slots);
+  facts.members[5].address = "b:3";
+  EXPECT_EQ(kinds_of(facts), "majority-on-host@b:2 ");
+  // With one host, nothing could be mended.
+  for (size_t i = 0; i < facts.members.size(); ++i)
+    facts.members[i].address = "one:" + std::to_string(i + 1);
+  EXPECT_EQ(kinds_of(facts), "");
+}
+
 TEST(Problems, AProofIsOldOnlyIfProofsAreMade) {
   HealthFacts facts;
   facts.replicas = {{"a", 600}, {"b", 601}};
