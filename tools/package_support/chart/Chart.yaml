@@ -1,6 +1,6 @@
 apiVersion: v2
 name: syntropy
-description: A replica set of Syntropy, a durable key-value store that speaks the Redis protocol
+description: A replica set or a cluster of Syntropy, a durable key-value store that speaks the Redis protocol
 type: application
 kubeVersion: ">=1.25.0-0"
 # tools/package --chart puts the version of the source here.

@@ -8,6 +8,10 @@ image:
 # The Secret with the keys `password` and `cluster-secret`. If empty, it is named as the release.
 secretName: ""
 
+# false: a replica set, in which each member has all keys. true: a cluster of machines, in which each
+# key is on three members, so more members hold more keys. A set can become a cluster, but not go back.
+machines: false
+
 # At least 3. Before you lower it, run `syntropy cluster remove` for the last members.
 members: 3
 
@@ -34,7 +38,7 @@ tls:
   authClients: false
 
 backup:
-  # s3://BUCKET/FOLDER. If empty, there are no backups.
+  # s3://BUCKET/FOLDER. If empty, there are no backups. A cluster needs `syntropy backup archive` instead.
   to: ""
   keepDays: 7
   # A Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID,

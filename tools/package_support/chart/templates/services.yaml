@@ -1,4 +1,4 @@
-# For applications. On this port, each member looks like the primary.
+# For applications. On this port, each member serves all keys.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,3 +1,6 @@
+{{- if and .Values.machines .Values.backup.to }}
+{{- fail "A cluster of machines can't use backup.to. Leave it out, and run 'syntropy backup archive'" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -45,8 +48,13 @@ spec:
         - name: syntropy
           image: {{ required "Set image.repository to where you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
           args:
+            {{- if .Values.machines }}
+            - --machine
+            - "yes"
+            {{- else }}
             - --replica-set
             - {{ .Release.Name | quote }}
+            {{- end }}
             - --replica-set-port
             - "6379"
             - --probe-port
