@@ -2,7 +2,6 @@
 """Clusters of machines, which place their own shards. The test of an older set needs
 SYNTROPY_E2E_0EE27506, the server of that release."""
 
-import contextlib
 import json
 import os
 import shutil
@@ -113,6 +112,7 @@ class ThreeMachines(MachinesCase):
             self.assert_error(client, ["CLUSTER", "ADDSLOTS", 1], "ERR")
         self.await_status(first, "the cluster is ok")
         self.check_tool(first)
+        self.check_repair(first)
         self.check_monitoring(first)
         self.check_settings(first)
 
@@ -137,6 +137,16 @@ class ThreeMachines(MachinesCase):
             code, _, error = first.cli("cluster", *words)
             self.assertEqual(code, 2)
             self.assertIn(reason, error)
+
+    def check_repair(self, first):
+        other = self.start_server()
+        self.connect(other).text("SET", "extra", "value")
+        both = (first.address, f"127.0.0.1:{other.port}")
+        self.assertEqual([cli(verb, *both)[0] for verb in ("compare", "repair", "compare")],
+                         [1, 0, 0])
+        self.assertEqual(self.connect(other).integer("DBSIZE"), 301)
+        self.assertEqual(first.text("GET", "extra"), "value")
+        self.assertIn("front of a machine, which has no keys", first.cli("snapshot")[2])
 
     def check_monitoring(self, first):
         self.assertEqual(web_page(first, PORT + 100, "/readyz"), "ok\n")
@@ -363,9 +373,7 @@ class WithOtherFeatures(MachinesCase):
         for writer in writers:
             writer.stop()
         both = ("compare", first.address, f"127.0.0.1:{other.port}")
-        with contextlib.suppress(AssertionError):
-            wait_until(lambda: cli(*both)[0] == 0, 30, "the sites are equal")
-        self.assertEqual(cli(*both)[0], 0, cli(*both))
+        wait_until(lambda: cli(*both)[0] == 0, 30, "the sites are equal")
         self.assertEqual(first.text("GET", "key:0000999")[:12], "value of 999")
 
     @heavy

@@ -8,6 +8,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/node_status.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/topology.h"
 
 namespace syntropy {
 namespace {
@@ -24,6 +25,11 @@ Result<NodeStatus> ask(NodeConnection& node) {
 Result<std::string> make_snapshot(const NodeAddress& address) {
   Result<NodeConnection> node = NodeConnection::open(address);
   if (!node.ok()) return node.status();
+  if (is_front_of_machine(address)) {
+    return Status::invalid_argument(
+        "this is the front of a machine, which has no keys: 'syntropy backup create' saves its "
+        "cluster");
+  }
   const Result<std::vector<std::string>> dir = node->call({"CONFIG", "GET", "dir"});
   if (!dir.ok()) return dir.status();
   if (dir->size() != 2) return Status::invalid_argument("the node does not report its 'dir'");

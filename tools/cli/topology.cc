@@ -54,6 +54,13 @@ NodeAddress impatient(NodeAddress address) {
   return address;
 }
 
+bool is_front_of_machine(const NodeAddress& address) {
+  Result<NodeConnection> connection = NodeConnection::open(address);
+  const Result<std::string> info =
+      connection.ok() ? connection->call_text({"INFO", "cluster"}) : connection.status();
+  return info.ok() && field_text(parse_info(*info), "machine_role") == "front";
+}
+
 bool Topology::has_same_owners(const Topology& other) const {
   return std::ranges::is_permutation(shards, other.shards, [](const auto& a, const auto& b) {
     return a.slots == b.slots && a.primary.text() == b.primary.text();

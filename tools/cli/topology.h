@@ -43,6 +43,9 @@ struct TopologyOptions {
   std::string sentinel_name = {};  // of the primary; empty: the only one that the Sentinel has
 };
 
+/// Whether the front of a machine listens there: the process that has no keys. False without an answer.
+bool is_front_of_machine(const NodeAddress& address);
+
 class TopologyFinder {
  public:
   /// The password and the TLS options of `address` are used for all nodes.

@@ -102,7 +102,7 @@ void add_compare_options(CLI::App& command, CompareOptions* options) {
                   "Maximum number of elements shown per listed key; 0: only name the keys")
       ->capture_default_str();
   command.add_flag("--cluster", options->whole_clusters,
-                   "A node stands for its whole cluster or replica set");
+                   "A node stands for its whole cluster or replica set, as a machine always does");
   command.add_option("--output", "How to print the summary: text or json")
       ->check(CLI::IsMember({"text", "json"}))
       ->default_str("text")

@@ -359,6 +359,11 @@ int run_compare(const CompareOptions& given) {
   const Result<CompareWay> way = way_of(*a, *b, options);
   const Status usable = way.ok() ? spare_backups(*a, *b, &options) : way.status();
   if (!usable.ok()) return report_failure(usable);
+  // A front has no keys of its own, so its address can only mean its cluster.
+  for (const Endpoint* side : {&*a, &*b}) {
+    options.whole_clusters |=
+        side->kind == Endpoint::Kind::kNode && is_front_of_machine(impatient(side->address));
+  }
   ComparisonReport report;
   const Result<std::unique_ptr<BackupNode>> backup_a = serve_backup(options, &*a, &report.a);
   if (!backup_a.ok()) return report_failure(backup_a.status());
