@@ -95,7 +95,9 @@ void Formation::step(const NodeId& from, const std::string& host, const Declarat
   const bool is_new_front = has_place() && !message.shard &&
                             membership_.machine().value_or(MachineFact()).machine == from &&
                             membership_.members().find(from) == nullptr;
-  if (((is_stranger && !has_place()) || is_new_front) && membership_.pending_meets().empty() &&
+  // A front counts as placed as soon as it has heard of slots, which it can before any member knows it.
+  const bool may_be_joining = !has_place() || membership_.is_front();
+  if (((is_stranger && may_be_joining) || is_new_front) && membership_.pending_meets().empty() &&
       !objection(from, heard))
     meet(from, heard, now);
 }

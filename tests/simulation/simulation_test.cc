@@ -109,6 +109,11 @@ TEST_F(ClusterSimulation, ANewShardIsEmptyAgainAfterAFailedMove) {
   EXPECT_EQ(MachineSimulation({.seed = 377}).run(), "");
 }
 
+// It has met the cluster through a machine that was then removed.
+TEST_F(ClusterSimulation, AFrontThatNoMemberKnowsMeetsASeedAgain) {
+  EXPECT_EQ(MachineSimulation({.seed = 2967}).run(), "");
+}
+
 TEST(SimulationMix, SeedsDrawEveryFeatureAndEveryTroubleWithoutAFlag) {
   std::string mixes;
   for (uint64_t seed = 1; seed <= 100; ++seed) mixes += draw_mix(seed, {}).text() + " \n";

@@ -175,6 +175,12 @@ class Machines:
         return self
 
 
+class ClusterClient(redis.cluster.RedisCluster):
+    def __deepcopy__(self, _):
+        """redis-py 4.3 copies itself to ask a new node for the slots, and fails at its own lock."""
+        return self
+
+
 class Writer(threading.Thread):
     """Writes new keys, and moves money within banks by transactions. It follows the slots as a
     cluster client, or else uses any front as a plain client."""
@@ -195,7 +201,7 @@ class Writer(threading.Thread):
     def connect(self):
         host = random.choice(self.machines.running()).host
         if self.follows_slots:
-            return redis.cluster.RedisCluster(host=host, port=PORT, socket_timeout=15)
+            return ClusterClient(host=host, port=PORT, socket_timeout=15)
         return redis.Redis(host=host, port=PORT, socket_timeout=15)
 
     def bank(self, number):

@@ -5,6 +5,7 @@
 
 #include "membership/machines/forecast.h"
 #include "storage/base/slot.h"
+#include "storage/merge/set_aside.h"
 
 namespace syntropy::testing {
 namespace {
@@ -57,6 +58,7 @@ void MachineSimulation::look() {
     if (!node->up()) continue;
     world_.observer().look(*node, /*took_over=*/false);
     look_at_members(*node);
+    if (!world_.troubled() && !fleet_.leaving().empty()) drop_set_aside_writes(*node);
     if (world_.options().trace) world_.trace_change(*node);
   }
 }
@@ -70,6 +72,21 @@ void MachineSimulation::look_at_members(SimNode& node) {
   } else if (whole_shards_.contains(membership.shard())) {
     world_.fail("the shard of " + node.name() + " has slots, and fewer than three members");
   }
+}
+
+// A shard keeps its last slots while it has such writes, and the status asks the operator to drop them.
+// The check of the keys doesn't look there.
+void MachineSimulation::drop_set_aside_writes(SimNode& node) {
+  if (world_.mix().strict || !node.running() || node.membership().primary()) return;
+  std::vector<SetAsideSummary> entries;
+  {
+    Tick reading(node.keyspace());
+    reading.begin_command(node.keyspace().clock().wall_ms(), ReadTier::kDisk);
+    if (Result<std::vector<SetAsideSummary>> listed = list_set_aside(reading); listed.ok())
+      entries = *std::move(listed);
+  }
+  for (const SetAsideSummary& entry : entries)
+    (void)node.write(node.generation(), [&](Tick& tick) { (void)drop_set_aside(tick, entry.id); });
 }
 
 // Clients go on while the cluster settles.

@@ -41,6 +41,7 @@ class MachineSimulation {
 
   void look();
   void look_at_members(SimNode& node);
+  void drop_set_aside_writes(SimNode& node);
   void send_requests();
   void settle(const std::string& what);
   std::string unrest();  // why the layout is not as it should be; empty: it is
