@@ -218,6 +218,7 @@ class Shapes(SitesCase):
             self.assertEqual({site.text("GET", f"count{n}") for n in range(50)}, {"6"})
             self.assertEqual(site.text("DBSIZE"), "247")
 
+    @heavy
     def test_a_shard_of_the_founder_that_has_lost_its_disk_loads_from_a_peer(self):
         eu = self.site("eu", shards=3, nodes=3).create()
         us = self.site("us").join(eu)
@@ -531,11 +532,11 @@ class Restarts(SitesCase):
         release = os.environ.get("SYNTROPY_E2E_0EE27506")
         if not release:
             self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
-        eu, us = self.site("eu").create(), self.site("us")
+        # That release can't join a group that this version has founded.
+        eu, us = self.site("eu").restart_as(release).create(), self.site("us").restart_as(release)
         node = us.nodes[0]
-        node.server.binary = release
-        node.server.restart()
         us.join(eu, *scope).await_state("eu", "following")
+        eu.restart_as(server_under_test()).await_state("us", "following")
         self.fill(us)
         us.text("SET", "{till}probe", "v")
         us.text("DEL", "{till}probe")
@@ -549,8 +550,7 @@ class Restarts(SitesCase):
             node.server.restart()
             return cli("verify", f"127.0.0.1:{node.port}")[0] == 1
         self.eventually(has_lost, "the tombstones are lost")
-        node.server.binary = server_under_test()
-        node.server.restart()
+        us.restart_as(server_under_test())
         eu.do("resume", "us")
         us.await_state("eu", "following")
         eu.await_state("us", "following")

@@ -49,6 +49,13 @@ class Site:
         for node in self.nodes:
             node.disconnect()
 
+    def restart_as(self, binary):
+        for node in self.nodes:
+            node.disconnect()
+            node.server.binary = binary
+            node.server.restart()
+        return self
+
     def running(self):
         return [node for node in self.nodes if node.server.process]
 
