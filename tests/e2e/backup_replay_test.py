@@ -7,6 +7,7 @@ from backup_test import PATIENT_MS, BackupCase, at, moment, run
 from harness.case import main, wait_until
 from harness.cli import FAR, fill, key
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.quick import heavy
 from harness.waiting import plain
 
 BEFORE = ("--before", "last")
@@ -129,6 +130,7 @@ class SingleNode(ReplayCase):
         self.assertEqual(self.ask("MGET text assigned"), ["new", "1"])
         self.assertEqual(self.ask("ZRANGE ranks 0 -1"), ["a", "b"])
 
+    @heavy
     def test_without_an_archiver_the_ledger_prevents_a_second_replay(self):
         run(self.client, "RPUSH jobs a", "SET count 5")
         archiver = self.archive(self.source)

@@ -16,7 +16,7 @@ from backup_test import BackupCase, at, moment, now_ms, run, write_all_types
 from harness import buckets
 from harness.case import main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S
-from harness.quick import IS_QUICK, quick_share
+from harness.quick import heavy, IS_QUICK, quick_share
 from harness.resp import Connection, ConnectionClosed
 from harness.server import server_under_test
 from harness.waiting import plain
@@ -112,6 +112,7 @@ class OfASet(BackupToCase):
         seconds = range(began, moment(1000), 1000)
         self.assert_restores(random.sample(seconds, 3) if IS_QUICK else seconds)
 
+    @heavy
     def test_a_bucket_that_is_away_gives_a_problem_and_then_no_gap(self):
         bucket = self.use_bucket(buckets.CREDENTIALS)
         self.start_set()

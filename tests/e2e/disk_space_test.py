@@ -7,6 +7,7 @@ import os
 import random
 
 from harness.case import E2ETest, main, wait_until
+from harness.quick import heavy
 
 KEYS = 300
 VALUE_BYTES = 50_000
@@ -24,6 +25,7 @@ def stored_bytes(server):
 
 
 class DiskSpace(E2ETest):
+    @heavy
     def test_deleted_data_leaves_within_a_minute(self):
         server = self.start_server()
         if server.is_redis:

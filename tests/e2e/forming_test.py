@@ -8,6 +8,7 @@ import tempfile
 from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, fill
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
+from harness.quick import heavy
 from harness.replica_set import wait_formed
 from harness.server import free_port
 
@@ -148,6 +149,7 @@ class Growing(FormingTest):
         primary.text("SELECT", 7)
         self.assertTrue(50 < primary.keys() < 150)
 
+    @heavy
     def test_add_takes_nodes_that_have_seeds(self):
         members = self.new_set().start()
         first = members.primary()

@@ -6,6 +6,7 @@ import http.client
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli
 from harness.cluster import SETTLE_TIMEOUT_S
+from harness.quick import heavy
 from harness.server import free_port
 
 OK = ("+", b"OK")
@@ -56,6 +57,7 @@ class Readiness(E2ETest):
             self.assertNotIn(old_id, node.fields("INFO", "replication")["shard_voters"])
         self.assertEqual(members.nodes[0].text("EXISTS", 0, 1, 2), "3")
 
+    @heavy
     def test_the_majority_stays_ready_and_warns_of_its_margin(self):
         members = self.start_set("--cluster-node-timeout", 500, count=5)
         primary = members.primary()

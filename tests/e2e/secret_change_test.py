@@ -8,6 +8,7 @@ import threading
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.quick import heavy
 from harness.replica_set import ReplicaSet
 
 OLD, NEW = "the-old-secret", "the-new-secret"
@@ -126,6 +127,7 @@ class UnderLoad(SecretCase):
 
 
 class Steps(SecretCase):
+    @heavy
     def test_finish_names_a_member_that_would_be_locked_out(self):
         self.form("--cluster-secret", OLD)
         primary, (second, late) = self.members.primary(), self.members.replicas()
