@@ -29,6 +29,7 @@ include(SyntropyPrecompiled)
 foreach(
   folder
   storage/base
+  storage/json
   storage/row
   storage/engine
   storage/log

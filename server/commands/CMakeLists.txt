@@ -101,6 +101,11 @@ syntropy_library(
     streams/stream_removals.cc
     cluster/site.cc
     cluster/cluster_machines.cc
+    json/document_query.cc
+    json/json_arrays.cc
+    json/json_reads.cc
+    json/json_scalars.cc
+    json/json_writes.cc
   LINK syntropy_sites syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
        OpenSSL::Crypto syntropy::xxhash

@@ -157,6 +157,10 @@ constexpr auto kLists = std::to_array<CommandList>({
     {function_commands, "scripting"},
     {migrate_commands, "generic"},
     {script_commands, "scripting"},
+    {json_read_commands, "json"},
+    {json_write_commands, "json"},
+    {json_scalar_commands, "json"},
+    {json_array_commands, "json"},
 });
 
 // As Redis derives them, and in its order.

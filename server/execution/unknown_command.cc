@@ -13,7 +13,7 @@ constexpr size_t kLongestName = 64;     // more than any command's with its subc
 
 struct Lack {
   std::string_view what;
-  std::string_view commands;  // with a blank around each; "json." stands for all that begin so
+  std::string_view commands;  // with a blank around each; "ft." stands for all that begin so
 };
 
 constexpr std::array kLacks = {
@@ -33,7 +33,7 @@ constexpr std::array kLacks = {
     Lack{"'syntropy compare' instead", " debug|digest "},
     Lack{"no generator of keys; use redis-benchmark or a script", " debug|populate "},
     Lack{"no modules", " module|load module|loadex module|unload "},
-    Lack{"no JSON documents", " json. "},
+    Lack{"no powers of JSON numbers; use a script", " json.numpowby "},
     Lack{"no search engine", " ft. "},
     Lack{"no Bloom filters or other sketches, except HyperLogLogs",
          " bf. cf. cms. tdigest. topk. "},
@@ -65,10 +65,12 @@ std::string with_lack(std::string error, std::string_view name) {
 
 std::string_view lacking(std::string_view name) {
   if (name.size() > kLongestName || name.find(' ') != std::string_view::npos) return {};
-  if (const size_t dot = name.find('.'); dot != name.npos) name = name.substr(0, dot + 1);
   const std::string word = " " + to_lower(name) + " ";
+  const size_t dot = word.find('.');
+  const std::string family = dot == std::string::npos ? word : word.substr(0, dot + 1) + " ";
   const auto* const found = std::find_if(kLacks.begin(), kLacks.end(), [&](const Lack& lack) {
-    return lack.commands.find(word) != std::string_view::npos;
+    return lack.commands.find(word) != std::string_view::npos ||
+           lack.commands.find(family) != std::string_view::npos;
   });
   return found == kLacks.end() ? std::string_view() : found->what;
 }

@@ -127,6 +127,9 @@ class KeyCommands {
         if (element.expires_at_ms == 0) return;
         return out_.add_last({"HPEXPIREAT", key_, std::to_string(element.expires_at_ms), "FIELDS",
                               "1", element.name});
+      case ValueShape::kJson:
+        warn_once_of_documents();
+        return out_.add({"JSON.SET", key_, "$", element.value});
       case ValueShape::kStream:
         assert(false && "write_stream() sends the entries");
     }
@@ -139,6 +142,8 @@ class KeyCommands {
         return write_list_changes(tick_, value_, changes, out_);
       case ValueShape::kStream:
         return write_stream_changes(tick_, value_, changes, out_);
+      case ValueShape::kJson:
+        return false;
       case ValueShape::kString:
         write_pieces(before, changes);
         break;

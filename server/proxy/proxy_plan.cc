@@ -83,9 +83,12 @@ ProxyPlan to_slot(const Routing& routing, uint16_t slot, std::string requests, b
 
 ProxyPlan split_by_slot(const Routing& routing, const CommandSpec& spec,
                         std::span<const std::string_view> args) {
+  assert(spec.keys.first == 1 && spec.keys.last < 0);
   const auto step = static_cast<size_t>(spec.keys.step);  // arguments for each key
   std::map<uint16_t, std::vector<size_t>> keys;           // by slot: the numbers of the keys
-  const size_t count = (args.size() - 1) / step;
+  // They follow the last key, and go to each node: the path of JSON.MGET.
+  const auto shared = args.last(static_cast<size_t>(-1 - spec.keys.last));
+  const size_t count = (args.size() - 1 - shared.size()) / step;
   for (size_t i = 0; i < count; ++i) keys[slot_of(args[1 + i * step])].push_back(i);
   ProxyPlan plan;
   plan.join = spec.join;
@@ -98,6 +101,7 @@ ProxyPlan split_by_slot(const Routing& routing, const CommandSpec& spec,
     for (const size_t number : numbers) {
       for (size_t i = 0; i < step; ++i) words.push_back(args[1 + number * step + i]);
     }
+    words.insert(words.end(), shared.begin(), shared.end());
     plan.parts.push_back({.slot = slot,
                           .node = address_of(*owner),
                           .requests = request_of(words),

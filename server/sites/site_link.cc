@@ -71,7 +71,7 @@ void SiteLink::take(const LinkLeave& /*leave*/) {
 }
 
 void SiteLink::offer(const LinkMessage& message) {
-  if (peer_level_ >= FormatLevel::kHistories && channel_.takes_optional()) channel_.push(message);
+  if (peer_level() >= FormatLevel::kHistories && channel_.takes_optional()) channel_.push(message);
 }
 
 void SiteLink::report_losers() {

@@ -20,7 +20,9 @@ class SiteLink {
   const LinkReceiver& receiver() const { return receiver_; }
   /// What all nodes of the peer's shard read, as of its last LinkPing. It falls if an older node joins
   /// that shard. Before the first ping, it is the level that every site reads.
-  FormatLevel peer_level() const { return peer_level_; }
+  FormatLevel peer_level() const { return peer_level_.value_or(FormatLevel::kSites); }
+  /// Whether a heartbeat has named that level.
+  bool knows_peer_level() const { return peer_level_.has_value(); }
   const LinkTraits& peer_traits() const { return peer_traits_; }
   /// Sends one of the messages that belong to neither half, unless the peer can't read it or the link is
   /// too slow.
@@ -61,7 +63,7 @@ class SiteLink {
   LinkSender sender_{context_, terms_, peer_, channel_};
   LinkReceiver receiver_{context_, terms_, peer_, channel_};
   std::optional<LinkRefusal> refusal_;
-  FormatLevel peer_level_ = FormatLevel::kSites;
+  std::optional<FormatLevel> peer_level_;
   LinkTraits peer_traits_;
   LinkTraits sent_traits_;
   LoopCalls calls_{context_};

@@ -29,6 +29,7 @@ SiteUpkeep::SiteUpkeep(const LinkContext& context, LinkTable& links)
 void SiteUpkeep::reset(TimeMs now) {
   calls_.cancel();
   context_.marks.reset();
+  context_.keyspace().formats().set_site_limit(kNewestFormatLevel, {});
   began_at_ = round_at_ = now;
   is_changing_ = false;
   error_.clear();
@@ -45,6 +46,18 @@ FormatLevel SiteUpkeep::group_level_of(const Site& site) {
     peer.group_level =
         std::min({peer.group_level, link->peer_level(), link->peer_traits().edge_level});
   return peer.group_level;
+}
+
+// A peer that is away doesn't count, or a site could not take its first document during a cut.
+void SiteUpkeep::limit_formats() {
+  FormatLevel level = kNewestFormatLevel;
+  std::string_view site;
+  for (const SiteLink* const link : links_.all_links()) {
+    if (!link->knows_peer_level() || link->peer_level() >= level) continue;
+    level = link->peer_level();
+    site = link->terms().peer.name;
+  }
+  context_.keyspace().formats().set_site_limit(level, site);
 }
 
 LinkTraits SiteUpkeep::traits(const SiteList& list) {
@@ -108,6 +121,7 @@ void SiteUpkeep::tick(const SiteList& list, TimeMs now) {
   context_.store.home().announce(context_.options.address, now);
   if (purger_) purge_alone(now);
   if (links_.reign().slots.empty()) return;
+  limit_formats();
   Keyspace& keyspace = context_.keyspace();
   if (!keyspace.site().has_histories() && may_begin_histories(list))
     change_store(&SiteStore::begin_histories);

@@ -48,6 +48,7 @@ class SiteUpkeep {
   void tend_list(const SiteList& list, TimeMs now);
   void purge_alone(TimeMs now);
   FormatLevel group_level_of(const Site& site);
+  void limit_formats();
   bool may_begin_histories(const SiteList& list);
   HlcStamp max_promise(const SiteList& list);
   void change_store(Status (SiteStore::*change)());

@@ -23,11 +23,12 @@ enum class FormatLevel : uint32_t {
   kElementPatches = 7,  // in the replication log; no row needs this level
   /// Rows with histories, and collections with lapses. On a link: publications, uses of keys, lost writes.
   kHistories = 8,
+  kDocuments = 9,  // JSON documents
 };
 
 /// What this version reads.
-inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kHistories;
+inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kDocuments;
 /// No row needs more. The levels above it add only to the log and to messages.
-inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kHistories;
+inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kDocuments;
 
 }  // namespace syntropy

@@ -43,13 +43,13 @@ FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) 
     if (is_site_row(row_key)) return FormatLevel::kSites;
     return holds_code(row_key) ? FormatLevel::kAllTypes : FormatLevel::kTerms;
   }
+  const FormatLevel of_kind = kind_entry(kind_of_value(row_key, row)).level;
+  if (of_kind > FormatLevel::kHistories) return of_kind;  // and no form of a row needs more
   const Result<RowView> decoded = decode_row(row);
   if (decoded.ok() && has_histories(*decoded)) return FormatLevel::kHistories;
   if (is_stream_in_row(row)) return FormatLevel::kPatches;
   if (has_expiry_versions(*decoded)) return FormatLevel::kTerms;
-  if (!has_subkey(row_key)) return kind_entry(decoded->kind).level;
-  const RowKind owner = kind_of_owner(row_key);
-  if (owner != RowKind::kStream) return kind_entry(owner).level;
+  if (!has_subkey(row_key) || kind_of_owner(row_key) != RowKind::kStream) return of_kind;
   return stream_element_level(name_of(*decode_row_key(row_key)), *decoded);
 }
 
@@ -78,8 +78,19 @@ void FormatGate::set_limit(FormatLevel level, std::string reader) {
   limit_ = level;
 }
 
+void FormatGate::set_site_limit(FormatLevel level, std::string_view site) {
+  const std::lock_guard lock(mutex_);
+  site_ = site;
+  // Up to this level, a site writes an older form for as long as a peer needs it.
+  site_limit_ = std::max(level, FormatLevel::kHistories);
+}
+
 Status FormatGate::check(FormatLevel level) const {
   const std::lock_guard lock(mutex_);
+  if (level > held() && level > site_limit_) {
+    return Status::invalid_argument("this write needs a format that the site '" + site_ +
+                                    "' can't read: upgrade all its nodes");
+  }
   if (allows(level)) return {};
   return Status::invalid_argument("this write needs a format that node " + reader_ +
                                   " can't read: upgrade that node, or remove it from the cluster");

@@ -23,8 +23,16 @@
 #include "storage/base/format_level.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
+#include "storage/row/part.h"
 
 namespace syntropy {
+
+/// The kind of the value that this row belongs to. Both arguments are encoded and well-formed.
+inline RowKind kind_of_value(std::string_view row_key, std::string_view row) {
+  if (has_subkey(row_key)) return kind_of_owner(row_key);
+  // That of a string whose expiry has a version names no kind.
+  return kind_entry(peek_kind(row)).is_known ? peek_kind(row) : RowKind::kString;
+}
 
 /// The lowest level that reads this row. Both arguments are encoded and well-formed.
 FormatLevel format_level_of_row(std::string_view row_key, std::string_view row);
@@ -37,6 +45,8 @@ class FormatGate {
 
   /// `reader` names a node that reads no more than `level`, for the error of check().
   void set_limit(FormatLevel level, std::string reader);
+  /// `site` names a peer of this site that reads no more than `level`. Only check() goes by it.
+  void set_site_limit(FormatLevel level, std::string_view site);
 
   FormatLevel limit() const { return limit_.load(); }
   FormatLevel held() const { return held_.load(); }
@@ -46,7 +56,7 @@ class FormatGate {
   }
   /// A writer that has an older form for its data asks this, and uses that form if it is false.
   bool allows(FormatLevel level) const { return level <= std::max(limit_.load(), held()); }
-  /// Ok if allows(). Otherwise kInvalidArgument, with a text for the client.
+  /// Ok if allows(), and no other site is known to read less. Otherwise kInvalidArgument, with a text for the client.
   Status check(FormatLevel level) const;
 
   /// Notes that the store is about to get data of that level. If the engine fails, nothing changes;
@@ -58,8 +68,10 @@ class FormatGate {
  private:
   std::atomic<FormatLevel> limit_{kNewestFormatLevel};
   std::atomic<FormatLevel> held_{kNewestFormatLevel};
-  mutable std::mutex mutex_;  // guards reader_
+  mutable std::mutex mutex_;  // guards what follows
   std::string reader_;
+  FormatLevel site_limit_ = kNewestFormatLevel;
+  std::string site_;
 };
 
 }  // namespace syntropy

@@ -17,18 +17,24 @@
 namespace syntropy {
 namespace {
 
+// Tells without decoding the row. False: the store has held its level, or doesn't record it.
+bool may_add_format(const SharedState& shared, const RowPlace& at, std::string_view row) {
+  const FormatLevel held = shared.formats.held();
+  const FormatLevel of_kind = kind_entry(kind_of_value(at.row_key, row)).level;
+  if (of_kind > FormatLevel::kAllTypes && of_kind > held) return true;
+  if (held >= FormatLevel::kHistories) return false;
+  // Only a linked store writes other rows of a later level, and it has the list of sites before.
+  if (shared.site.is_linked()) return true;
+  const FormatLevel of_form = is_stream_in_row(row) ? FormatLevel::kPatches : FormatLevel::kTerms;
+  if (held >= of_form && at.db != kLibraryDb) return false;
+  return shared.has_log() || has_subkey(at.row_key) || is_stream_in_row(row);
+}
+
 // Fails the command if a node of the shard can't read the row. The writer of the log has decided
 // that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
+  if (!may_add_format(shared, at, row)) return;
   FormatGate& formats = shared.formats;
-  if (formats.held() >= kNewestRowLevel) return;
-  if (!shared.site.is_linked() && at.db != kLibraryDb && formats.held() >= FormatLevel::kPatches)
-    return;
-  if (!is_stream_in_row(row) && !shared.site.is_linked()) {
-    // Only a linked store writes other rows of a later level, and it has the list of sites before.
-    if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
-    if (!shared.has_log() && !has_subkey(at.row_key)) return;
-  }
   const FormatLevel level = format_level_of_row(at.row_key, row);
   if (level <= formats.held()) return;
   const bool is_stored = at.row && !at.written && decode_row(at.row->value()).ok() &&

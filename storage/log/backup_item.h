@@ -21,6 +21,8 @@ inline constexpr uint8_t kPatchingBackupFormat = 2;
 inline constexpr uint8_t kElementBackupFormat = 4;
 /// server/backup/backup_catalog.h has the other formats.
 inline constexpr uint8_t kNewestBackupFormat = 7;
+/// No file has this format. A tool names it to a node if it reads rows of FormatLevel::kDocuments.
+inline constexpr uint8_t kDocumentBackupFormat = 8;
 
 /// Owns nothing. Fields that a kind doesn't name are 0 or empty.
 struct BackupItem {

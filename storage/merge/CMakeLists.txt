@@ -12,6 +12,7 @@ syntropy_library(
           value_image.cc
           value_merger.cc
           bundle.cc
+          document_contests.cc
           edge_scope.cc
           history_conflicts.cc
           late_writes.cc
@@ -22,3 +23,4 @@ syntropy_library(
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_merge 20)
 target_compile_definitions(syntropy_merge PRIVATE XXH_INLINE_ALL)
+target_link_libraries(syntropy_merge PRIVATE syntropy_json)

@@ -1,7 +1,9 @@
 #include "storage/merge/late_writes.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +14,7 @@
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/merge/copy_version.h"
+#include "storage/merge/document_contests.h"
 #include "storage/merge/history_conflicts.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
@@ -441,6 +444,8 @@ Status LateWrites::before_element(const PartOwner& owner, std::string_view name,
     return {};
   }
   const std::optional<RowView> own = stored_element(owner, name);
+  if (owner.kind == RowKind::kJson && parted_at_ != 0 && !includes(own, late))
+    document_parts_.push_back(row_key);
   if (!own || owner.kind == RowKind::kStream) return store_.rows().outcome();
   if (!own->history.empty() || !late.history.empty())
     return before_history(row_key, history_use_in(owner.kind), *own, late);
@@ -472,7 +477,7 @@ Status LateWrites::keep_under_floor(uint16_t db, std::string_view part_key, cons
 
 // Rule 2 for a hash whose fields up to `deletion` are about to go.
 Status LateWrites::renew_counters(const PartOwner& owner, Version deletion) {
-  if (owner.kind != RowKind::kHash) return {};
+  if (!kind_entry(owner.kind).has_counters) return {};
   const std::optional<RowView> hash = stored(owner.db, owner.head_key());
   if (!hash || deletion <= cleared_of(*hash) || deletion >= hash->version || hash->expired(now_ms_))
     return store_.rows().outcome();
@@ -506,7 +511,7 @@ Status LateWrites::renew_counter(const PartOwner& owner, std::string_view name,
 // Rule 2 at a linked site, for parts up to `cleared` that are about to go. The merge of a collection in
 // one row does the same by itself.
 Status LateWrites::rebase_counters(const PartOwner& owner, Version cleared) {
-  if (owner.kind != RowKind::kHash && !has_scores(owner.kind)) return {};
+  if (!kind_entry(owner.kind).has_counters && !has_scores(owner.kind)) return {};
   const std::optional<RowView> head = stored(owner.db, owner.head_key());
   if (!head || !is_spread(*head) || cleared <= cleared_of(*head) || cleared >= head->version)
     return store_.rows().outcome();
@@ -579,12 +584,53 @@ void LateWrites::note_loser(std::string_view row_key, const RowView& row) {
   }
 }
 
+// Rule 5, after the merge: only then are the elements gone that the sender's sets have replaced.
+void LateWrites::note_hidden_writes() {
+  const std::vector<std::string> late_parts = std::exchange(document_parts_, {});
+  std::set<std::string> noted;
+  for (const std::string& part_key : late_parts) {
+    const RowKeyView key = *decode_row_key(part_key);
+    const PartOwner owner = owner_of(key);
+    const MergedDocument document = {
+        .find =
+            [&](std::string_view name) {
+              const std::optional<RowView> row = stored_element(owner, name);
+              return row && row->kind != RowKind::kTombstone ? row : std::nullopt;
+            },
+        .names = [&](auto from, auto to) { return names_between(owner, from, to); }};
+    for (const std::string& name : find_hidden_writes(document, name_of(key), parted_at_)) {
+      const bool is_others_task = sender_ == Sender::kOtherSite && name != name_of(key);
+      if (!is_others_task && noted.insert(owner.part_key(name)).second)
+        note_loser(owner.part_key(name), document.find(name).value());
+    }
+  }
+}
+
+// Of a collection that is ordered by name.
+std::vector<std::string> LateWrites::names_between(const PartOwner& owner, std::string_view from,
+                                                   std::string_view to) {
+  std::vector<std::string> names;
+  const std::optional<RowView> first = stored(owner.db, owner.head_key());
+  if (!first || first->kind != owner.kind) return names;
+  ElementReader reader(encoded_elements(*first));
+  for (ElementView element; reader.next(&element);) names.emplace_back(element.name);
+  if (is_spread(*first)) {
+    const Parts parts(store_, owner);
+    for (uint64_t at = parts.order().rank(from), end = parts.order().rank(to); at < end;)
+      std::ranges::move(parts.names_from(&at), std::back_inserter(names));
+  }
+  std::erase_if(names, [&](const std::string& name) { return name < from || name >= to; });
+  return names;
+}
+
 Status LateWrites::set_aside_losers() {
+  note_hidden_writes();
   earlier_losers_ = 0;
   return losers_.rows.empty() ? Status() : write_set_aside(tick_, std::exchange(losers_, {}));
 }
 
 std::vector<EncodedRow> LateWrites::take_losers() {
+  note_hidden_writes();
   earlier_losers_ = 0;
   return std::exchange(losers_, {}).rows;
 }
@@ -604,15 +650,16 @@ Status LateWrites::before_flush(uint16_t physical_db, HlcStamp stamp) {
     const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
     if (!newest.ok()) return newest.status();
     if (*newest <= stamp || !rows.key().subkey.empty() || !owns(rows.key().key)) continue;
-    if (row->kind == RowKind::kHash || would_erase_growth(all_up_to(stamp), *row))
+    if (kind_entry(row->kind).has_counters || would_erase_growth(all_up_to(stamp), *row))
       keys.emplace_back(rows.key().key, row->kind);
   }
   Status done = rows.status();
   for (const auto& [key, kind] : keys) {
     if (!done.ok()) break;
     const PartOwner owner{physical_db, key, kind};
-    done = kind == RowKind::kHash ? renew_counters(owner, all_up_to(stamp))
-                                  : RowPurger(tick_).restamp_row(owner.head_key(), stamp).status();
+    done = kind_entry(kind).has_counters
+               ? renew_counters(owner, all_up_to(stamp))
+               : RowPurger(tick_).restamp_row(owner.head_key(), stamp).status();
   }
   return done;
 }

@@ -11,7 +11,7 @@
 //   3. An expiry that has passed acts as a deletion at its time. Later writes stay.
 //   4. An expiry that was set after the other side's SET applies to the value of that SET.
 //   5. A write that loses against one which hasn't seen it is set aside (set_aside.h). That includes
-//      a deletion, which may have moved the value elsewhere.
+//      a deletion, which may have moved the value elsewhere, and a write that a JSON document hides.
 //   6. So is a write that this shard has never seen, and takes for one that it has purged.
 //   7. An element that is as old as the purge watermark is treated as a key would be. If it is missing here,
 //      it stays out: a client may have deleted it since, without a tombstone. If an older one is here, it
@@ -102,6 +102,9 @@ class LateWrites {
   bool is_apart(Version write, Version other) const;
   void note_conflict(std::string_view row_key, const RowView& own, const RowView& late);
   void note_loser(std::string_view row_key, const RowView& row);
+  void note_hidden_writes();
+  std::vector<std::string> names_between(const PartOwner& owner, std::string_view from,
+                                         std::string_view to);
   bool has_lost(std::string_view row_key) const;
 
   std::optional<std::pair<RowKeyView, RowView>> decode_late(std::string_view row_key,
@@ -121,6 +124,7 @@ class LateWrites {
   const bool has_all_rules_ = store_.shared().formats.allows(FormatLevel::kTerms);
   SetAsideEntry losers_;
   std::vector<EncodedRow> own_losers_;
+  std::vector<std::string> document_parts_;  // the part keys of new elements of JSON documents
   size_t earlier_losers_ = 0;  // of the rows before the last one given to before_row()
 };
 

@@ -387,7 +387,8 @@ bool is_element_of(RowKind collection, const RowView& element) {
   }
   if (!is_ordered(collection) || element.kind == RowKind::kTombstone)
     return is_element(element.kind);
-  return element.kind == RowKind::kString && element.expires_at_ms == 0 &&
+  const bool may_count = kind_entry(collection).has_counters && element.kind == RowKind::kCounter;
+  return (element.kind == RowKind::kString || may_count) && element.expires_at_ms == 0 &&
          !element.has_expiry_version() && (!has_scores(collection) || is_score(element.payload));
 }
 

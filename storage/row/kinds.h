@@ -35,6 +35,7 @@ enum class RowKind : uint8_t {
   kLongString = 8,
   kSketch = 9,         // a HyperLogLog
   kScoreCounter = 10,  // a member of a sorted set, whose increments add up
+  kJson = 11,          // a document (storage/json/document_elements.h)
   kPiece = 32,         // of a long string
 };
 
@@ -79,6 +80,7 @@ struct KindEntry {
   ElementOrder order = ElementOrder::kNone;
   bool has_values = true;        // false: an element is only its name
   bool elements_expire = false;  // an element may have an expiry of its own
+  bool has_counters = false;     // an element may be a kCounter
   /// Its merge has rules for parts. So a store with copies spreads it, however few its elements are.
   bool merges_in_parts = false;
   /// Says whether an element's name and payload are well-formed. Null: all are.
@@ -113,6 +115,7 @@ constexpr KindEntry make_kind_entry(RowKind kind) {
       return {.layout = Layout::kCollection,
               .level = FormatLevel::kAllTypes,
               .elements_expire = true,
+              .has_counters = true,
               .events = {kHashEvent, "hset", "hdel"}};
     case RowKind::kSet:
       return {.layout = Layout::kCollection,
@@ -136,6 +139,12 @@ constexpr KindEntry make_kind_entry(RowKind kind) {
               .merges_in_parts = true,
               .is_element = is_stream_element,
               .events = {.type = kStreamEvent, .of_element = stream_event}};
+    case RowKind::kJson:
+      return {.layout = Layout::kCollection,
+              .level = FormatLevel::kDocuments,
+              .order = ElementOrder::kByName,
+              .has_counters = true,
+              .events = {kModuleEvent, "json.set", "json.del"}};
     case RowKind::kLongString:
       return {.layout = Layout::kLongString,
               .level = FormatLevel::kAllTypes,

@@ -5,6 +5,8 @@ syntropy_library(
           element_writer.cc
           geo.cc
           hash.cc
+          json/document_editor.cc
+          json/document_reader.cc
           lex_range.cc
           list.cc
           ordered_reader.cc
@@ -28,6 +30,6 @@ syntropy_library(
           algebra/name_table.cc
           row_order.cc
           watched_rows.cc
-  LINK syntropy_upkeep
+  LINK syntropy_json syntropy_upkeep
   PRECOMPILED precompiled_hot)
-syntropy_lump(syntropy_types 16)
+syntropy_lump(syntropy_types 17)

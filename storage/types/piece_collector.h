@@ -23,9 +23,9 @@ class PieceCollector {
     if (type.is_own) piece_.own_type = type.name;
   }
 
-  /// Takes a whole string, or the next element of a collection that is no stream.
+  /// Takes a whole text, or the next element of a collection that is no stream.
   void add(const ExportedElement& element) {
-    if (piece_.type == ValueShape::kString) {
+    if (is_text(piece_.type)) {
       piece_.text = element.value;
       return;
     }

@@ -12,6 +12,7 @@
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
+#include "storage/types/json/document_editor.h"
 #include "storage/types/list.h"
 #include "storage/types/piece_collector.h"
 #include "storage/types/streams/stream_import.h"
@@ -85,6 +86,8 @@ std::string_view list_encoding(Tick& tick, const StoredValue& value) {
 
 std::string_view stream_encoding(Tick&, const StoredValue&) { return "stream"; }
 
+std::string_view document_encoding(Tick&, const StoredValue&) { return "raw"; }
+
 // --- Exports ---------------------------------------------------------------------------------------
 
 // A string, or the state of a joinable row.
@@ -120,6 +123,10 @@ void export_entries(Tick& tick, const StoredValue& value, const ExportVisitor& v
   StreamReader(tick, value).walk({}, UINT64_MAX, false, [&](TaggedId at, std::string_view fields) {
     goes_on = goes_on && visit({.value = fields, .id = at.id});
   });
+}
+
+void export_document(Tick& tick, const StoredValue& value, const ExportVisitor& visit) {
+  visit({.value = DocumentReader(tick, value).text()});
 }
 
 // --- Imports ---------------------------------------------------------------------------------------
@@ -176,6 +183,13 @@ Status import_stream(Tick& tick, const ImportTarget& to, const ValueContent& con
   return {};
 }
 
+Status import_document(Tick& tick, const ImportTarget& to, const ValueContent& content) {
+  assert(!to.appends);
+  const Result<JsonValue> root = parse_json(content.text);
+  if (root.ok()) put_document(tick, to.db, to.key, *root, to.expires_at_ms);
+  return root.status();
+}
+
 // --- The entries -----------------------------------------------------------------------------------
 
 // nullopt: no live key has a first row of that kind.
@@ -199,6 +213,9 @@ std::optional<ValueType> find_type(RowKind kind) {
     case RowKind::kStream:
       return ValueType{"stream", ValueShape::kStream, stream_encoding, export_entries,
                        import_stream};
+    case RowKind::kJson:
+      return ValueType{kJsonTypeName, ValueShape::kJson, document_encoding, export_document,
+                       import_document};
     case RowKind::kTombstone:
     case RowKind::kPiece:
       break;
@@ -273,7 +290,11 @@ ValueContent export_value(Tick& tick, const StoredValue& value, size_t piece_byt
   return collect(tick, value, type_of(value.row.kind).export_elements, piece_bytes, take);
 }
 
-Status check_content(const ValueContent& content) { return kind_for(content).status(); }
+Status check_content(const ValueContent& content) {
+  const Status known = kind_for(content).status();
+  return known.ok() && content.type == ValueShape::kJson ? parse_json(content.text).status()
+                                                         : known;
+}
 
 Status import_value(Tick& tick, uint16_t db, std::string_view key, const ValueContent& content,
                     uint64_t expires_at_ms) {
@@ -316,7 +337,7 @@ Status append_value(Tick& tick, uint16_t db, std::string_view key, const ValueCo
   const Result<RowKind> kind = kind_for(piece);
   if (!kind.ok()) return kind.status();
   const std::optional<RowView> row = tick.get(db, key);
-  if (!is_collection(*kind) || (row && row->kind != *kind))
+  if (is_text(piece.type) || (row && row->kind != *kind))
     return Status::invalid_argument("only a collection of the key's type can be appended");
   if (piece.is_empty()) return {};
   return type_of(*kind).import_content(tick, {db, key, *kind, 0, /*appends=*/true}, piece);

@@ -71,7 +71,7 @@ ExportedElement export_element(RowKind collection, std::string_view name, const 
                                DigitsBuffer* digits);
 
 /// Exports in pieces of about `piece_bytes`: calls `take` with each piece but the last, which it
-/// returns. A string or a stream is one piece.
+/// returns. A string, a document or a stream is one piece.
 ValueContent export_value(Tick& tick, const StoredValue& value, size_t piece_bytes = SIZE_MAX,
                           const std::function<void(const ValueContent&)>& take = {});
 

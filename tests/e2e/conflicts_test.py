@@ -55,6 +55,13 @@ TYPES = {
                "XGROUP DELCONSUMER K g c; XDELEX K DELREF IDS 1 #; XACKDEL K g ACKED IDS 1 1; "
                "XNACK K g FAIL IDS 1 1; XTRIM K MAXLEN 1 DELREF; XCFGSET K IDMP-MAXSIZE #; "
                "XIDMPRECORD K p m# 2; XREADGROUP GROUP g c# COUNT 1 CLAIM 0 STREAMS K >"),
+    "json": ('JSON.SET K $ {"n":1,"m":2,"c":"FILL","t":true,"l":["a","b"],"o":{"p":1}}',
+             'JSON.SET K $ {"x#":1}; JSON.SET K $.m #0; JSON.SET K $.x# 1; JSON.SET K $.o.q #; '
+             'JSON.SET K $.o #; JSON.MSET K $.m #0 D $ 1; JSON.MERGE K $ {"o":{"p":null},"x#":1}; '
+             'JSON.DEL K $.m; JSON.FORGET K $.o; JSON.CLEAR K $.o; JSON.TOGGLE K $.t; '
+             'JSON.NUMINCRBY K $.n #; JSON.NUMMULTBY K $.m #0; JSON.STRAPPEND K $.c "#"; '
+             'JSON.ARRAPPEND K $.l "x#"; JSON.ARRINSERT K $.l 1 "y#"; JSON.ARRPOP K $.l 0; '
+             'JSON.ARRTRIM K $.l 1 9'),
 }
 # A cluster refuses them, or they name no key. set_aside_test.py has the flushes.
 LEFT_OUT = {"FLUSHALL", "FLUSHDB", "SWAPDB", "MOVE", "MIGRATE", "RESTORE-ASKING", "PFDEBUG"}
@@ -77,6 +84,14 @@ elseif kind == 'zset' then add_pairs(redis.call('ZRANGE', key, 0, -1, 'WITHSCORE
 elseif kind == 'set' then for _, name in ipairs(redis.call('SMEMBERS', key)) do add(name, 1) end
 elseif kind == 'list' then
   for _, name in ipairs(redis.call('LRANGE', key, 0, -1)) do add(name, 1) end
+elseif kind == 'ReJSON-RL' then
+  local function add_leaves(path, value)
+    if type(value) ~= 'table' then return add(path, value) end
+    for name, child in pairs(value) do
+      add_leaves(path .. '.' .. (type(name) == 'number' and child or name), child)
+    end
+  end
+  add_leaves('$', cjson.decode(redis.call('JSON.GET', key)))
 elseif kind == 'stream' then
   for _, entry in ipairs(redis.call('XRANGE', key, '-', '+')) do add(entry[1], entry[2][2]) end
   for _, group in ipairs(redis.call('XINFO', 'GROUPS', key)) do
@@ -104,6 +119,17 @@ def expected(base, old, in_order, new, is_set_aside):
     return [*both, *([new] if is_set_aside else [])]
 
 
+def unseen_member(name, old, new):
+    """What an element of a JSON document may be if one side has removed its member. That takes
+    only what the side had seen, so the other's value stays, or its increment (docs/json.md)."""
+    if not name.startswith(b"ReJSON-RL"):
+        return []
+    member = name.split(b".")[1:2]
+    return [value for removing, other, increment in ((old, new, b"2"), (new, old, b"1"))
+            if all(one.split(b".")[1:2] != member for one in removing) and name in other
+            for value in (other[name], *([increment] if member == [b"n"] else []))]
+
+
 def is_expected(merged, is_set_aside, *models):
     """Each model is a key's elements and its expiry."""
     elements, expiry = merged
@@ -113,7 +139,7 @@ def is_expected(merged, is_set_aside, *models):
         # A later write brings a removed element back. Either side may deliver an entry.
         if (name not in old and elements == new) or name.startswith(b"stream g"):
             allowed += [new.get(name), old.get(name)]
-        if elements.get(name) not in allowed:
+        if elements.get(name) not in allowed + unseen_member(name, old, new):
             return False
     if not elements or expiry == models[2][1]:
         return True

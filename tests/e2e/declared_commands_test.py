@@ -30,7 +30,8 @@ MISSING = set("module|load module|loadex module|unload pfdebug pfselftest".split
 ELSEWHERE = set("""asking cluster command|docs config|rewrite discard exec failover function|kill
     function|restore latency|graph memory|stats migrate monitor multi psubscribe psync punsubscribe
     quit replconf reset restore restore-asking script|debug script|kill shutdown ssubscribe
-    subscribe sunsubscribe sync unsubscribe acl|load acl|log acl|save acl|setuser""".split())
+    subscribe sunsubscribe sync unsubscribe acl|load acl|log acl|save acl|setuser
+    module|list""".split())
 
 
 def read_calls(mode):

@@ -121,8 +121,8 @@ class Files(MovingCase):
         self.assertEqual(self.values(), {(0, "a"): b"1", (0, "b"): b"2"})
 
     def test_unknown_commands_are_named_and_can_be_skipped(self):
-        path = self.write("a.aof", aof("SET a 1", "JSON.SET doc $ 1"))
-        self.assert_refused(path, "'json.set' \"doc\"", "--skip-types")
+        path = self.write("a.aof", aof("SET a 1", "TS.ADD doc * 1"))
+        self.assert_refused(path, "'ts.add' \"doc\"", "--skip-types")
         self.assertEqual(self.run_import(path, "--skip-types")[0], 0)
         self.assertEqual(self.values(), {(0, "a"): b"1"})
 

@@ -126,7 +126,7 @@ class LinkedSites(E2ETest):
         await_writes(eu, us)
         self.assertLess(offset(primary) - before, 2500)  # with some marks; the row has 6,000
         self.assertEqual(eu.text("HGET", "hash", "f3"), "of the peer")
-        self.assertEqual((eu.total("us", "format_level"), us.total("eu", "format_level")), (8, 8))
+        self.assertEqual((eu.total("us", "format_level"), us.total("eu", "format_level")), (9, 9))
 
 
 if __name__ == "__main__":

@@ -88,6 +88,8 @@ class WatchedWrites(E2ETest):
 
     def test_each_write_command_has_a_call(self):
         names = write_commands(self.connect(self.start_server()))
+        # The reference has no such module. json_test.py watches documents.
+        names = {name for name in names if not name.startswith("json.")}
         self.assertEqual(names - {name_of(call, names) for call in CALLS}, ONLY_OURS)
 
     def test_a_node(self):

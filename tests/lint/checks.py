@@ -16,8 +16,8 @@ MAX_SOURCES_IN_A_FOLDER = 40
 
 # From the lowest to the highest: a layer includes itself and those before it. A folder that is not
 # named here belongs to the layer of its parent.
-STORAGE_LAYERS = ("base", "row", "engine", "engine/logged", "engine/rocks", "log", "keyspace",
-                  "merge", "upkeep", "types")
+STORAGE_LAYERS = ("base", "json", "row", "engine", "engine/logged", "engine/rocks", "log",
+                  "keyspace", "merge", "upkeep", "types")
 MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "", "formation", "machines")
 SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",
                  "cluster/trees", "cluster/replication", "cluster/moves", "cluster", "sites",
@@ -53,7 +53,7 @@ MAY_INCLUDE = {
     "server/": (),  # all is in its layers
     **layers(SERVER, BELOW_SERVER),
     "server/system/": (BASE, "rpc/tls_context.h", "server/system/"),
-    **layers(PROTOCOL[:-1], (BASE,)),
+    **layers(PROTOCOL[:-1], (BASE, "storage/json/")),
     "server/protocol/client/": (BASE, "server/system/", *PROTOCOL),
     "server/services/lua/": (BASE, *PROTOCOL[:-1], "server/services/lua/"),
     "server/node/": (*PRODUCT, "server/public/"),

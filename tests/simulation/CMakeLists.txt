@@ -12,6 +12,8 @@ syntropy_library(
           ledger.cc
           liveness.cc
           long_writes.cc
+          document_changes.cc
+          document_clients.cc
           majority_clients.cc
           mix.cc
           network_trouble.cc

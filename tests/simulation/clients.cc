@@ -96,6 +96,7 @@ void Clients::begin() {
   if (!world_.mix().strict) client_of_majorities();
   if (world_.mix().has_long_writes()) client_of_long_writes();
   if (world_.mix().patches) client_of_reshaped_keys();
+  if (world_.mix().patches) client_of_documents();
   if (world_.mix().was_standalone) client_of_inherited_values();
   if (world_.mix().flushes) flush_some();
 }
@@ -179,6 +180,12 @@ void Clients::client_of_reshaped_keys() {
   if (!world_.troubled() || world_.over()) return;
   world_.in(pause_ms(30), [this] { client_of_reshaped_keys(); });
   reshaping_.request();
+}
+
+void Clients::client_of_documents() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(pause_ms(60), [this] { client_of_documents(); });
+  documents_.request();
 }
 
 void Clients::client_of_majorities() {

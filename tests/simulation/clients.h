@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/simulation/bank_clients.h"
+#include "tests/simulation/document_clients.h"
 #include "tests/simulation/expiring_keys.h"
 #include "tests/simulation/inherited_values.h"
 #include "tests/simulation/long_writes.h"
@@ -25,7 +26,7 @@ class Clients {
  public:
   explicit Clients(World& world);
 
-  /// The slots of all keys that clients use, but for streams, long writes and reshaped keys.
+  /// The slots of all keys that clients use, but for streams, long writes, documents and reshaped keys.
   static const std::set<uint16_t>& slots();
 
   /// They send requests from now on, as long as the world is troubled.
@@ -35,6 +36,7 @@ class Clients {
   StreamClients& streams() { return streams_; }
   InheritedValues& inherited() { return inherited_; }
   LongWriteClients& long_writes() { return long_writes_; }
+  const DocumentClients& documents() const { return documents_; }
   BankClients& banks() { return banks_; }
 
  private:
@@ -46,6 +48,7 @@ class Clients {
   void client_of_inherited_values();
   void client_of_long_writes();
   void client_of_reshaped_keys();
+  void client_of_documents();
   void client_of_majorities();
   void client_of_banks();
   void ask_at_once(SimNode& node);
@@ -68,6 +71,7 @@ class Clients {
   InheritedValues inherited_{world_, streams_};
   LongWriteClients long_writes_;
   ReshapingClients reshaping_;
+  DocumentClients documents_{world_};
   MajorityClients majorities_;
   BankClients banks_;
 };

@@ -404,6 +404,10 @@ void Simulation::check_writes() {
         owner == nullptr ? "" : clients_.streams().check(*owner, key, may_have_lost);
     if (!wrong.empty()) world_.fail(wrong);
   }
+  if (SimNode* const owner = owner_of(DocumentClients::kBookKey)) {
+    if (std::string wrong = clients_.documents().check(*owner, may_have_lost); !wrong.empty())
+      world_.fail(wrong);
+  }
   clients_.banks().check();
   clients_.long_writes().check();
   std::string violation = world_.ledger().check(store_of, set_aside);

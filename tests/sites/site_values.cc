@@ -9,6 +9,7 @@
 #include "storage/types/sorted_set.h"
 #include "storage/types/streams/stream.h"
 #include "storage/types/string_reader.h"
+#include "tests/simulation/document_changes.h"
 
 namespace syntropy::testing {
 namespace {
@@ -58,6 +59,17 @@ Cells read_elements(Tick& tick, const std::string& key) {
   return cells;
 }
 
+Cells read_members(Tick& tick, const std::string& key) {
+  Cells cells;
+  const JsonValue root = read_document(tick, key).value_or(JsonValue{JsonObject()});
+  for (const auto& [name, value] : *root.as<JsonObject>()) {
+    if (const auto* const sum = value.as<int64_t>()) add_bits(*sum, &cells);
+    if (const auto* const text = value.as<std::string>()) cells[name] = number_of(*text);
+    for_each_child(value, [&](const JsonValue& item) { cells[*item.as<std::string>()]; });
+  }
+  return cells;
+}
+
 // The ledger knows an entry by its first field.
 std::vector<std::pair<std::string, EntryId>> read_entries(Tick& tick, const std::string& key) {
   std::vector<std::pair<std::string, EntryId>> entries;
@@ -81,7 +93,7 @@ const std::vector<std::string>& site_keys() {
     std::vector<std::string> keys;
     for (const std::string prefix : {"", "{t0}", "{t1}", "p:"}) {
       for (const char* const name : {"s0", "s1", "s2", "n0", "n1", "h0", "h1", "m0", "z0", "z1",
-                                     "l0", "x0", "u0", "c0", "c1", "w1", "e0", "e1"})
+                                     "l0", "x0", "u0", "c0", "c1", "w1", "e0", "e1", "d0", "d1"})
         keys.push_back(prefix + name);
     }
     return keys;
@@ -110,6 +122,8 @@ Cells SiteValues::read(Tick& tick, const std::string& key) {
     case KeyUse::kLongSet:
     case KeyUse::kSortedSet:
       return read_elements(tick, key);
+    case KeyUse::kDocument:
+      return read_members(tick, key);
     case KeyUse::kList: {
       const List list(tick, 0, key);
       for (const NamedValue& element : list.copy(list.all())) cells[element.value];
@@ -157,6 +171,8 @@ std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
       return write_list(tick, key);
     case KeyUse::kStream:
       return write_stream(tick, key);
+    case KeyUse::kDocument:
+      return random_.one_in(3) ? count(tick, key, node) : write_document(tick, key);
     case KeyUse::kHyperLogLog:
       return observe(tick, key);
     case KeyUse::kExpiring:
@@ -199,6 +215,8 @@ std::optional<CellWrite> SiteValues::count(Tick& tick, const std::string& key,
   } else if (use_of(key) == KeyUse::kHash) {
     change_element(tick, key, RowKind::kHash,
                    {kCounted, ElementChange::What::kCount, {}, 0, delta});
+  } else if (use_of(key) == KeyUse::kDocument) {
+    add_to_member(tick, key, std::string(kCounted), delta);
   } else {
     const ScoredMember member{static_cast<double>(delta), kCounted};
     SortedSet(tick, 0, key).add({&member, 1}, {.increments = true});
@@ -259,6 +277,18 @@ std::optional<CellWrite> SiteValues::write_stream(Tick& tick, const std::string&
   return CellWrite{key, value, ""};
 }
 
+std::optional<CellWrite> SiteValues::write_document(Tick& tick, const std::string& key) {
+  const std::string value = next_value();
+  if (random_.one_in(3)) {
+    append_item(tick, key, "log", {value});
+    return CellWrite{key, value, ""};
+  }
+  const std::string name(1, static_cast<char>('a' + random_.below(7)));
+  const bool deletes = random_.one_in(3) && read(tick, key).contains(name);
+  set_member(tick, key, name, deletes ? JsonValue() : JsonValue{padded(value, 80)});
+  return CellWrite{key, name, deletes ? std::nullopt : std::optional(value)};
+}
+
 void SiteValues::use_group(Tick& tick, const std::string& key) {
   Stream stream(tick, 0, key);
   if (!stream.group("group")) return static_cast<void>(stream.set_group("group", {}, 0));
@@ -311,11 +341,13 @@ void SiteValues::write_any_type(Tick& tick, const std::string& key) {
     return static_cast<void>(tick.set_expiry(0, key, random_.one_in(4) ? 0 : expiry_ms));
   constexpr RowKind kKinds[] = {RowKind::kString, RowKind::kString,    RowKind::kHash,
                                 RowKind::kSet,    RowKind::kSortedSet, RowKind::kList,
-                                RowKind::kStream};
+                                RowKind::kStream, RowKind::kJson};
   const RowKind kind = row ? row->kind : kKinds[random_.below(std::size(kKinds))];
   const std::string name(1, static_cast<char>('a' + random_.below(4)));
   const std::string_view element = name;
   if (kind == RowKind::kList) return static_cast<void>(write_list(tick, key));
+  if (kind == RowKind::kJson)
+    return static_cast<void>(change_document_at_random(tick, key, random_));
   if (kind == RowKind::kStream) {
     if (row && choice == 4) return static_cast<void>(Stream(tick, 0, key).trim({.max_length = 1}));
     return static_cast<void>(write_stream(tick, key));

@@ -24,6 +24,7 @@ enum class KeyUse : char {
   kList = 'l',
   kStream = 'x',
   kHyperLogLog = 'u',
+  kDocument = 'd',  // its member "n" is such a counter, and "log" an array that is appended to
   kExpiring = 'e',  // a counter or a hash; the write that makes it also gives it an expiry
   kAnyType = 'c',   // takes any command; the sites must only agree on it
 };
@@ -58,6 +59,7 @@ class SiteValues {
   std::optional<CellWrite> write_element(Tick& tick, const std::string& key);
   std::optional<CellWrite> write_list(Tick& tick, const std::string& key);
   std::optional<CellWrite> write_stream(Tick& tick, const std::string& key);
+  std::optional<CellWrite> write_document(Tick& tick, const std::string& key);
   std::optional<CellWrite> observe(Tick& tick, const std::string& key);
   void write_expiring(Tick& tick, const std::string& key);
   void write_any_type(Tick& tick, const std::string& key);

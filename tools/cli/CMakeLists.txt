@@ -22,6 +22,7 @@ add_library(
   verify/tree_problems.cc
   compare/value_repair.cc
   compare/resp_collection.cc
+  compare/resp_document.cc
   compare/server_survey.cc
   compare/staged_copy.cc
   compare/text_server.cc

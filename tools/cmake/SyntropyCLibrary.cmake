@@ -18,7 +18,7 @@ target_link_libraries(
   syntropy-c
   PRIVATE syntropy_flags $<TARGET_FILE:libsyntropy> Threads::Threads fmt::fmt spdlog::spdlog
           RocksDB::rocksdb-shared PkgConfig::SYNTROPY_LUA syntropy::xxhash syntropy::lzf syntropy::lz4
-          syntropy::zstd syntropy::protobuf OpenSSL::SSL OpenSSL::Crypto)
+          syntropy::zstd syntropy::json_libraries syntropy::protobuf OpenSSL::SSL OpenSSL::Crypto)
 target_link_options(syntropy-c PRIVATE LINKER:--version-script=${syntropy_c_exports}
                     $<$<NOT:$<BOOL:${SYNTROPY_SANITIZE}>>:LINKER:--no-undefined>)
 

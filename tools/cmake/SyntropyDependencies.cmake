@@ -9,6 +9,7 @@
 #   syntropy::lz4       <lz4.h>
 #   syntropy::lzf       <lzf.h>
 #   syntropy::zstd      <zstd.h>
+#   syntropy::json_libraries   simdjson, RE2 and libcbor
 #   syntropy::lua       Lua 5.1, with the modules CJSON and BitOp
 #   syntropy::jemalloc  the allocator of our programs; empty under a sanitizer, which brings its own,
 #                       and without the programs

@@ -84,6 +84,22 @@ if(NOT TARGET syntropy::lz4)
   target_link_libraries(syntropy::lz4 INTERFACE PkgConfig::SYNTROPY_LZ4)
 endif()
 
+# Newer versions of RE2 bring a package of their own, for the reason given at protobuf.
+if(NOT TARGET syntropy::json_libraries)
+  add_library(syntropy::json_libraries INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
+  pkg_check_modules(SYNTROPY_JSON REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} simdjson>=3
+                    libcbor>=0.8)
+  find_package(re2 CONFIG QUIET)
+  set(syntropy_re2 re2::re2)
+  if(NOT TARGET re2::re2)
+    pkg_check_modules(SYNTROPY_RE2 REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} re2)
+    set(syntropy_re2 PkgConfig::SYNTROPY_RE2)
+    # Its -pthread defines a macro, with which no precompiled header fits.
+    set_property(TARGET PkgConfig::SYNTROPY_RE2 PROPERTY INTERFACE_COMPILE_OPTIONS "")
+  endif()
+  target_link_libraries(syntropy::json_libraries INTERFACE PkgConfig::SYNTROPY_JSON ${syntropy_re2})
+endif()
+
 # LibLZF has a pkg-config file on some systems only, and its header is not always in a folder.
 find_path(SYNTROPY_LZF_INCLUDE_DIR lzf.h PATH_SUFFIXES liblzf REQUIRED)
 find_library(SYNTROPY_LZF_LIBRARY lzf REQUIRED)

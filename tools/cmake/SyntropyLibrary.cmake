@@ -15,6 +15,7 @@ endforeach()
 target_link_libraries(libsyntropy PRIVATE Threads::Threads fmt::fmt spdlog::spdlog
                                           syntropy::rocksdb syntropy::xxhash syntropy::lzf
                                           syntropy::lua syntropy::lz4 syntropy::zstd
+                                          syntropy::json_libraries
                                           syntropy::protobuf OpenSSL::SSL OpenSSL::Crypto)
 target_compile_features(libsyntropy INTERFACE cxx_std_20)
 if(SYNTROPY_SANITIZE)

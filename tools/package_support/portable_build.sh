@@ -39,7 +39,7 @@ build_for_old_glibc() {
   "$top/tools/install-packages" build archive
   "$top/tools/install-packages" --conda "$prefix" gxx=14 "sysroot_$system=2.28" 'rocksdb=*=*default' \
     libboost-devel fmt 'spdlog>=1.17' libprotobuf cli11 nlohmann_json libcurl openssl xxhash lz4-c \
-    zstd zlib liblzf
+    zstd zlib liblzf simdjson re2 libcbor
   borrow_from_debian "$prefix"
   PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig configure_and_build "$folder" \
     "-DCMAKE_CXX_COMPILER=$prefix/bin/g++" "-DCMAKE_PREFIX_PATH=$prefix" \

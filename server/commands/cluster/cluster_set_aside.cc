@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/commands/cluster/cluster_commands.h"
+#include "storage/json/document_elements.h"
 #include "storage/merge/set_aside.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
@@ -69,12 +70,17 @@ void reply_shown_row(ReplyWriter& reply, const Tick& tick, const ShownRow& shown
   reply.array(6);
   reply.bulk(shown.key);
   reply.bulk(type_name(shown.kind));
+  std::string value = shown_value(shown);
   if (shown.row.kind == RowKind::kPiece) {
     reply.bulk(std::to_string(piece_number(*shown.element) * kPieceBytes));
+  } else if (shown.kind == RowKind::kJson && shown.element) {
+    DescribedElement described = describe_document_element(*shown.element, value);
+    reply.bulk(described.name);
+    value = std::move(described.value);
   } else {
     shown.element ? reply.bulk(*shown.element) : reply.null();
   }
-  shown.row.kind == RowKind::kTombstone ? reply.null() : reply.bulk(shown_value(shown));
+  shown.row.kind == RowKind::kTombstone ? reply.null() : reply.bulk(value);
   reply.integer(static_cast<int64_t>(key_expiry(shown.row)));
   reply.integer(tick.logical_database(shown.db).value_or(shown.db));
 }

@@ -13,4 +13,7 @@ namespace syntropy {
 /// What DUMP answers for a value of whatever type.
 std::string dump_payload(Tick& tick, const StoredValue& stored);
 
+/// Before a document goes to a Redis replica: logs that it needs the JSON module, once in this process.
+void warn_once_of_documents();
+
 }  // namespace syntropy

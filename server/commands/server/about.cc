@@ -3,6 +3,7 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
+#include "server/commands/json/json_module.h"
 #include "server/protocol/resp/dialect.h"
 #include "server/services/version.h"
 
@@ -17,7 +18,15 @@ void lolwut_command(Call& call) {
                                          server_version(), redis_version()));
 }
 
-void module_list_command(Call& call) { call.reply.array(0); }
+void module_list_command(Call& call) {
+  call.reply.array(1);
+  call.reply.map(4);
+  call.reply.field("name", kJsonModuleName);
+  call.reply.field("ver", kJsonModuleVersion);
+  call.reply.field("path", "");
+  call.reply.bulk("args");
+  call.reply.array(0);
+}
 
 constexpr CommandSpec kModuleSubcommands[] = {
     help_spec("5.0.0"),
@@ -26,7 +35,7 @@ constexpr CommandSpec kModuleSubcommands[] = {
      .flags = kAdmin | kNoScript | kNoRows,
      .handler = module_list_command,
      .since = "4.0.0",
-     .summary = "Lists the loaded modules; the list is always empty.",
+     .summary = "Lists the modules whose commands are built in.",
      .complexity = "O(1)",
      .tips = "nondeterministic_output_order"},
 };

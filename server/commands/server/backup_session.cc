@@ -24,19 +24,25 @@ constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what
 constexpr uint64_t kMostClockStepBackMs = 1000;
 
 static_assert(
-    kNewestRowLevel == FormatLevel::kHistories,
-    "A tool that names kPatchingBackupFormat reads rows up to FormatLevel::kPatches, and no backup "
-    "has histories. If the new level adds rows, add a format of backups, and keep them from older "
-    "tools");
+    kNewestRowLevel == FormatLevel::kDocuments,
+    "If the new level adds rows, add a format of backups, and keep them from older tools");
 
-bool exceeds_first_format(std::string_view row_key, std::string_view row) {
-  return decode_row(row).ok() && format_level_of_row(row_key, row) > FormatLevel::kAllTypes;
+// No backup has histories, so a client of kPatchingBackupFormat reads all rows of that level.
+FormatLevel readable_level(uint64_t format) {
+  if (format >= kDocumentBackupFormat) return FormatLevel::kDocuments;
+  return format >= kPatchingBackupFormat ? FormatLevel::kHistories : FormatLevel::kAllTypes;
 }
 
-bool exceeds_first_format(std::string_view items) {
+bool exceeds_level(FormatLevel level, std::string_view row_key, std::string_view row) {
+  return level < kNewestRowLevel && decode_row(row).ok() &&
+         format_level_of_row(row_key, row) > level;
+}
+
+bool exceeds_level(FormatLevel level, std::string_view items) {
+  if (level >= kNewestRowLevel) return false;
   const Result<std::vector<BackupItem>> parsed = parse_backup_items(items);
-  return parsed.ok() && std::ranges::any_of(*parsed, [](const BackupItem& item) {
-           return item.kind == BackupItem::Kind::kRow && exceeds_first_format(item.key, item.value);
+  return parsed.ok() && std::ranges::any_of(*parsed, [level](const BackupItem& item) {
+           return item.kind == BackupItem::Kind::kRow && exceeds_level(level, item.key, item.value);
          });
 }
 
@@ -104,6 +110,7 @@ Status BackupSession::begin(Mode mode, uint64_t format, Start* start) {
   const Result<SlotRanges> slots = served_slots(server_, mode);
   if (!slots.ok()) return slots.status();
   mode_ = mode;
+  readable_level_ = readable_level(format);
   start->slots = slots_ = *slots;
   if (const ReplicationLog* const log = keyspace_.replication_log()) position_ = log->position();
   start->point = {position_.lineage(), position_.offset};
@@ -203,10 +210,10 @@ Result<std::string_view> BackupSession::row_for_client(std::string_view row_key,
                                                        std::string_view row) {
   if (std::optional<std::string> plain = RowRecorder::plain_row(row))
     row = plain_row_ = std::move(*plain);
-  if (older_rows_) return older_rows_->convert(row_key, row);
-  if (needs_whole_commands_ && exceeds_first_format(row_key, row))
+  // Only documents have no older form that could be tried.
+  if (exceeds_level(older_rows_ ? FormatLevel::kHistories : readable_level_, row_key, row))
     return Status::invalid_argument(std::string(kUpgradeTheTool));
-  return row;
+  return older_rows_ ? older_rows_->convert(row_key, row) : row;
 }
 
 Result<BackupPage> BackupSession::read_rows(std::string_view from, std::string_view to,
@@ -365,7 +372,7 @@ Result<BackupSession::Changes> BackupSession::take_changes() {
   const bool records = is_recording();
   if (!records && (!is_demoted_ || record_.bytes() == 0)) return why_ended();
   CommitRecord::Chunk chunk = record_.take();
-  if (needs_whole_commands_ && exceeds_first_format(chunk.items)) {
+  if (exceeds_level(readable_level_, chunk.items)) {
     end_recording(std::string(kUpgradeTheTool));
     return why_ended();
   }

@@ -130,8 +130,9 @@ class BackupSession final : public CommitListener {
   Keyspace& keyspace_;  // it outlives the feed, which may hold this session longer than the context
   const std::shared_ptr<Client> client_;
   FrozenRows rows_;
-  std::string plain_row_;                // that row_for_client() has returned last
-  std::optional<OlderRows> older_rows_;  // set in kRows, if the client reads only format 1
+  std::string plain_row_;                         // that row_for_client() has returned last
+  FormatLevel readable_level_ = kNewestRowLevel;  // of the rows that the client reads
+  std::optional<OlderRows> older_rows_;           // set in kRows, if the client reads only format 1
   uint64_t started_ms_ = 0;
   bool needs_whole_commands_ = false;  // it records in format 1; counted in KeyInterest
   bool needs_lone_patches_ = false;    // it began as a standby; counted in KeyInterest

@@ -14,6 +14,7 @@
 #include "server/execution/key_positions.h"
 #include "server/execution/key_positions.h"
 #include "server/protocol/resp/dialect.h"
+#include "server/commands/json/json_module.h"
 
 namespace syntropy {
 namespace {
@@ -80,8 +81,8 @@ struct ListFilter {
     switch (kind) {
       case Kind::kNone:
         return true;
-      case Kind::kModule:  // there are no modules
-        return false;
+      case Kind::kModule:
+        return spec.group == "json" && argument == kJsonModuleName;
       case Kind::kPattern:
         return glob_match(argument, full_name(spec), true);
       case Kind::kCategory:

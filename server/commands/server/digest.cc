@@ -58,6 +58,8 @@ char type_number(ValueShape shape) {
       return 3;
     case ValueShape::kHash:
       return 4;
+    case ValueShape::kJson:
+      return 5;
     case ValueShape::kStream:
       return 6;
     case ValueShape::kString:
@@ -76,6 +78,7 @@ void add_element(ValueShape shape, const ExportedElement& element, Digest* diges
   DoubleText score;
   switch (shape) {
     case ValueShape::kString:
+    case ValueShape::kJson:
       return digest->mix(element.value);
     case ValueShape::kList:
       return digest->mix(element.name);

@@ -17,6 +17,7 @@
 #include "server/services/stats/stats.h"
 #include "server/services/version.h"
 #include "server/system/process_stats.h"
+#include "server/commands/json/json_module.h"
 #include "storage/base/clock.h"
 #include "storage/base/format_level.h"
 #include "storage/engine/engine.h"
@@ -232,6 +233,9 @@ void info_cpu(const Call&, InfoSection& out) {
   out.decimal("used_cpu_user_main_thread", main_thread.user, 6);
 }
 
-void info_modules(const Call&, InfoSection&) {}
+void info_modules(const Call&, InfoSection& out) {
+  out.field("module", fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]",
+                                  kJsonModuleName, kJsonModuleVersion));
+}
 
 }  // namespace syntropy

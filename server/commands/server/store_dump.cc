@@ -3,6 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "server/commands/common/values.h"
+#include "server/protocol/rdb/rdb_json.h"
 #include "server/protocol/rdb/rdb_stream.h"
 #include "server/protocol/rdb/rdb_string.h"
 #include "server/protocol/rdb/rdb_writer.h"
@@ -33,6 +35,14 @@ class KeyDumper {
       case ValueShape::kString:
         type.export_elements(tick_, value, [&](const ExportedElement& string) {
           dump_.put(database, value.key, string.value, expiry_of(value));
+          return true;
+        });
+        break;
+      case ValueShape::kJson:
+        warn_once_of_documents();
+        type.export_elements(tick_, value, [&](const ExportedElement& document) {
+          append_rdb_json(dump_.begin(database, expiry_of(value), kRdbModuleValue, value.key),
+                          document.value);
           return true;
         });
         break;

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "server/protocol/rdb/rdb_json.h"
 #include "server/protocol/rdb/rdb_shapes.h"
 #include "server/protocol/rdb/rdb_stream.h"
 #include "server/protocol/rdb/rdb_string.h"
@@ -53,15 +54,6 @@ constexpr Hint kHints[] = {
 };
 
 uint8_t byte_at(std::string_view bytes, size_t at) { return static_cast<uint8_t>(bytes[at]); }
-
-// An id has nine letters of six bits each, and ten bits of version.
-std::string module_type_name(uint64_t id) {
-  constexpr std::string_view kLetters =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::string name;
-  for (int shift = 58; shift >= 10; shift -= 6) name += kLetters[id >> shift & 63];
-  return name;
-}
 
 }  // namespace
 
@@ -403,7 +395,7 @@ bool RdbReader::pass() {
       break;
     case 'I':
       if (!take_length(&length)) return false;
-      entry_.module = module_type_name(length);
+      begin_module(length);
       break;
     case '4':
       skip_ = 4;
@@ -560,6 +552,15 @@ bool RdbReader::pass_array_element() {
   ++passes_.back().at;
   passes_.push_back({kKinds[kind], 0, 1});
   return true;
+}
+
+void RdbReader::begin_module(uint64_t id) {
+  entry_.module = module_type_name(id);
+  std::string begun;
+  append_rdb_length(&begun, id);
+  if (type_ != kRdbModuleValue || !is_rdb_json(begun)) return;
+  kept_ = Kept();
+  kept_->bytes = std::move(begun);
 }
 
 // Part of a module's value, or its end.

@@ -145,6 +145,7 @@ class RdbReader {
   bool pass_list();
   void end_item();
   void end_pass();
+  void begin_module(uint64_t id);
   bool pass_module();
   bool pass_array();
   bool pass_array_element();

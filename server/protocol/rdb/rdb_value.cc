@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/protocol/rdb/packed_lists.h"
+#include "server/protocol/rdb/rdb_json.h"
 #include "server/protocol/rdb/rdb_stream.h"
 #include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/coding.h"
@@ -324,6 +325,8 @@ uint8_t type_to_write(ValueShape type, bool has_expiry, RdbDialect dialect) {
       return kString;
     case ValueShape::kStream:
       return kRdbStream;
+    case ValueShape::kJson:
+      return kRdbModuleValue;
     case ValueShape::kSet:
       return kSet;
     case ValueShape::kList:
@@ -381,6 +384,8 @@ std::string encode_dump_value(const ValueContent& value) {
   payload.push_back(static_cast<char>(writer.rdb_type()));
   if (value.type == ValueShape::kString) {
     append_rdb_string(&payload, value.text);
+  } else if (value.type == ValueShape::kJson) {
+    append_rdb_json(&payload, value.text);
   } else if (value.type == ValueShape::kStream) {
     append_rdb_stream(&payload, value.stream);
   } else {
@@ -417,6 +422,7 @@ bool is_known_rdb_type(uint8_t type, bool valkey) {
 
 Result<ValueContent> read_rdb_value(uint8_t type, std::string_view body, size_t max_bytes,
                                     bool valkey) {
+  if (type == kRdbModuleValue && is_rdb_json(body)) return read_rdb_json(body, max_bytes);
   if (!is_known_rdb_type(type, valkey)) {
     return Status::invalid_argument("the payload holds a value of the type '" +
                                     rdb_type_name(type) + "', which is not supported");

@@ -17,10 +17,11 @@
 //   set     type 3          length *(string n:u8 digits*n)               n 254, 255: +inf, -inf
 //           12, 17          one string: ziplist, listpack
 //   stream  15, 19, 21, 26, 27   server/protocol/rdb/rdb_stream.h
+//   JSON    type 7          server/protocol/rdb/rdb_json.h
 //   own     type 200        string:name type value        a type that Redis lacks, in the shape of one of
 //                                                         the above; only in the payload of DUMP
 //
-// Written are 0, 1, 2, 4, 5 and 19, the forms that the most versions read. A hash with a field that
+// Written are 0, 1, 2, 4, 5, 7 and 19, the forms that the most versions read. A hash with a field that
 // expires is written as its RdbDialect says.
 //
 // A few compressed bytes can stand for millions of elements. So a large value is first checked and
@@ -66,7 +67,7 @@ class RdbElementWriter {
 /// The payload that DUMP answers. Its version is the lowest that has the type.
 std::string encode_dump_value(const ValueContent& value);
 
-/// Whether values of that type are read here. Valkey means something else by some.
+/// Whether all values of that type are read here. Valkey means something else by some.
 bool is_known_rdb_type(uint8_t type, bool valkey);
 
 /// The value of that type that `body` is.

@@ -20,7 +20,7 @@ namespace syntropy {
 
 inline constexpr std::string_view kAclCategories =
     "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
-    "fast slow blocking dangerous connection transaction scripting";
+    "fast slow blocking dangerous connection transaction scripting json";
 
 /// The parts of a text between white space.
 std::vector<std::string_view> split_words(std::string_view text);

@@ -11,6 +11,7 @@
 #include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/types/cardinality.h"
+#include "storage/types/json/document_editor.h"
 #include "storage/types/string_reader.h"
 #include "tests/server/cluster/cluster_scene.h"
 
@@ -111,6 +112,21 @@ TEST_F(RollingUpgradeTest, LongStringsStayInOneRowUntilTheLastNodeIsUpgraded) {
   restart_as(3, kNewestFormatLevel);
   ASSERT_TRUE(write(0, write_strings).ok());
   EXPECT_EQ(level_in(0), FormatLevel::kAllTypes);
+}
+
+TEST_F(RollingUpgradeTest, DocumentsAreRefusedUntilTheLastNodeIsUpgraded) {
+  const auto put = [&](Tick& tick) { put_document(tick, 0, keys_[0], {nullptr}, 0); };
+  restart_as(3, FormatLevel::kHistories);
+  EXPECT_FALSE(write(0, put).ok());
+  const auto expire_string = [&](Tick& tick) {
+    tick.put(0, keys_[1], RowKind::kString, "text", 0);
+    tick.set_expiry(0, keys_[1], UINT64_MAX / 4);
+  };
+  EXPECT_TRUE(write(0, expire_string).ok()) << "its expiry has a version, which is no new format";
+  restart_as(3, kNewestFormatLevel);
+  ASSERT_TRUE(write(0, put).ok());
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), keys_[0]); }, kSettleMs));
+  EXPECT_EQ(node(3).keyspace().formats().held(), FormatLevel::kDocuments);
 }
 
 TEST_F(RollingUpgradeTest, LogHasWholeCollectionsUntilTheLastNodeReadsElementPatches) {

@@ -15,6 +15,7 @@ syntropy_test(
     field_expiry_test.cc
     hashes_test.cc
     info_test.cc
+    json_test.cc
     key_moves_test.cc
     keys_test.cc
     latency_test.cc

@@ -153,6 +153,7 @@ TEST_F(CommandInfoTest, ListFilters) {
   EXPECT_EQ(run("COMMAND LIST filterby pattern object|e*"), array({bulk("object|encoding")}));
   EXPECT_EQ(run("COMMAND LIST FILTERBY PATTERN zzz"), array({}));
   EXPECT_EQ(run("COMMAND LIST FILTERBY MODULE json"), array({}));
+  EXPECT_EQ(run("COMMAND LIST FILTERBY MODULE ReJSON"), run("COMMAND LIST FILTERBY PATTERN json.*"));
   EXPECT_EQ(run("COMMAND LIST FILTERBY ACLCAT nosuch"), array({}));
   const std::string keyspace = run("COMMAND LIST FILTERBY ACLCAT KeySpace");
   EXPECT_THAT(keyspace, HasSubstr(bulk("rename")));

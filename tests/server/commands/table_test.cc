@@ -181,13 +181,13 @@ TEST(KeyPositions, AreNoneWhenTheArityIsWrong) {
 const std::set<std::string_view> kGroups = {"generic", "string",      "bitmap",     "server",
                                             "hash",    "set",         "connection", "transactions",
                                             "cluster", "pubsub",      "list",       "sorted-set",
-                                            "geo",     "hyperloglog", "scripting",  "stream"};
+                                            "geo",     "hyperloglog", "scripting",  "stream", "json"};
 
 TEST(CommandTable, EveryCommandIsDescribedInFull) {
   for_each_spec([](const CommandSpec& spec) {
     SCOPED_TRACE(full_name(spec));
     EXPECT_FALSE(spec.name.empty());
-    EXPECT_EQ(spec.name.find_first_not_of("abcdefghijklmnopqrstuvwxyz_-"), spec.name.npos);
+    EXPECT_EQ(spec.name.find_first_not_of("abcdefghijklmnopqrstuvwxyz_-."), spec.name.npos);
     EXPECT_NE(spec.arity, 0);
     EXPECT_TRUE(kGroups.contains(spec.group)) << spec.group;
     EXPECT_THAT(std::string(spec.since), ::testing::MatchesRegex("[1-9]\\.[0-9]+\\.[0-9]+"));
@@ -339,6 +339,7 @@ TEST(CommandTable, AgreesWithRedis7) {
       return kLater.find(" " + word + " ") != kLater.npos;
     };
     if (is_later(name) || is_later(name.substr(0, name.find('|')))) return;
+    if (spec.group == "json") return;  // a module has them
     if (name == "wait") return;  // since Redis 7.2, scripts may call it
     const auto line = golden.find(name);
     ASSERT_NE(line, golden.end()) << name << " is not a command of Redis 7.0";

@@ -33,7 +33,7 @@ TEST(ChangeTrackerTest, CommandMakesTheKeysStaleThatItWrites) {
                                           {{"MOVE", "a", "3"}, "0a 3a "},
                                           {{"COPY", "a", "b", "DB", "3"}, "0b 3b "},
                                           {{"XGROUP", "CREATE", "s", "g", "0"}, "0s "},
-                                          {{"JSON.SET", "j", "$", "1"}, "0j "},
+                                          {{"TS.ADD", "j", "*", "1"}, "0j "},
                                           {{"PUBLISH", "c", "m"}, ""}}) {
     ChangeTracker tracker;
     note(tracker, command);

@@ -35,7 +35,7 @@ Result<RespReply> BackupLink::open_session(std::string_view mode) {
   RespCommand open = {"BACKUP", "OPEN"};
   if (!mode.empty()) open.emplace_back(mode);
   RespCommand with_format = open;
-  with_format.insert(with_format.end(), {"FORMAT", std::to_string(kElementBackupFormat)});
+  with_format.insert(with_format.end(), {"FORMAT", std::to_string(kDocumentBackupFormat)});
   Result<RespReply> reply = ask(with_format, kElements);
   knows_elements_ = reply.ok() && reply->elements.size() > 4 &&
                     reply->elements[4].integer >= kElementBackupFormat;

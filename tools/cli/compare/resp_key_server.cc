@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "storage/base/text.h"
+#include "storage/base/value_content.h"
 #include "tools/cli/compare/resp_collection.h"
+#include "tools/cli/compare/resp_document.h"
 #include "tools/cli/compare/server_survey.h"
 
 namespace syntropy {
@@ -71,8 +73,9 @@ Result<std::unique_ptr<RespKeyServer>> RespKeyServer::open(const NodeAddress& ad
 }
 
 Status RespKeyServer::find_abilities() {
-  constexpr std::pair<const char*, const char*> kTypes[] = {
-      {"HLEN", "hash"}, {"SCARD", "set"}, {"LLEN", "list"}, {"ZCARD", "zset"}, {"XLEN", "stream"}};
+  constexpr std::pair<const char*, std::string_view> kTypes[] = {
+      {"HLEN", "hash"},  {"SCARD", "set"},   {"LLEN", "list"},
+      {"ZCARD", "zset"}, {"XLEN", "stream"}, {"JSON.TYPE", kJsonTypeName}};
   std::vector<RespCommand> probes = {{"EXISTS", kProbeKey}, {"PEXPIRETIME", kProbeKey}};
   for (const auto& [command, type] : kTypes) probes.push_back({command, kProbeKey});
   probes.push_back({"HPEXPIRETIME", kProbeKey, "FIELDS", "1", "field"});
@@ -84,7 +87,7 @@ Status RespKeyServer::find_abilities() {
   // If the user may not ask, fields may expire all the same, and reading a hash must fail.
   has_field_expiry_ = !replies->back().is_error("ERR");
   for (size_t i = 0; i < std::size(kTypes); ++i) {
-    if (is_unknown_command((*replies)[2 + i])) lacks_.insert(kTypes[i].second);
+    if (is_unknown_command((*replies)[2 + i])) lacks_.emplace(kTypes[i].second);
   }
   return {};
 }
@@ -268,6 +271,11 @@ Result<FactsOfEach> RespKeyServer::facts(Keys keys, std::span<const KeyOutline> 
   std::vector<size_t> indexes;  // of `collections` in `keys`
   for (size_t i = 0; i < keys.size(); ++i) {
     each.emplace_back(unreadable(states[i].type));
+    if (states[i].type == kJsonTypeName) {
+      each.back() = RespDocument(router_, keys[i]).facts();
+      const Status read = each.back().status();
+      if (!read.ok() && !read.is(StatusCode::kInvalidArgument)) return read;
+    }
     if (count_command(states[i].type).empty()) continue;
     collections.emplace_back(router_, keys[i], states[i], has_field_expiry_);
     indexes.push_back(i);
@@ -280,12 +288,14 @@ Result<FactsOfEach> RespKeyServer::facts(Keys keys, std::span<const KeyOutline> 
 
 Status RespKeyServer::elements(const std::string& key, const KeyOutline& state,
                                const ElementSink& sink) {
+  if (state.type == kJsonTypeName) return RespDocument(router_, key).list(sink);
   if (count_command(state.type).empty()) return unreadable(state.type);
   return RespCollection(router_, key, state, has_field_expiry_).list(sink);
 }
 
 Status RespKeyServer::spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) {
   if (copy.state.form == KeyOutline::Form::kOther) {
+    if (copy.state.type == kJsonTypeName) return RespDocument(router_, copy.key).spell(name, sink);
     if (count_command(copy.state.type).empty()) return unreadable(copy.state.type);
     return RespCollection(router_, copy.key, copy.state, has_field_expiry_).spell(name, sink);
   }

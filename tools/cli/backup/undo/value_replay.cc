@@ -169,6 +169,8 @@ ReplayPlan replay_value(const std::string& key, const ValueContent& restored,
       return replay_list(key, restored, history.first_push.value_or(ListEnd::kRight));
     case ValueShape::kSortedSet:
       return replay_sorted_set(key, restored, elements_by_name(present));
+    case ValueShape::kJson:
+      return refused_replay("it is a JSON document that was written since");
     case ValueShape::kStream:
       break;
   }

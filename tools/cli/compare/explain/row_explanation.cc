@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "storage/json/document_elements.h"
 #include "storage/merge/copy_version.h"
 #include "storage/row/counter.h"
 #include "storage/row/hyperloglog.h"
@@ -113,6 +114,12 @@ void describe_stream_element(std::string_view encoded_name, ValueListing::Elemen
 void describe_element(RowKind kind, const std::string& name, ValueListing::Element* element) {
   std::string& text = element->value.text;
   if (kind == RowKind::kStream) return describe_stream_element(name, element);
+  if (kind == RowKind::kJson) {
+    DescribedElement described = describe_document_element(name, text);
+    element->name = std::move(described.name);
+    text = std::move(described.value);
+    return;
+  }
   if (has_scores(kind) && is_score(text)) text = fmt::format("{}", decode_score(text));
   if (is_sequence(kind)) element->name = "element";  // its place says nothing to people
   if (kind == RowKind::kLongString && name.size() == kPieceNameBytes)

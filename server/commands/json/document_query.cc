@@ -1,0 +1,127 @@
+#include "server/commands/json/document_query.h"
+
+#include <algorithm>
+#include <cassert>
+#include <ranges>
+#include <utility>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "server/config/config_store.h"
+#include "server/execution/context.h"
+
+namespace syntropy {
+namespace {
+
+template <class T>
+std::optional<T> value_or_refusal(Call& call, Result<T> result) {
+  if (result.ok()) return *std::move(result);
+  return refuse(call, error_text(result.status()));
+}
+
+void reply_result(ReplyWriter& reply, const JsonValue& result) {
+  if (const auto* const integer = result.as<int64_t>()) return reply.integer(*integer);
+  if (const auto* const text = result.as<std::string>()) return reply.bulk(*text);
+  reply.null();
+}
+
+}  // namespace
+
+std::string_view path_or_root(const Call& call, size_t index) {
+  return index < call.argc() ? call.args[index] : ".";
+}
+
+std::optional<JsonPath> path_argument(Call& call, std::string_view text) {
+  return value_or_refusal(call, parse_json_path(text));
+}
+
+std::optional<JsonValue> json_argument(Call& call, std::string_view text) {
+  return value_or_refusal(call, parse_json(text));
+}
+
+std::string missing_path_error(std::string_view path, std::string_view alternative) {
+  std::string error = "ERR Path '" + std::string(path) + "' does not exist";
+  if (!alternative.empty()) error.append(" or ").append(alternative);
+  return error;
+}
+
+size_t max_json_bytes(const Call& call) {
+  return call.server.config.current()->clients.proto_max_bulk_len;
+}
+
+void reply_json(Call& call, const JsonStyle& style,
+                const std::function<void(JsonPrinter&)>& print) {
+  std::string text;
+  JsonPrinter printer(&text, style, max_json_bytes(call));
+  print(printer);
+  if (printer.is_too_long()) return call.reply.error("ERR the reply exceeds proto-max-bulk-len");
+  call.reply.bulk(text);
+}
+
+bool DocumentQuery::open(std::string_view path) {
+  std::optional<JsonPath> parsed = path_argument(call_, path);
+  if (!parsed) return false;
+  path_ = *std::move(parsed);
+  const std::optional<StoredValue> value = find_value(call_.tick, call_.db(), key_);
+  if (!value) return true;
+  if (value->row.kind != RowKind::kJson) {
+    call_.reply.error(kWrongType);
+    return false;
+  }
+  reader_.emplace(call_.tick, *value);
+  return true;
+}
+
+bool DocumentQuery::select(DocumentReader::Items items) {
+  assert(exists());
+  const bool names_one_member = path_.focus.size() == path_.segments.size();
+  root_ = reader_->read(path_.focus, names_one_member ? items : DocumentReader::Items::kRead);
+  std::optional<JsonMatches> matches = value_or_refusal(call_, select_json(path_.segments, root_));
+  if (!matches) return false;
+  matches_ = *std::move(matches);
+  return true;
+}
+
+bool DocumentQuery::open_and_select(std::string_view path, DocumentReader::Items items) {
+  if (!open(path)) return false;
+  if (!exists()) call_.reply.error(kNoDocument);
+  return exists() && select(items);
+}
+
+bool DocumentQuery::may_copy(size_t bytes, size_t times) {
+  if (times <= 1 || bytes <= max_json_bytes(call_) / times) return true;
+  call_.reply.error("ERR the new JSON text exceeds proto-max-bulk-len");
+  return false;
+}
+
+bool DocumentQuery::edit(const JsonMatches& targets, const DocumentEditor::Operation& operation) {
+  DocumentEditor editor(call_.tick, call_.db(), key_, *reader_, max_json_bytes(call_));
+  const std::optional<bool> has_changed =
+      value_or_refusal(call_, editor.edit(root_, targets, operation));
+  if (has_changed.value_or(false)) notify(call_, kModuleEvent, event_, key_);
+  return has_changed.has_value();
+}
+
+std::optional<DocumentQuery::Results> DocumentQuery::change_each(std::string_view mismatch,
+                                                                 const Change& change) {
+  Results results(matches_.size());
+  if (!edit(matches_, [&](size_t i, JsonValue& value) { return change(value, &results[i]); }))
+    return std::nullopt;
+  if (path_.is_legacy && last_result(results) == nullptr)
+    return refuse(call_, missing_path_error(path_.text, mismatch));
+  return results;
+}
+
+void DocumentQuery::reply_results(const Results& results) {
+  if (path_.is_legacy) return reply_result(call_.reply, *last_result(results));
+  call_.reply.array(results.size());
+  for (const JsonValue& result : results) reply_result(call_.reply, result);
+}
+
+const JsonValue* last_result(const DocumentQuery::Results& results) {
+  const auto last = std::find_if_not(results.rbegin(), results.rend(),
+                                     [](const JsonValue& result) { return result.is_none(); });
+  return last == results.rend() ? nullptr : &*last;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,99 @@
+// DocumentQuery: what the JSON commands share. It parses a path, reads the part of a document that the path
+// needs, selects its values, and writes their changes.
+//
+// A function that returns false or nothing has replied with an error, and has changed nothing.
+//
+// Thread safety: as the call.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/execution/command.h"
+#include "storage/json/json_printer.h"
+#include "storage/types/json/document_editor.h"
+
+namespace syntropy {
+
+inline constexpr std::string_view kNoDocument =
+    "ERR could not perform this operation on a key that doesn't exist";
+
+/// The argument at `index`, or the legacy path of the root if there is none.
+std::string_view path_or_root(const Call& call, size_t index);
+std::optional<JsonPath> path_argument(Call& call, std::string_view text);
+std::optional<JsonValue> json_argument(Call& call, std::string_view text);
+
+/// "ERR Path '$.a' does not exist", and " or " with `alternative` unless that is empty.
+std::string missing_path_error(std::string_view path, std::string_view alternative = {});
+/// The most bytes of a reply's text, and of the texts that one command writes.
+size_t max_json_bytes(const Call& call);
+/// Replies with the text that `print` makes, or with an error if it is too long.
+void reply_json(Call& call, const JsonStyle& style, const std::function<void(JsonPrinter&)>& print);
+
+class DocumentQuery {
+ public:
+  /// The results of an operation, one for each match. JsonType::kNone: the match has another type.
+  using Results = std::vector<JsonValue>;
+  /// Changes a match and sets `result`, or leaves both alone.
+  using Change = std::function<Result<JsonEdit>(JsonValue& value, JsonValue* result)>;
+
+  /// `event`: the keyspace event of a change, as a literal. Empty: the name of the command.
+  DocumentQuery(Call& call, std::string_view key, std::string_view event = {})
+      : call_(call), key_(key), event_(event.empty() ? call.spec.name : event) {}
+
+  /// Parses the path and finds the key, which may be absent.
+  bool open(std::string_view path);
+  const JsonPath& path() const { return path_; }
+  bool exists() const { return reader_.has_value(); }
+
+  /// Reads the document, which exists(), and selects. With Items::kCounted, a match may lack unread_items().
+  bool select(DocumentReader::Items items = DocumentReader::Items::kRead);
+  /// open() and select(). An absent key is an error.
+  bool open_and_select(std::string_view path,
+                       DocumentReader::Items items = DocumentReader::Items::kRead);
+  JsonValue& root() { return root_; }
+  const JsonMatches& matches() const { return matches_; }
+  uint64_t unread_items() const { return reader_->unread_items(); }
+
+  /// Whether `bytes` may be written so many times. A command asks before it makes the copies.
+  bool may_copy(size_t bytes, size_t times);
+  /// DocumentEditor::edit(), and the keyspace event if anything has changed.
+  bool edit(const JsonMatches& targets, const DocumentEditor::Operation& operation);
+  /// edit() of all matches. With a legacy path, one must give a result; `mismatch` ends the error otherwise.
+  std::optional<Results> change_each(std::string_view mismatch, const Change& change);
+  /// Replies with integers and strings: the last result for a legacy path, and otherwise all.
+  void reply_results(const Results& results);
+
+ private:
+  Call& call_;
+  const std::string_view key_;
+  const std::string_view event_;
+  JsonPath path_;
+  std::optional<DocumentReader> reader_;
+  JsonValue root_;
+  JsonMatches matches_;
+};
+
+/// The last one that is not JsonType::kNone. Null: there is none.
+const JsonValue* last_result(const DocumentQuery::Results& results);
+
+/// An entry for a command whose first argument is its one key.
+constexpr CommandSpec json_spec(std::string_view name, int arity, uint32_t flags,
+                                CommandHandler handler, std::string_view syntax,
+                                std::string_view summary) {
+  return {.name = name,
+          .arity = arity,
+          .flags = flags,
+          .keys = {1, 1, 1, (flags & kWrite) != 0 ? "RW access update" : "RO access"},
+          .handler = handler,
+          .since = "8.0.0",
+          .summary = summary,
+          .complexity = "O(N) where N is the size of the texts that hold the selected values.",
+          .syntax = syntax};
+}
+
+}  // namespace syntropy

@@ -1,0 +1,248 @@
+// The JSON commands that set or delete values of any type.
+
+#include <utility>
+#include <vector>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "server/commands/json/document_query.h"
+
+namespace syntropy {
+namespace {
+
+constexpr JsonEdit kSetEdit{JsonEdit::Kind::kSet};
+
+enum class Condition : uint8_t { kAlways, kIfAbsent, kIfPresent };
+/// kFailed: an error was replied.
+enum class Outcome : uint8_t { kWritten, kSkipped, kFailed };
+
+Outcome fail_with(Call& call, std::string_view error) {
+  call.reply.error(error);
+  return Outcome::kFailed;
+}
+
+void reply_outcome(Call& call, Outcome outcome) {
+  if (outcome == Outcome::kWritten) call.reply.ok();
+  if (outcome == Outcome::kSkipped) call.reply.null();
+}
+
+// For an absent key.
+Outcome put_root(Call& call, std::string_view key, const DocumentQuery& query,
+                 const JsonValue& root) {
+  if (!query.path().is_root())
+    return fail_with(call, "ERR new objects must be created at the root");
+  put_document(call.tick, call.db(), key, root, 0);
+  notify(call, kModuleEvent, call.spec.name, key);
+  return Outcome::kWritten;
+}
+
+// For a path that selects nothing. Only its last member may be missing.
+Outcome add_member(Call& call, DocumentQuery& query, JsonValue value) {
+  const std::span<const JsonSegment> path = query.path().segments;
+  if (!query.path().is_static()) return fail_with(call, "ERR wrong static path");
+  if (path.back().is_only(JsonSelector::Kind::kIndex))
+    return fail_with(call, "ERR array index out of range");
+  const Result<JsonMatches> parents = select_json(path.first(path.size() - 1), query.root());
+  if (!parents.ok()) return fail_with(call, error_text(parents.status()));
+  auto* const parent = parents->empty() ? nullptr : parents->front()->as<JsonObject>();
+  if (parent == nullptr) return Outcome::kSkipped;
+  parent->push_back({path.back().selectors.front().name, {}});
+  const bool is_added = query.edit({&parent->back().value}, [&](size_t, JsonValue& member) {
+    member = std::move(value);
+    return kSetEdit;
+  });
+  return is_added ? Outcome::kWritten : Outcome::kFailed;
+}
+
+// `args`: key, path and text.
+Outcome set_value(Call& call, std::span<const std::string_view> args, Condition condition) {
+  DocumentQuery query(call, args[0]);
+  if (!query.open(args[1])) return Outcome::kFailed;
+  std::optional<JsonValue> value = json_argument(call, args[2]);
+  if (!value) return Outcome::kFailed;
+  const bool is_whole = !query.exists() || query.path().is_root();
+  if (!is_whole && !query.select(DocumentReader::Items::kCounted)) return Outcome::kFailed;
+  const bool is_present = is_whole ? query.exists() : !query.matches().empty();
+  if (condition == (is_present ? Condition::kIfAbsent : Condition::kIfPresent))
+    return Outcome::kSkipped;
+  if (!query.exists()) return put_root(call, args[0], query, *value);
+  if (!is_present) return add_member(call, query, *std::move(value));
+  // A document that is replaced is not read.
+  if (is_whole) query.root().content = nullptr;
+  const JsonMatches targets =
+      is_whole ? JsonMatches{&query.root()} : outermost_matches(query.root(), query.matches());
+  const auto assign = [&](size_t, JsonValue& target) {
+    target = targets.size() == 1 ? *std::move(value) : *value;
+    return kSetEdit;
+  };
+  const bool is_set = query.may_copy(args[2].size(), targets.size()) && query.edit(targets, assign);
+  return is_set ? Outcome::kWritten : Outcome::kFailed;
+}
+
+void json_set_command(Call& call) {
+  Condition condition = Condition::kAlways;
+  for (const std::string_view word : call.args.subspan(4)) {
+    if (equals_ignoring_case(word, "fpha"))
+      return call.reply.error("ERR FPHA is not supported: numbers keep all their digits");
+    const bool is_nx = equals_ignoring_case(word, "nx");
+    if (condition != Condition::kAlways || (!is_nx && !equals_ignoring_case(word, "xx")))
+      return reply_syntax_error(call);
+    condition = is_nx ? Condition::kIfAbsent : Condition::kIfPresent;
+  }
+  reply_outcome(call, set_value(call, call.args.subspan(1, 3), condition));
+}
+
+void json_mset_command(Call& call) {
+  if ((call.argc() - 1) % 3 != 0) return reply_wrong_arity(call);
+  const Tick::Savepoint before = call.tick.savepoint();
+  for (size_t i = 1; i < call.argc(); i += 3) {
+    if (set_value(call, call.args.subspan(i, 3), Condition::kAlways) == Outcome::kFailed)
+      return call.tick.rollback_to(before);
+  }
+  call.reply.ok();
+}
+
+// A merge patch (RFC 7396), as the sets and deletions that it amounts to.
+class MergePlan {
+ public:
+  /// Gives objects a member of JsonType::kNone for each one that the patch adds.
+  void add(JsonValue& target, const JsonValue& patch) {
+    auto* const object = target.as<JsonObject>();
+    const auto* const changes = patch.as<JsonObject>();
+    if (object == nullptr || changes == nullptr) return add_step(target, &patch);
+    // All places are known before the object grows, and it has grown before any pointer into it is taken.
+    std::vector<std::optional<size_t>> places;
+    MemberIndex index(*object);
+    for (const JsonMember& change : *changes) places.push_back(index.find(change.name));
+    for (size_t i = 0; i < changes->size(); ++i) {
+      if (places[i] || is_deletion((*changes)[i].value)) continue;
+      places[i] = object->size();
+      object->push_back({(*changes)[i].name, {}});
+    }
+    for (size_t i = 0; i < changes->size(); ++i) {
+      if (!places[i]) continue;
+      JsonValue& member = (*object)[*places[i]].value;
+      const JsonValue& change = (*changes)[i].value;
+      is_deletion(change) ? add_step(member, nullptr) : add(member, change);
+    }
+  }
+
+  const JsonMatches& targets() const { return targets_; }
+  /// The new value of that target.
+  JsonValue value_of(size_t number) const {
+    return patches_[number] == nullptr ? JsonValue() : without_deletions(*patches_[number]);
+  }
+
+ private:
+  static bool is_deletion(const JsonValue& change) { return change.type() == JsonType::kNull; }
+
+  static JsonValue without_deletions(const JsonValue& patch) {
+    const auto* const changes = patch.as<JsonObject>();
+    if (changes == nullptr) return patch;
+    JsonObject object;
+    for (const JsonMember& change : *changes) {
+      if (!is_deletion(change.value))
+        object.push_back({change.name, without_deletions(change.value)});
+    }
+    return {std::move(object)};
+  }
+
+  void add_step(JsonValue& target, const JsonValue* patch) {
+    targets_.push_back(&target);
+    patches_.push_back(patch);
+  }
+
+  JsonMatches targets_;
+  std::vector<const JsonValue*> patches_;  // null: the target is deleted
+};
+
+void json_merge_command(Call& call) {
+  DocumentQuery query(call, call.args[1]);
+  if (!query.open(call.args[2])) return;
+  std::optional<JsonValue> patch = json_argument(call, call.args[3]);
+  if (!patch) return;
+  if (!query.exists()) return reply_outcome(call, put_root(call, call.args[1], query, *patch));
+  if (!query.select()) return;
+  if (query.matches().empty())
+    return reply_outcome(call, add_member(call, query, *std::move(patch)));
+  const JsonMatches targets = outermost_matches(query.root(), query.matches());
+  if (!query.may_copy(call.args[3].size(), targets.size())) return;
+  MergePlan plan;
+  for (JsonValue* const target : targets) plan.add(*target, *patch);
+  const bool is_merged = query.edit(plan.targets(), [&](size_t number, JsonValue& target) {
+    target = plan.value_of(number);
+    return kSetEdit;
+  });
+  if (is_merged) call.reply.ok();
+}
+
+void json_del_command(Call& call) {
+  if (call.argc() > 3) return reply_wrong_arity(call);
+  DocumentQuery query(call, call.args[1], "json.del");
+  if (!query.open(path_or_root(call, 2))) return;
+  if (!query.exists()) return call.reply.integer(0);
+  if (query.path().is_root()) {
+    call.tick.erase(call.db(), call.args[1]);
+    notify(call, kModuleEvent, "json.del");
+    return call.reply.integer(1);
+  }
+  if (!query.select(DocumentReader::Items::kCounted)) return;
+  const JsonMatches targets = outermost_matches(query.root(), query.matches());
+  const auto remove = [](size_t, JsonValue& target) {
+    target = {};
+    return kSetEdit;
+  };
+  if (query.edit(targets, remove)) reply_count(call, targets.size());
+}
+
+// JsonType::kNone: the value is already so, or is of a type that is not cleared.
+JsonValue cleared_value(const JsonValue& value) {
+  if (value.is_number()) return json_number(value) != 0 ? JsonValue{int64_t{0}} : JsonValue();
+  if (const auto* const array = value.as<JsonArray>(); array != nullptr && !array->empty())
+    return {JsonArray()};
+  if (const auto* const object = value.as<JsonObject>(); object != nullptr && !object->empty())
+    return {JsonObject()};
+  return {};
+}
+
+void json_clear_command(Call& call) {
+  if (call.argc() > 3) return reply_wrong_arity(call);
+  DocumentQuery query(call, call.args[1]);
+  if (!query.open_and_select(path_or_root(call, 2))) return;
+  JsonMatches targets = outermost_matches(query.root(), query.matches());
+  std::erase_if(targets, [](const JsonValue* target) { return cleared_value(*target).is_none(); });
+  const auto clear = [](size_t, JsonValue& target) {
+    target = cleared_value(target);
+    return kSetEdit;
+  };
+  if (query.edit(targets, clear)) reply_count(call, targets.size());
+}
+
+constexpr CommandSpec json_mset_spec() {
+  CommandSpec spec =
+      json_spec("json.mset", -4, kWrite | kDenyOom, json_mset_command,
+                "key path value [key path value ...]", "Sets values of several documents at once.");
+  spec.keys.last = -1;
+  spec.keys.step = 3;
+  return spec;
+}
+
+constexpr CommandSpec kJsonWriteSpecs[] = {
+    json_spec("json.set", -4, kWrite | kDenyOom, json_set_command, "key path value [NX|XX]",
+              "Sets the values at a path, adds a member, or makes a document."),
+    json_mset_spec(),
+    json_spec("json.merge", 4, kWrite | kDenyOom, json_merge_command, "key path value",
+              "Applies a merge patch to the values at a path."),
+    json_spec("json.del", -2, kWrite, json_del_command, "key [path]",
+              "Deletes the values at a path."),
+    json_spec("json.forget", -2, kWrite, json_del_command, "key [path]",
+              "Deletes the values at a path, as JSON.DEL does."),
+    json_spec("json.clear", -2, kWrite, json_clear_command, "key [path]",
+              "Empties the arrays and objects at a path, and sets the numbers there to 0."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> json_write_commands() { return kJsonWriteSpecs; }
+
+}  // namespace syntropy
