@@ -193,6 +193,7 @@ class OneNode(Example):
         self.check(configure, "OK")
         a.start(f"{subscribe} >events")
         a.await_output("redis-cli -p 7379 SET k v; cat events", "__keyevent@0__:set")
+        self.check(example("json", "JSON.SET"), 'OK\n1\n[4]\n["tea"]')
 
     def test_monitoring(self):
         (a,) = self.boot()

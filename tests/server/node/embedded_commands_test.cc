@@ -132,6 +132,13 @@ TEST_F(EmbeddedCommands, ScriptsTransactionsAndConditionsRun) {
   EXPECT_TRUE(*alone_.erase_if("n", "x") && *alone_.put_if("n", std::nullopt, "y"));
 }
 
+TEST_F(EmbeddedCommands, ADocumentChangesByPath) {
+  EXPECT_EQ(alone_.execute({"JSON.SET", "doc", "$", R"({"n":1,"items":[]})"})->text, "OK");
+  ASSERT_TRUE(alone_.execute({"JSON.NUMINCRBY", "doc", "$.n", "2"}).ok());
+  ASSERT_TRUE(alone_.execute({"JSON.ARRAPPEND", "doc", "$.items", "true"}).ok());
+  EXPECT_EQ(alone_.execute({"JSON.GET", "doc"})->text, R"({"n":3,"items":[true]})");
+}
+
 TEST_F(EmbeddedCommands, ARefusedCommandLeavesNoTrace) {
   for (const CommandWords& command : {CommandWords(),
                                       {"GET"},
