@@ -79,8 +79,8 @@ struct Narrowing {
   bool long_writes = false;
   bool long_rows = false;
   bool patches = false;
-  bool moves = false;                  // slots move all the time; implies a cluster
-  bool disks = false;                  // writes and syncs fail often
+  bool moves = false;  // slots move all the time; implies a cluster
+  bool disks = false;  // writes and syncs fail often
   bool machines =
       false;  // the mix has no nodes, because machines start them (machines/machine_simulation.h)
   std::vector<Trouble> troubles = {};  // only these kinds, as far as the layout has them

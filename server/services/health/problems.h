@@ -88,8 +88,8 @@ struct HealthFacts {
   std::vector<Replica> replicas;  // of this node, if they have a proof
   bool is_set = false;
   bool is_on_machine = false;  // it is a front, or one of its nodes
-  bool has_place = true;    // false: it has seeds, and has yet to join or to found
-  bool is_joining = false;  // its site has yet to copy a peer
+  bool has_place = true;       // false: it has seeds, and has yet to join or to found
+  bool is_joining = false;     // its site has yet to copy a peer
   bool cut_off = false;
   bool covered = true;  // Routing::covered
   std::vector<HealthProblem> of_seeds;
