@@ -114,6 +114,9 @@ class Recover(E2ETest):
             flip_in_the_last_write(glob.glob(f"{node.server.directory}/changes-*.log"), key)
             node.server.args += ["--wal-recovery", "salvage"]
             node.start()
+        for node in (behind, ahead):  # a node that has just started takes all members for alive
+            wait_until(lambda node=node: "master,fail" in node.text("CLUSTER", "NODES"),
+                       SETTLE_TIMEOUT_S, "it takes the primary for down")
         self.assertIn("may lack writes", self.recover(behind, ahead))
         self.assert_whole_again(members, KEYS + 2)
 
