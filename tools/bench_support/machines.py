@@ -13,7 +13,8 @@ import os
 import statistics
 import subprocess
 import time
-from typing import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import Callable, Iterable, Iterator, Sequence
 
 from bench_support.reshard import CLIENTS, Load
 from bench_support.shared import load
@@ -31,6 +32,7 @@ TIMEOUT_S = 1800
 LOST_AFTER_S = 10
 PORTS_APART = 10
 VALUE_BYTES = 100
+FILLERS = 16  # a front forwards only a few hundred requests of one client at a time
 
 
 def seconds_until(condition: Callable[[], bool], what: str) -> float:
@@ -67,7 +69,7 @@ def plan_of(front: Server) -> str:
 
 def is_even(front: Server, machines: int) -> bool:
     plan = plan_of(front)
-    return plan.count("primaries=1,members=3") == machines == plan.count("primaries=") \
+    return plan.count("members=3,primaries=1") == machines == plan.count("primaries=") \
         and "step:" not in plan and "obstacle:\r" in plan
 
 
@@ -86,11 +88,26 @@ def print_growth(name: str, options: Options, port: int, grow: Callable[[], obje
         f"p99 {before:.1f} ms before, {during:.1f} ms during")
 
 
+def fill(server: Server, numbers: Iterable[int]) -> None:
+    tail = b"\r\n$%d\r\n%s\r\n" % (VALUE_BYTES, load.payload(VALUE_BYTES))
+    load.pipe(server, (b"*3\r\n$3\r\nSET\r\n$16\r\nkey:%012d%s" % (number, tail)
+                       for number in numbers))
+
+
+def lacks_a_copy(front: Server) -> bool:
+    plan = plan_of(front)
+    return "Copy shard" in plan or "has its copy" in plan
+
+
 def grow_machines(options: Options) -> None:
-    with members(options, 4, "--machine", "yes", "--machine-lost-after", LOST_AFTER_S) as fronts:
+    pace = ("--cluster-slot-migration-percent", options.percent) if options.percent else ()
+    with members(options, 4, "--machine", "yes", "--machine-lost-after", LOST_AFTER_S,
+                 *pace) as fronts:
         first, last = fronts[0], fronts[-1]
         seconds_until(lambda: is_even(first, 3), "three machines form")
-        load.fill_strings(first, options.keys, VALUE_BYTES)
+        with ThreadPoolExecutor(FILLERS) as pool:
+            list(pool.map(lambda start: fill(first, range(start, options.keys, FILLERS)),
+                          range(FILLERS)))
 
         def grow() -> None:
             last.start()
@@ -101,18 +118,16 @@ def grow_machines(options: Options) -> None:
             "a machine has started again")
         last.kill()
         seconds_until(lambda: "state=lost" in plan_of(first), "the machine is lost")
-        copied = seconds_until(lambda: "state=lost" not in plan_of(first), "its copies are made")
+        copied = seconds_until(lambda: not lacks_a_copy(first), "its copies are made")
         rest = seconds_until(lambda: is_even(first, 3), "three machines are even")
         say(f"syntropy: three copies again in {copied:.1f} s, and even {rest:.1f} s later")
 
 
 def fill_valkey(primaries: Sequence[Node], keys: int) -> None:
-    tail = b"\r\n$%d\r\n%s\r\n" % (VALUE_BYTES, load.payload(VALUE_BYTES))
     for node in primaries:
         ((first, last),) = slots_of(node)
-        load.pipe(node.server, (b"*3\r\n$3\r\nSET\r\n$16\r\nkey:%012d%s" % (number, tail)
-                                for number in range(keys)
-                                if first <= slot_of(f"key:{number:012}") <= last))
+        fill(node.server, (number for number in range(keys)
+                           if first <= slot_of(f"key:{number:012}") <= last))
 
 
 def follow(pairs: Sequence[tuple[Node, Node]]) -> None:
@@ -200,6 +215,7 @@ def main() -> None:
     flags = Flags(__doc__)
     flags.add("--keys", 5_000_000, "of 100 bytes")
     flags.add("--before", 10.0, "seconds of load before the fourth machine starts")
+    flags.add("--percent", 0, "cluster-slot-migration-percent; 0 keeps the server's default")
     flags.add("--requests", 300_000, "in each turn of writes")
     flags.add("--repeats", 5, "turns of writes")
     flags.add_syntropyd()
