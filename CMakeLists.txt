@@ -37,6 +37,7 @@ foreach(
   storage/merge
   storage/upkeep
   storage/types
+  storage/feed
   merkle
   membership
   rpc

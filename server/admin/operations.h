@@ -26,7 +26,7 @@ struct OperationStep {
     kFailover,       // sends `words`, and waits until `node` is a primary; with slots, if `slots`
     kSnapshot,       // sends `words`, and waits for the snapshot
     kCopySecret,     // from `peer` to `node`, if both store one
-    kCopyFunctions,  // from `peer` to `node`
+    kCopyFunctions,  // and the definitions of feeds, from `peer` to `node`
     kAwaitMembers,   // until `node` knows all ids in `words`; `peer` is the node that joins
     kAwaitServing,   // until `node` serves keys
     kAwaitLead,      // until the members of its shard have elected `node`

@@ -36,8 +36,10 @@ class StepRun {
         return send_and(&StepRun::await_snapshot);
       case Kind::kCopySecret:
         return outcome_of(copy_secret());
-      case Kind::kCopyFunctions:
-        return copy_functions();
+      case Kind::kCopyFunctions: {
+        const StepOutcome feeds = copy_feeds();
+        return feeds.end == StepEnd::kDone ? copy_functions() : feeds;
+      }
       case Kind::kAwaitMembers:
         return repeat([this] { return check_members(); });
       case Kind::kAwaitServing:
@@ -135,6 +137,15 @@ class StepRun {
     if (!present.ok() || !present->has_value() || !secret->has_value()) return present.status();
     if (*present == *secret) return {};  // a node that is joining by its seeds takes no secret
     return send({"CLUSTER", "SECRET", secret->value_or("")});
+  }
+
+  StepOutcome copy_feeds() {
+    const Result<std::string> feeds = nodes_.ask_text(step_.peer, {"FEED", "DUMP"});
+    const bool is_older_node =
+        feeds.status().message().find("unknown command") != std::string_view::npos;
+    if (is_older_node) return outcome_of({});
+    if (!feeds.ok() || feeds->empty()) return outcome_of(feeds.status());
+    return repeat([&] { return send({"FEED", "RESTORE", *feeds}); });
   }
 
   StepOutcome copy_functions() {

@@ -3,7 +3,7 @@ syntropy_library(
   syntropy_routing
   SOURCES cluster_plan.cc primary_watch.cc redirect.cc moves/slot_choice.cc
           machines/machine_report.cc
-  LINK syntropy_membership syntropy_storage_base fmt::fmt)
+  LINK syntropy_keyspace syntropy_membership fmt::fmt)
 syntropy_lump(syntropy_routing 8)
 
 # The settings that nodes share. Services use them without the rest of the cluster.

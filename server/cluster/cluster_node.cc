@@ -125,6 +125,7 @@ Status ClusterNode::start() {
   nobody->has_copy = false;
   nobody->owner.fill(Routing::kNobody);
   gate().publish(std::move(nobody));
+  keyspace_.feeds().set_claim({}, 0);
   lead_due_ = !membership_->primary();
   if (!lead_due_) replication_.follow(membership_->primary(), joining_);
   const Status begun = transport_.start(*this);
@@ -550,6 +551,8 @@ void ClusterNode::publish() {
   // Who has given all its slots away is still the writer for a moment.
   keyspace_.set_gives_slots(!membership_->epochs().given.empty() ||
                             membership_->epochs().slots.empty());
+  const OwnershipState& own = membership_->epochs();
+  keyspace_.feeds().set_claim(own.slots.difference(own.given), own.config_epoch);
   const bool holds_requests = quorum_.mode() != Consistency::kMerge;
   if (!routing_due_ || !(membership_->primary() || replication_.leading() || holds_requests))
     return;

@@ -13,6 +13,7 @@
 
 #include "server/cluster/state_store.h"
 #include "storage/base/random.h"
+#include "storage/feed/feed_recorder.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/merge/log_applier.h"
 
@@ -52,6 +53,7 @@ inline Result<std::unique_ptr<Keyspace>> open_store(
   if (!engine.ok()) return engine.status();
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(**engine, clock, purge, options);
   if (!keyspace.ok()) return keyspace;
+  install_feed_recorder(**keyspace);
   const bool is_replicated = (*keyspace)->replication_log() != nullptr;
   purge.set_mode(is_replicated ? PurgePolicy::Mode::kNever : PurgePolicy::Mode::kImmediate);
   if (!is_replicated || options.replicated) return keyspace;

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "membership/membership.h"
+#include "storage/keyspace/feeds/feed_board.h"
+#include "storage/row/library_row.h"
 
 namespace syntropy {
 namespace {
@@ -32,7 +34,30 @@ Redirect redirect_in_set(const Routing& routing, const RequestTerms& terms) {
   return {Kind::kPrimary, 0, owner};
 }
 
+// A client learns from MOVED who owns a slot, so the reply names one that the primary has.
+Redirect redirect_feed(const Routing& routing, const RequestTerms& terms) {
+  if (!routing.primary) return {terms.may_serve ? Kind::kNone : Kind::kClusterDown};
+  if (terms.readonly && !terms.writes) return {};
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    const Routing::Node* const owner = routing.owner_of(slot);
+    if (owner != nullptr && owner->id == routing.primary) return {Kind::kMoved, slot, owner};
+  }
+  return {Kind::kSlotUnserved};
+}
+
 }  // namespace
+
+void RequestKeys::add(std::string_view key, const FeedBoard& feeds, uint16_t db) {
+  const bool is_feed = feeds.names_feed(db, key);
+  if (!is_feed && !names_feed_) return add(key);
+  if (count_++ == 0) {
+    first_ = key;
+    slot_ = library_slot();
+    names_feed_ = true;
+  }
+  several_ = several_ || key != first_;
+  crosses_slots_ = crosses_slots_ || is_feed != names_feed_;
+}
 
 void RequestKeys::add(std::string_view key) {
   if (count_++ == 0) {
@@ -81,7 +106,8 @@ std::string Redirect::text(std::optional<bool> uses_tls) const {
 }
 
 bool moves_here(const Routing& routing, const RequestKeys& keys) {
-  if (keys.empty() || (routing.migrating.empty() && routing.importing.empty())) return false;
+  if (keys.empty() || keys.names_feed()) return false;
+  if (routing.migrating.empty() && routing.importing.empty()) return false;
   return find(routing.migrating, keys.slot()) != nullptr ||
          find(routing.importing, keys.slot()) != nullptr;
 }
@@ -89,6 +115,7 @@ bool moves_here(const Routing& routing, const RequestKeys& keys) {
 Redirect redirect(const Routing& routing, const RequestKeys& keys, const RequestTerms& terms) {
   if (routing.is_set) return redirect_in_set(routing, terms);
   if (keys.empty()) return redirect_keyless(routing, terms);
+  if (keys.names_feed() && !keys.crosses_slots()) return redirect_feed(routing, terms);
   const uint16_t slot = keys.slot();
   const Routing::Node* const owner = routing.owner_of(slot);
   if (owner == nullptr) return {Kind::kSlotUnserved};

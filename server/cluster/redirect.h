@@ -22,6 +22,7 @@
 
 namespace syntropy {
 
+class FeedBoard;
 enum class ClusterHealth : uint8_t;  // membership/membership.h
 
 /// The keys of a request, one after the other.
@@ -29,6 +30,9 @@ class RequestKeys {
  public:
   /// `key` must stay valid as long as this.
   void add(std::string_view key);
+  /// The same for a key that may name the stream of a feed in that database. Each shard serves its own
+  /// stream. Its slot is that of the stream's rows, and no other key shares it.
+  void add(std::string_view key, const FeedBoard& feeds, uint16_t db);
 
   bool empty() const { return count_ == 0; }
   /// Of the first key. Not when empty.
@@ -38,6 +42,8 @@ class RequestKeys {
     return empty() || crosses_slots_ ? std::nullopt : std::optional(slot_);
   }
   bool crosses_slots() const { return crosses_slots_; }
+  /// Whether the first key names a feed.
+  bool names_feed() const { return names_feed_; }
   /// Not all are the same key.
   bool several() const { return several_; }
 
@@ -55,6 +61,7 @@ class RequestKeys {
   uint16_t slot_ = 0;
   bool crosses_slots_ = false;
   bool several_ = false;
+  bool names_feed_ = false;
 };
 
 /// What else decides.

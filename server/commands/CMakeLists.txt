@@ -99,6 +99,7 @@ syntropy_library(
     strings/increx.cc
     streams/idempotence.cc
     streams/stream_removals.cc
+    streams/feed.cc
     cluster/site.cc
     cluster/cluster_machines.cc
     json/document_query.cc
@@ -106,7 +107,7 @@ syntropy_library(
     json/json_reads.cc
     json/json_scalars.cc
     json/json_writes.cc
-  LINK syntropy_sites syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
+  LINK syntropy_sites syntropy_execution syntropy_services syntropy_feed syntropy_protocol syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
        OpenSSL::Crypto syntropy::xxhash
   PRECOMPILED precompiled_logging)

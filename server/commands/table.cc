@@ -161,6 +161,7 @@ constexpr auto kLists = std::to_array<CommandList>({
     {json_write_commands, "json"},
     {json_scalar_commands, "json"},
     {json_array_commands, "json"},
+    {feed_commands, "stream"},
 });
 
 // As Redis derives them, and in its order.

@@ -169,6 +169,7 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
     if (const auto wait = forward(session, request, /*even_here=*/false, turn)) return *wait;
   }
   Session::Tries& tries = session.tries();
+  request.is_proxied = client.proxied || session.is_link();
   request.waited_for_room = tries.waited_for_room;
   request.waited_for_slot = tries.has_waited_for_owner(
       server_.is_set ? turn.config.cluster.write_acks_timeout_ms : kSlotWaitMs, turn.now_ms);

@@ -139,7 +139,9 @@ Request resolve(const ServerContext& server, const Client& client,
     add_scripts(server, client, request, turn);
   }
   if (server.cluster == nullptr) return request;
-  for_each_key_of(request, client, [&](std::string_view key) { request.keys.add(key); });
+  for_each_key_of(request, client, [&](std::string_view key) {
+    request.keys.add(key, server.keyspace.feeds(), client.db);
+  });
   // The proxy of an older version forwards such commands. A node has logged in by the secret.
   request.changes_link = client.transaction.is_queueing() && !client.user && !client.is_program &&
                          !leaves_connection_unchanged(*request.spec) &&

@@ -40,6 +40,9 @@ Admission route(const Request& request, const Client& client, const NodeState& n
   const bool is_set = node.routing != nullptr && node.routing->is_set;
   if (request.keys.empty() && !request.may_write && !(is_set && client.shared.takes_redirects))
     return {Action::kRun};
+  // Such a client would take one shard's changes for all.
+  if (request.keys.names_feed() && request.is_proxied && !is_set)
+    return {Action::kRefuse, RefusalCode::kFeedOfOneShard};
   Redirect to{Redirect::Kind::kClusterDown};
   if (node.routing != nullptr) {
     // The keys of a shard channel are no rows, and any node of the shard serves them.

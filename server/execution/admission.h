@@ -54,6 +54,7 @@ enum class RefusalCode : uint8_t {
   kNoQuorum,
   kStoreFull,
   kDiskFull,
+  kFeedOfOneShard,
   kReplicaDisksFull,
 };
 
@@ -68,6 +69,7 @@ struct Request {
   Denial denial = {};                          // the right that the client's user lacks
   /// The client is a node, and this would change the connection that its own clients share.
   bool changes_link = false;
+  bool is_proxied = false;  // its client knows no cluster, whether that is here or at another node
 
   // For EXEC, the following cover the queue.
   uint32_t all_flags = 0;

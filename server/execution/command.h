@@ -301,6 +301,7 @@ std::span<const CommandSpec> stream_pending_commands();
 std::span<const CommandSpec> stream_info_commands();
 std::span<const CommandSpec> stream_removal_commands();
 std::span<const CommandSpec> stream_producer_commands();
+std::span<const CommandSpec> feed_commands();
 std::span<const CommandSpec> json_read_commands();
 std::span<const CommandSpec> json_write_commands();
 std::span<const CommandSpec> json_scalar_commands();

@@ -35,9 +35,10 @@ struct Guarantee {
 /// `acks` is the client's level, and `routing` has admitted the request.
 inline Guarantee guarantee_of(const Request& request, WriteAcks acks, const Routing& routing) {
   if (!wants_copies(request, acks, routing)) return {};
+  const bool slot_may_leave = routing.quorum.is_strict() && !request.keys.names_feed();
   return {request.may_write ? routing.quorum.level_for(acks) : WriteAcks::kMajority,
           routing.quorum.term, request.runs_scripts ? std::nullopt : request.keys.only_slot(),
-          routing.quorum.is_strict() ? request.keys.only_slot() : std::nullopt, routing.serial};
+          slot_may_leave ? request.keys.only_slot() : std::nullopt, routing.serial};
 }
 
 /// Asked after the request has run. Its own writes count once they are committed to the store.

@@ -132,6 +132,9 @@ std::string admission_error(const Admission& admission, const Request& request,
     case RefusalCode::kDiskFull:
       return "OOM command not allowed when the disk is nearly full. Delete keys, or give the "
              "volume of 'dir' more space. 'disk-reserve' sets how much stays free.";
+    case RefusalCode::kFeedOfOneShard:
+      return "ERR each shard has its own stream of this feed, so the proxy can't serve it: read it "
+             "at each primary, or use 'syntropy feed tail'";
     case RefusalCode::kReplicaDisksFull:
       return "OOM command not allowed when the disk is nearly full at replicas that must hold the "
              "write. Delete keys, or give their volumes more space.";

@@ -106,6 +106,7 @@ template <class Body>
   tick.end_shared();
   const bool missed = (terms.tier == ReadTier::kMemory && !tick.misses().empty()) ||
                       tick.long_command().is_too_long();
+  if (!missed && tick.error().ok()) tick.end_command();
   if (!missed && tick.error().ok()) return RunOutcome::kDone;
   tick.rollback_command();
   if (tick.key_locks().is_locked_out()) return RunOutcome::kLocked;

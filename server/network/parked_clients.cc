@@ -37,7 +37,7 @@ Redirect redirect_waiter(const ServerContext& server, const Routing* routing,
                          const Waiter& waiter) {
   if (routing == nullptr) return {};
   RequestKeys keys;
-  keys.add(waiter.wishes.begin()->first);
+  keys.add(waiter.wishes.begin()->first, server.keyspace.feeds(), waiter.db);
   const Redirect to = redirect(*routing, keys,
                                {.writes = waiter.writes,
                                 .readonly = waiter.readonly,

@@ -34,6 +34,7 @@
 #include "storage/base/random.h"
 #include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_engine.h"
+#include "storage/feed/feed_listing.h"
 #include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
@@ -609,7 +610,7 @@ void Server::on_timer() {
   }
   tend_disk();
   apply_spools();
-  sweep_parts();
+  sweep_and_list();
   tend_evictor();
   evict_clients();
   if (now_ms - rebalanced_ms_ >= kRebalanceIntervalMs) {
@@ -658,21 +659,31 @@ void Server::expire() {
   });
 }
 
+// One step of the sweep of dead parts, and one of the feeds' snapshots. True: either has more.
+Result<bool> Server::step_sweeper_and_feeds() {
+  // A pending spool may overwrite the dead parts.
+  const bool sweeps = keyspace_->spools().pending_count() == 0 && sweeper_->has_work();
+  const Result<bool> swept = sweeps ? sweeper_->step() : false;
+  const bool lists = !pause_.holds(clock_.wall_ms(), /*is_write=*/true);
+  const Result<bool> listed = lists ? list_feed_keys(*keyspace_, clock_.wall_ms()) : false;
+  const bool has_listed = listed.ok() && *listed;
+  if (sweeps || has_listed) durability_->note_write();
+  return has_listed ? true : swept;
+}
+
 // It takes a part of each round of the timer, or all of it while clients ask for little.
-void Server::sweep_parts() {
+void Server::sweep_and_list() {
   constexpr uint64_t kFewOpsPerSecond = 1000;
-  if (keyspace_->spools().pending_count() != 0) return;  // it may overwrite the dead parts
-  if (stopping_ || !sweeper_->has_work() || !engine_->health().ok()) return;
-  if (sweeping_.exchange(true)) return;
+  if (!sweeper_->has_work() && !keyspace_->feeds().has_feeds()) return;
+  if (stopping_ || !engine_->health().ok() || sweeping_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {
     const uint64_t until_us = clock_.monotonic_us() + kExpireSpanUs;
     Result<bool> more = true;
     while (more.ok() && *more && clock_.monotonic_us() < until_us && !engine_->is_behind())
-      more = sweeper_->step();
-    durability_->note_write();
+      more = step_sweeper_and_feeds();
     sweeping_.store(false);
     const bool goes_on = more.ok() && *more && !engine_->is_behind();
-    if (goes_on && stats_->rates().ops < kFewOpsPerSecond) sweep_parts();
+    if (goes_on && stats_->rates().ops < kFewOpsPerSecond) sweep_and_list();
   });
 }
 

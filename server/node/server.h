@@ -119,7 +119,8 @@ class Server {
   void tend_disk();
   void end_taking_back();
   void settle_purge();
-  void sweep_parts();
+  Result<bool> step_sweeper_and_feeds();
+  void sweep_and_list();
   void sweep_cache();
   void warm_cache();
   void apply_spools();

@@ -23,7 +23,7 @@ enum class FormatLevel : uint32_t {
   kElementPatches = 7,  // in the replication log; no row needs this level
   /// Rows with histories, and collections with lapses. On a link: publications, uses of keys, lost writes.
   kHistories = 8,
-  kDocuments = 9,  // JSON documents
+  kDocuments = 9,  // JSON documents, and feeds
 };
 
 /// What this version reads.

@@ -52,11 +52,16 @@ SetElement decode_set_element(std::string_view value) {
   return {load_le<HlcStamp>(value.data()), value.substr(sizeof(HlcStamp))};
 }
 
-DescribedElement describe_document_element(std::string_view name, std::string_view value) {
-  const ElementForm form = form_of_element(name).value_or(ElementForm::kEnd);
+std::string path_of_element(std::string_view name) {
   std::string path = "$";
   while (const std::optional<std::string_view> member = take_member_step(&name))
     append_json_member(&path, *member);
+  return path;
+}
+
+DescribedElement describe_document_element(std::string_view name, std::string_view value) {
+  const ElementForm form = form_of_element(name).value_or(ElementForm::kEnd);
+  const std::string path = path_of_element(name);
   switch (form) {
     case ElementForm::kDeletion:
       return {path + " (deletion)", {}};

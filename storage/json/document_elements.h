@@ -55,6 +55,9 @@ std::string begin_set_element(HlcStamp born);
 /// The text is empty if the value is too short.
 SetElement decode_set_element(std::string_view value);
 
+/// The JSONPath of the value that the element belongs to, such as "$.cart".
+std::string path_of_element(std::string_view name);
+
 /// An element for people, such as "$.cart (appended item)" and its JSON text.
 struct DescribedElement {
   std::string name;

@@ -43,6 +43,8 @@ syntropy_library(
           commit/row_logger.cc
           commit/row_patcher.cc
           commit/size_changes.cc
+          feeds/feed_board.cc
+          feeds/tick_feeds.cc
           format_gate.cc
           keyspace.cc
           libraries.cc

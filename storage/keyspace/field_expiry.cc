@@ -103,14 +103,18 @@ std::vector<std::string> index_field_expiry(TickStore& store) {
 
 void drain_small_hash(TickStore& store, uint64_t expires_at_ms, std::string_view row_key) {
   store.rows().set_record(part_expiry_key(expires_at_ms, row_key), {});
-  if (store.shared().interest.in_events == 0) return;
+  if (store.shared().interest.in_events == 0 && !store.feeds().is_active()) return;
   const RowKeyView key = *decode_row_key(row_key);
   const RowPlace at = store.rows().find(key.db, std::string(row_key));
   const RowView row = unflushed_row(store, key.db, at.row);
   // If the whole row has expired, the drain of its key causes the events.
   if (row.expired(store.expiry().now_ms())) return;
-  if (std::ranges::binary_search(field_expiry_times(row), expires_at_ms)) {
-    note_field_expired(store, key.db, key.key, /*was_last=*/false);
+  if (!std::ranges::binary_search(field_expiry_times(row), expires_at_ms)) return;
+  note_field_expired(store, key.db, key.key, /*was_last=*/false);
+  ElementReader fields(encoded_elements(row));
+  for (ElementView field; store.feeds().is_active() && fields.next(&field);) {
+    if (field.row().expires_at_ms == expires_at_ms)
+      store.feeds().note_expired_field(key.db, key.key, field.name);
   }
 }
 

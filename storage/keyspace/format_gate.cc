@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "storage/row/collection.h"
+#include "storage/row/feeds/feed_rows.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -36,6 +37,7 @@ Status write_held_level(Engine& engine, FormatLevel level) {
 
 FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) {
   if (is_library_row(row_key)) {
+    if (feed_row_of(row_key)) return FormatLevel::kDocuments;
     if (row_key == site_marks_row_key()) {
       const Result<SiteMarks> marks = decode_site_marks(decode_row(row)->payload);
       if (marks.ok() && marks->has_histories) return FormatLevel::kHistories;

@@ -102,6 +102,7 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   if (loaded.ok()) loaded = keyspace->load_databases();
   if (loaded.ok()) loaded = keyspace->load_watermark();
   if (loaded.ok()) loaded = keyspace->shared_.site.load(engine);
+  if (loaded.ok()) loaded = keyspace->feeds().load(engine);
   if (loaded.ok()) loaded = keyspace->spools().load(engine);
   if (loaded.ok()) loaded = keyspace->units().load(engine, clock.monotonic_us() / 1000);
   if (!loaded.ok()) return loaded;

@@ -206,6 +206,7 @@ class Keyspace {
   Engine& engine() { return shared_.engine; }
   Clock& clock() const { return shared_.clock; }
   FormatGate& formats() { return shared_.formats; }
+  FeedBoard& feeds() { return shared_.feeds; }
   SizeLedger& sizes() { return *shared_.sizes; }
   KeyUses& uses() { return *shared_.uses; }
   SpoolTable& spools() { return *shared_.spools; }

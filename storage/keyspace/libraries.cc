@@ -23,6 +23,28 @@ void walk_library_rows(Tick& tick, const TickRows::Visitor& visit) {
   });
 }
 
+LibrarySlotParts parts_in_library_slot(TickRows& rows) {
+  LibrarySlotParts found;
+  rows.walk(part_records_of_slot(kPartSummaryPrefix, library_slot()),
+            part_records_of_slot(kPartSummaryPrefix, library_slot() + 1U),
+            [&](std::string_view key, std::string_view) {
+              const Result<PartOwner> owner = owner_of_record(key);
+              (owner.ok() && owner->db == kLibraryDb ? found.of_feeds : found.of_keys) = true;
+              return true;
+            });
+  return found;
+}
+
+LibrarySlotParts parts_in_library_slot(Tick& tick) {
+  return parts_in_library_slot(tick.store().rows());
+}
+
+void walk_saved_library_rows(Tick& tick, const TickRows::Visitor& visit) {
+  walk_library_rows(tick.store().rows(), [&](std::string_view key, std::string_view value) {
+    return !is_saved_with_libraries(key) || visit(key, value);
+  });
+}
+
 size_t count_live_library_rows(Tick& tick) {
   size_t count = 0;
   walk_library_rows(tick.store().rows(), [&](std::string_view, std::string_view value) {

@@ -25,8 +25,19 @@ struct StoredLibrary {
 std::vector<StoredLibrary> read_libraries(Tick& tick);
 /// Shows the rows that hold their code, with the tombstones.
 void walk_library_rows(Tick& tick, const TickRows::Visitor& visit);
-/// Shows those rows, and those of what is set aside.
+/// Shows those rows, and the others for which is_saved_with_libraries() holds.
+void walk_saved_library_rows(Tick& tick, const TickRows::Visitor& visit);
+/// Shows the rows with code, those of what is set aside, and the first rows of feeds.
 void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit);
+
+/// Whose parts the slot of the libraries has, dead ones too.
+struct LibrarySlotParts {
+  bool of_feeds = false;
+  bool of_keys = false;
+};
+LibrarySlotParts parts_in_library_slot(TickRows& rows);
+LibrarySlotParts parts_in_library_slot(Tick& tick);
+
 /// Of all those rows, how many are no tombstones.
 size_t count_live_library_rows(Tick& tick);
 

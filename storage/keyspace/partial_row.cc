@@ -16,6 +16,7 @@ std::optional<PartialRow> PartialRow::find(TickStore& store, uint16_t db, std::s
   const RowBlock* const block = store.find_partial(physical_db, key);
   // After a flush, the life of a collection may depend on its elements.
   if (block == nullptr || store.databases().rearranged()) return std::nullopt;
+  if (store.feeds().watches(db, key)) return std::nullopt;  // a feed compares whole rows
   const Splice& first = block->splices().front();
   if (first.offset != 0) return std::nullopt;
   const Result<RowView> row = decode_row(first.added);

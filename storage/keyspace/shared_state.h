@@ -21,6 +21,7 @@
 #include "storage/keyspace/commit/key_changes.h"
 #include "storage/keyspace/commit/keyspace_lock.h"
 #include "storage/keyspace/commit/row_changes.h"
+#include "storage/keyspace/feeds/feed_board.h"
 #include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/sites/site_state.h"
@@ -28,6 +29,7 @@
 #include "storage/keyspace/space/unsettled_purge.h"
 #include "storage/keyspace/version_clock.h"
 #include "storage/log/replication_log.h"
+#include "storage/row/library_row.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
@@ -47,6 +49,10 @@ struct CommittedDatabases {
   };
 
   explicit CommittedDatabases(uint32_t number) : count(number), at(number), physical(number) {}
+  /// Whether the store keeps values in the physical database: those of clients, or the streams of feeds.
+  bool has_values(uint16_t physical_db) const {
+    return physical_db < count || physical_db == kLibraryDb;
+  }
   /// A copy of `physical`.
   std::vector<uint16_t> mapping() const { return {physical.begin(), physical.end()}; }
 
@@ -189,6 +195,7 @@ struct SharedState {
   CommittedParts parts{};
   FormatGate formats{};
   SiteState site{};
+  FeedBoard feeds{};
   CommittedExpiry expiry{};
   UnsettledPurge unsettled{purge};
   DeadSpace dead_space{};

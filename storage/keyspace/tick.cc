@@ -82,6 +82,7 @@ inline void Tick::save_to(Savepoint* now) {
   now->records = rows_.records().mark();
   now->logged_bytes = rows_.logged_bytes();
   now->events = key_changes().events.size();
+  now->feeds = feeds_.mark();
   now->purged_up_to = databases_.changes().purged_up_to;
   if (now->databases || databases_.rearranged()) now->databases = copy_changes(databases_);
 }
@@ -91,6 +92,7 @@ void Tick::rollback_to(const Savepoint& savepoint) {
   rows_.records().undo_to(savepoint.records);
   rows_.set_logged_bytes(savepoint.logged_bytes);
   key_changes().events.resize(std::min(key_changes().events.size(), savepoint.events));
+  feeds_.rollback_to(savepoint.feeds);
   rows_.forget_located();
   databases_.restore(savepoint.databases ? *savepoint.databases : TickDatabases::Changes{});
   databases_.set_purged_up_to(savepoint.purged_up_to);
@@ -102,9 +104,49 @@ void Tick::release_savepoints() {
   save_to(&command_began_);
 }
 
+void Tick::record_for_feeds(bool by_command) {
+  assert(lock_.is_exclusive());
+  const FeedRecorder& recorder = shared_.feeds.recorder();
+  if (recorder.record == nullptr)
+    return fail(Status::invalid_argument("this program can't record the change for a feed"));
+  // The command has had its effects, so it can't run again after a miss or with a spool.
+  const TickRows::UseDisk disk(rows_);
+  long_command_.allow_other_write();
+  recorder.record(*this, by_command);
+}
+
+// An append is no change and no lookup of the command that happens to cause it.
+void Tick::append_to_feeds() {
+  assert(lock_.is_exclusive());
+  const TickRows::UseDisk disk(rows_);
+  long_command_.allow_other_write();
+  const uint64_t key_changes = key_changes_;
+  const Lookups lookups = lookups_;
+  shared_.feeds.recorder().append(*this);
+  key_changes_ = key_changes;
+  lookups_ = lookups;
+}
+
+// No change is committed without its entries.
+Status Tick::finish_feeds() {
+  if (!feeds_.has_notes() && !feeds_.has_entries()) return {};
+  rows_.begin_command(ReadTier::kDisk);
+  long_command_.begin_command();
+  if (feeds_.has_notes()) record_for_feeds(/*by_command=*/false);
+  if (feeds_.has_entries() && error().ok()) append_to_feeds();
+  Status finished = error();
+  if (!finished.ok()) {
+    commit_.forget_writes();
+    key_changes() = {};
+  }
+  return finished;
+}
+
 Status Tick::commit() {
   end_shared();
   expired_.clear();
+  const Status finished = finish_feeds();
+  feeds_.clear();
   const bool writes = lock_.is_exclusive() && has_writes();
   const Result<bool> logged = writes ? commit_.write() : false;
   if (!key_changes().empty()) {
@@ -120,7 +162,7 @@ Status Tick::commit() {
   if (logged.ok() && *logged) {
     shared_.listeners.for_each([](CommitListener& listener) { listener.log_moved(); });
   }
-  return logged.status();
+  return finished.ok() ? logged.status() : finished;
 }
 
 uint64_t Tick::key_count(uint16_t db) { return counts_of(db).keys; }
@@ -134,6 +176,11 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
 }
 
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
+  if (const FeedTable::Entry* const feed = feeds_.named(db, key)) [[unlikely]] {
+    if (feeds_.has_entries()) append_to_feeds();
+    db = kLibraryDb;
+    key = feed->stream_key;
+  }
   if (rows_.is_frozen()) return get_frozen(db, key);
   if (lock_.is_held()) return get_once(db, key);
   // Without the lock, the row, the mapping and the flush stamps aren't of one moment by themselves.

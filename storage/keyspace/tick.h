@@ -18,6 +18,7 @@
 // Tick itself has the keys as commands see them. Its parts, from the bottom up:
 //   TickRows        rows as bytes: overlay, cache, engine
 //   TickDatabases   flushes and SWAPDB
+//   TickFeeds       what feeds have to know of its changes
 //   TickExpiry      the time, and draining the expiry index
 //   TickStore       what is alive, and which version a write gets
 //   TickCommit      the batch and the log, with KeyCounts; calls the CommitListeners
@@ -114,6 +115,12 @@ class Tick {
   size_t warmed() { return store_.prefetcher().size(); }
   void prefetch() { store_.prefetcher().run(*shared_.uses, shared_.parts.any); }
 
+  /// Ends a command that is not rolled back: what it has changed becomes one transaction in each feed.
+  /// That may set error(). Changes outside of commands become one transaction at the commit.
+  void end_command() {
+    if (feeds_.has_notes()) record_for_feeds(/*by_command=*/true);
+  }
+
   /// Of several that run as one (EXEC) the next: what get() gave until now is no longer valid.
   void next_in_command() { rows_.unpin(); }
   /// What the tick had written at some moment. Valid until commit(), or a rollback to an earlier one.
@@ -122,6 +129,7 @@ class Tick {
     size_t records = 0;
     size_t logged_bytes = 0;
     size_t events = 0;
+    TickFeeds::Mark feeds;
     HlcStamp purged_up_to = 0;  // TickDatabases::Changes::purged_up_to
     std::shared_ptr<const TickDatabases::Changes> databases;  // null: none is flushed or exchanged
   };
@@ -146,6 +154,7 @@ class Tick {
   /// The live first row of the key: nullopt when absent, deleted, expired or flushed.
   /// The view stays valid until the next begin_command() or commit(). If the value has parts, the
   /// lock is taken shared, until end_shared(): storage/types/ reads such values.
+  /// The name of a feed gives its stream. Only a Stream changes that; the writes below refuse the name.
   std::optional<RowView> get(uint16_t db, std::string_view key);
 
   /// Whether the keys that are read or written from now on count as used (storage/keyspace/cache/key_uses.h).
@@ -154,6 +163,8 @@ class Tick {
     touching_ = touching;
     last_touched_ = 0;
   }
+
+  TickFeeds& feeds() { return feeds_; }
 
   /// Whether the store belongs to a group of sites.
   bool is_linked() const { return shared_.site.is_linked(); }
@@ -293,7 +304,7 @@ class Tick {
   /// listener has to hear of that, nothing will be written. WATCH doesn't see those keys then.
   void drop_transient_writes() { commit_.drop_transient_writes(); }
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
-  size_t pending_bytes() const { return rows_.pending_bytes(); }
+  size_t pending_bytes() const { return rows_.pending_bytes() + feeds_.pending_bytes(); }
   /// How many rows wait for commit().
   size_t pending_rows() const { return rows_.overlay().size(); }
 
@@ -326,6 +337,11 @@ class Tick {
   void note_use(const RowPlace& at, bool is_live);
   void note_overwrite(const RowPlace& at);
 
+  bool refuses_feed(uint16_t db, std::string_view key);
+  void record_for_feeds(bool by_command);
+  void append_to_feeds();
+  Status finish_feeds();
+
   void save_to(Savepoint* now);
   void note_write_lock();
 
@@ -333,6 +349,7 @@ class Tick {
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();
   TickDatabases& databases_ = store_.databases();
+  TickFeeds& feeds_ = store_.feeds();
   TickExpiry& expiry_ = store_.expiry();
   TickCommit commit_{store_, this};
   KeyCounts counts_{store_};  // for commands; the commit measures for itself

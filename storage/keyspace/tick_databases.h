@@ -30,9 +30,13 @@ class TickDatabases {
   /// `committed` must outlive this.
   explicit TickDatabases(const CommittedDatabases& committed) : committed_(committed) {}
 
-  /// Whose rows those of a client's database are. All other numbers here are physical, but for swap()'s.
+  /// Whose rows those of a client's database are; kLibraryDb stands for itself. All other numbers here
+  /// are physical, but for swap()'s.
   uint16_t physical(uint16_t db) const {
-    assert(db < committed_.count);
+    if (db >= committed_.count) [[unlikely]] {
+      assert(db == kLibraryDb);
+      return db;
+    }
     if (!changes_.physical.empty()) return changes_.physical[db];
     if (!frozen_.empty()) return frozen_[db].physical;
     return committed_.physical[db].load(std::memory_order_relaxed);

@@ -88,10 +88,12 @@ Status TickExpiry::drain_due(uint64_t limit) {
     Result<RowKeyView> key = decode_row_key(record->row_key);
     if (!key.ok()) return key.status();
     if (key->db >= shared_.databases.count) continue;
+    ExpiryWatermark due{record->expires_at_ms, std::string(record->row_key)};
+    if (feeds_.is_active() && !feeds_.note_due(due, *stamp)) return {};
     drained_.push_back({record->expires_at_ms, *stamp, key->db,
                         XXH3_64bits(record->row_key.data(), record->row_key.size()),
                         std::string(record->row_key)});
-    move_watermark({record->expires_at_ms, std::string(record->row_key)});
+    move_watermark(std::move(due));
     --limit;
   }
   const bool all = index->status().ok() && limit > 0;

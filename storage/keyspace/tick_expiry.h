@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/keyspace/feeds/tick_feeds.h"
 #include "storage/keyspace/shared_state.h"
 #include "storage/keyspace/tick_rows.h"
 #include "storage/row/row.h"
@@ -30,8 +31,9 @@ struct DueKey {
 
 class TickExpiry {
  public:
-  /// Both must outlive this. Reads that fail are reported to `rows`.
-  TickExpiry(SharedState& shared, TickRows& rows) : shared_(shared), rows_(rows) {}
+  /// All must outlive this. Reads that fail are reported to `rows`.
+  TickExpiry(SharedState& shared, TickRows& rows, TickFeeds& feeds)
+      : shared_(shared), rows_(rows), feeds_(feeds) {}
 
   /// Rows count as expired at `now_ms` (Unix time), or at the watermark if that is later.
   void begin_command(uint64_t now_ms);
@@ -52,12 +54,15 @@ class TickExpiry {
   /// ...and clients were told so.
   bool stays_dead(const RowView& row, std::string_view row_key);
 
-  /// Drains at most `limit` keys that are due. Reads the disk.
+  /// Drains at most `limit` keys that are due, and stops at one that a feed has yet to report. Reads the disk.
   Status drain_due(uint64_t limit);
   /// Drains one record, due or not. The watermark stays.
   void drain(DueKey key);
   /// Counts a key again that was drained before its time.
-  void recount(DueKey key) { recounted_.push_back(std::move(key)); }
+  void recount(DueKey key) {
+    feeds_.note_revived(key.db, key.row_key);
+    recounted_.push_back(std::move(key));
+  }
   /// Rows below `row_key` have nothing left of the overrun, which is `overrun` from now on.
   void settle_up_to(std::string row_key, const Overrun& overrun);
   std::vector<DueKey>& drained() { return drained_; }
@@ -74,6 +79,7 @@ class TickExpiry {
 
   SharedState& shared_;
   TickRows& rows_;
+  TickFeeds& feeds_;
   uint64_t asked_ms_ = 0;  // the time that the command was begun with
   uint64_t now_ms_ = 0;
   std::vector<DueKey> drained_;

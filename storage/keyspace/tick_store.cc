@@ -22,6 +22,7 @@ bool may_add_format(const SharedState& shared, const RowPlace& at, std::string_v
   const FormatLevel held = shared.formats.held();
   const FormatLevel of_kind = kind_entry(kind_of_value(at.row_key, row)).level;
   if (of_kind > FormatLevel::kAllTypes && of_kind > held) return true;
+  if (at.db == kLibraryDb && held < FormatLevel::kDocuments && feed_row_of(at.row_key)) return true;
   if (held >= FormatLevel::kHistories) return false;
   // Only a linked store writes other rows of a later level, and it has the list of sites before.
   if (shared.site.is_linked()) return true;
@@ -333,6 +334,7 @@ void TickStore::set_row(RowPlace& at, RowRef block) {
       rows_.fail(std::move(allowed));
   }
   note_filled(at.row_key, block->leading_bytes());
+  if (feeds_.is_active()) feeds_.note_write(at);
   rows_.set_block(at, entry_over(at), std::move(block));
 }
 
@@ -343,10 +345,12 @@ void TickStore::note_filled(std::string_view row_key, std::string_view row) {
 
 void TickStore::note_filled(std::string_view key) {
   if (shared_.interest.in_fills == 0) return;
+  key = client_name_of(key);
   if (changes_.filled.empty() || changes_.filled.back() != key) changes_.filled.emplace_back(key);
 }
 
 void TickStore::remove_row(RowPlace& at, HlcStamp up_to) {
+  if (feeds_.is_active()) feeds_.note_write(at);
   rows_.set(at, entry_over(at), {}, up_to);
 }
 

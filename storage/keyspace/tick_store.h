@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "storage/keyspace/cache/row_prefetcher.h"
+#include "storage/keyspace/feeds/tick_feeds.h"
 #include "storage/keyspace/shared_state.h"
 #include "storage/keyspace/tick_databases.h"
 #include "storage/keyspace/tick_expiry.h"
@@ -29,12 +30,14 @@ class TickStore {
       : shared_(shared),
         rows_(shared.engine, shared.cache),
         databases_(shared.databases),
-        expiry_(shared, rows_),
+        feeds_(shared, rows_, databases_),
+        expiry_(shared, rows_, feeds_),
         prefetcher_(shared.cache) {}
 
   SharedState& shared() const { return shared_; }
   TickRows& rows() { return rows_; }
   TickDatabases& databases() { return databases_; }
+  TickFeeds& feeds() { return feeds_; }
   TickExpiry& expiry() { return expiry_; }
   RowPrefetcher& prefetcher() { return prefetcher_; }
   KeyChanges& changes() { return changes_; }
@@ -119,6 +122,7 @@ class TickStore {
   /// Who has decided what the tick writes. An edge refuses keys only to its clients.
   enum class RowSource : uint8_t { kClients, kOtherNode, kOtherSite };
   void take_foreign_rows(RowSource source = RowSource::kOtherNode) { source_ = source; }
+  RowSource source() const { return source_; }
   /// Whether the commit may log a patch of that committed row. The store is replicated.
   bool may_log_patch_of(const RowBlock& base, uint16_t physical_db) const;
 
@@ -140,6 +144,7 @@ class TickStore {
   SharedState& shared_;
   TickRows rows_;
   TickDatabases databases_;
+  TickFeeds feeds_;
   TickExpiry expiry_;
   RowPrefetcher prefetcher_;
   KeyChanges changes_;

@@ -45,6 +45,12 @@ void Tick::write_key(RowPlace& at, const RowView& row) {
   store_to_write().write_row(at, row);
 }
 
+bool Tick::refuses_feed(uint16_t db, std::string_view key) {
+  if (feeds_.named(db, key) == nullptr) return false;
+  fail(feed_is_protected());
+  return true;
+}
+
 // Has the effects of get(), if it finds the row.
 std::optional<PartialRow> Tick::get_partial(uint16_t db, std::string_view key) {
   std::optional<PartialRow> partial = PartialRow::find(store_, db, key);
@@ -65,7 +71,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
     erase(db, key);
     return;
   }
-  if (!key_locks_.allows(key)) return;
+  if (!key_locks_.allows(key) || refuses_feed(db, key)) return;
   // Other sites may add to a number meanwhile. Any other text replaces all that is older.
   const bool is_number = is_linked() && kind == RowKind::kString && is_decimal(payload);
   RowPlace& at = is_number ? store_.locate(db, key) : store_.locate_replaced(db, key);
@@ -158,6 +164,7 @@ bool Tick::spool_removals(uint16_t db, std::string_view key) {
 }
 
 bool Tick::erase(uint16_t db, std::string_view key) {
+  if (refuses_feed(db, key)) return false;
   if (SpoolWriter* const spool = long_command_.spool()) {
     if (has_histories() && spool_removals(db, key)) return true;
     const bool is_there = get(db, key).has_value();
@@ -187,6 +194,7 @@ std::optional<uint64_t> Tick::expiry_of(uint16_t db, std::string_view key) {
 
 bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms) {
   if (expires_at_ms != 0 && expires_at_ms <= expiry_.now_ms()) return erase(db, key);
+  if (refuses_feed(db, key)) return false;
   if (std::optional<PartialRow> partial = get_partial(db, key)) {
     const RowView& row = partial->beginning();
     const Version version = store_to_write().next_version(partial->place(), row);
@@ -297,6 +305,7 @@ Version Tick::next_version(uint16_t db, std::string_view key) {
 
 size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,
                              std::span<ElementChange> changes) {
+  if (refuses_feed(db, key)) return 0;
   if (SpoolWriter* const spool = long_command_.spool()) {
     key_changes_ += spool->edit(db, key, kind);
     for (const ElementChange& change : changes) spool->add(change);
@@ -312,6 +321,7 @@ size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,
 
 void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
                         std::span<ElementChange> elements, uint64_t expires_at_ms) {
+  if (refuses_feed(db, key)) return;
   if (SpoolWriter* const spool = long_command_.spool()) {
     ++key_changes_;
     spool->replace(db, key, kind, expires_at_ms);
@@ -353,6 +363,7 @@ void Tick::flush_db(uint16_t db) {
   key_changes_ += key_count(db);
   // Above the rows, too, that a clock far ahead of ours has stamped.
   databases_.flush(databases_.physical(db), store_.stamp_above(shared_.versions.ahead()));
+  feeds_.note_database(FeedNote::Kind::kFlushed, databases_.physical(db));
   rows_.forget_located();
   rows_.note_uncommitted();
 }
@@ -361,6 +372,9 @@ void Tick::swap_dbs(uint16_t a, uint16_t b) {
   assert(lock_.is_exclusive());
   if (is_linked()) return fail(Status::invalid_argument("a linked site can't swap databases"));
   databases_.swap(a, b);
+  for (const uint16_t db : {a, b}) {
+    if (a != b) feeds_.note_database(FeedNote::Kind::kReplaced, databases_.physical(db));
+  }
   if (shared_.has_log()) write_database_order(store_);
   ++key_changes_;
   rows_.forget_located();

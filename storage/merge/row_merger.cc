@@ -41,7 +41,7 @@ void merge_unless_settled(const RowView& a, const RowView& b, std::string* out) 
 }
 
 Status check_library_row(std::string_view row_key, const RowView& row) {
-  if (row.kind == RowKind::kTombstone) return {};
+  if (row.kind == RowKind::kTombstone || feed_row_of(row_key) == FeedRow::kStream) return {};
   if (row.kind != RowKind::kString || row.expires_at_ms != 0)
     return Status::corruption("the row of a library holds no code");
   if (row_key == site_list_row_key()) return decode_site_list(row.payload).status();
@@ -297,6 +297,9 @@ Result<bool> RowMerger::merge_flush(uint16_t physical_db, HlcStamp stamp) {
     const Status cleared = clear_survivors(physical_db);
     if (!cleared.ok()) return cleared;
   }
+  const bool has_survivors = databases_.survivors(physical_db).keys != 0;
+  store_.feeds().note_database(has_survivors ? FeedNote::Kind::kReplaced : FeedNote::Kind::kFlushed,
+                               physical_db);
   shared_.versions.follow(stamp);
   return true;
 }

@@ -211,6 +211,7 @@ Status write_set_aside(Tick& tick, const SetAsideEntry& entry) {
         "the primary has no room for writes that it must set aside: see 'syntropy set-aside'");
   }
   ++shared.set_aside.entries;  // a move of slots must not wait for the next count
+  for (const auto& [row_key, row] : entry.rows) tick.feeds().note_undone(row_key, row);
   for (const LogPoint& origin : entry.origins) put_log_point(origin, &bytes);
   if (!entry.units.empty()) {
     Unit unit{shared.clock.wall_ms()};

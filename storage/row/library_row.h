@@ -4,7 +4,8 @@
 //   key := "{" FF "functions}" name         in the physical database FFFE
 //
 // A name that begins with 00 is no library's. Such rows hold what the shard has set aside
-// (storage/merge/set_aside.h) and the order of its databases. They need FormatLevel::kTerms.
+// (storage/merge/set_aside.h) and the order of its databases. They need FormatLevel::kTerms. Feeds lie
+// there too (feeds/feed_rows.h), and only their streams have parts.
 //
 // These rows are replicated, merged and purged like others. But they aren't keys: they are never
 // counted or flushed, and they stay with their shard when their slot moves.
@@ -25,13 +26,17 @@ namespace syntropy {
 inline constexpr uint16_t kLibraryDb = kPartsArea - 1;
 inline constexpr std::string_view kLibraryPrefix = "{\377functions}";
 
-inline uint16_t library_slot() { return slot_of(kLibraryPrefix); }
+inline uint16_t library_slot() {
+  static const uint16_t slot = slot_of(kLibraryPrefix);
+  return slot;
+}
 
-/// `row_key` has at least a slot and a database.
+/// Also true of a part. `row_key` has at least a slot and a database.
 inline bool is_library_row(std::string_view row_key) {
-  if (load_be<uint16_t>(row_key.data() + sizeof(uint16_t)) != kLibraryDb) return false;
+  const auto db = load_be<uint16_t>(row_key.data() + sizeof(uint16_t));
+  if (db < kLibraryDb || load_be<uint16_t>(row_key.data()) != library_slot()) return false;
   const Result<RowKeyView> at = decode_row_key(row_key);
-  return at.ok() && at->key.starts_with(kLibraryPrefix);
+  return at.ok() && at->db == kLibraryDb && at->key.starts_with(kLibraryPrefix);
 }
 
 /// Of a row for which is_library_row() holds: whether it is that of a library.

@@ -22,6 +22,10 @@ struct StoredValue {
 
 /// Of a row that Tick::get() has given for the key.
 inline StoredValue stored_value(Tick& tick, uint16_t db, std::string_view key, const RowView& row) {
+  if (row.kind == RowKind::kStream) {
+    if (const FeedTable::Entry* const feed = tick.feeds().named(db, key))
+      return {kLibraryDb, feed->stream_key, row};
+  }
   return {tick.store().databases().physical(db), key, row};
 }
 

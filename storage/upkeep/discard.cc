@@ -73,6 +73,7 @@ Status discard_rows(Keyspace& keyspace) {
   shared.site.note_row(site_list_row_key(), {});
   shared.site.note_row(site_marks_row_key(), {});
   shared.databases.library_epoch += 2;
+  if (Status loaded = shared.feeds.load(shared.engine); !loaded.ok()) return loaded;
   // Rows below these stamps may come from now on, and compaction must leave them alone.
   shared.unsettled.forget_flushes();
   shared.cache.begin_empty();

@@ -145,6 +145,7 @@ uint16_t logical_database(const Keyspace& keyspace, uint16_t physical) {
 // The bytes that it frees; 0: the key may no longer go.
 uint64_t evict_key(Tick& tick, uint16_t db, const RowKeyView& key, bool only_expiring) {
   tick.next_in_command();
+  if (tick.feeds().named(db, key.key) != nullptr) return 0;  // the feed's stream hides this key
   const std::optional<RowView> row = tick.get(db, key.key);
   if (!row || (only_expiring && key_expiry(*row) == 0)) return 0;
   TickStore& store = tick.store();
@@ -180,6 +181,7 @@ Result<uint64_t> evict_some(Keyspace& keyspace, const EvictionTerms& terms, Rand
   tick.set_routing_generation(terms.routing_generation);
   tick.begin_command(terms.now_ms, ReadTier::kDisk);
   tick.begin_write();
+  tick.feeds().set_removals(TickFeeds::Removals::kEvicted);
   uint64_t evicted = 0;
   uint64_t freed = 0;
   for (const std::string& row_key : *victims) {

@@ -32,7 +32,7 @@ std::string first_sweep_record(TickStore& store, uint32_t from) {
                     [&](std::string_view key, std::string_view value) {
                       const std::optional<PartRecord> record = decode_part_record(value);
                       const Result<PartOwner> owner = owner_of_record(key);
-                      if (!record || !owner.ok() || owner->db >= store.shared().databases.count)
+                      if (!record || !owner.ok() || !store.shared().databases.has_values(owner->db))
                         return true;
                       if (record->stamp > store.databases().flush_stamp(owner->db)) first = key;
                       return first.empty();
@@ -43,7 +43,8 @@ std::string first_sweep_record(TickStore& store, uint32_t from) {
 bool is_dead_part(TickStore& store, std::string_view row_key, std::string_view value) {
   const Result<RowKeyView> key = decode_row_key(row_key);
   const Result<RowView> row = decode_row(value);
-  if (!key.ok() || !row.ok() || key->subkey.empty() || key->db >= store.shared().databases.count)
+  if (!key.ok() || !row.ok() || key->subkey.empty() ||
+      !store.shared().databases.has_values(key->db))
     return false;
   return Parts(store, owner_of(*key)).life(*row, row_key) != Life::kCounted;
 }
@@ -102,7 +103,7 @@ uint64_t count_dead_parts_of_slot(TickStore& store, uint16_t slot) {
                     part_records_of_slot(kPartSweepPrefix, slot + 1),
                     [&](std::string_view key, std::string_view) {
                       const Result<PartOwner> owner = owner_of_record(key);
-                      if (owner.ok() && owner->db < store.shared().databases.count)
+                      if (owner.ok() && store.shared().databases.has_values(owner->db))
                         dead += count_dead_parts(store, key);
                       return true;
                     });
@@ -220,7 +221,7 @@ Result<PartSweeper::Batch> PartSweeper::find_by_name() {
   std::vector<std::string> records;
   rows.walk(from, next_, [&](std::string_view key, std::string_view) {
     const Result<PartOwner> owner = owner_of_record(key);
-    if (owner.ok() && owner->db < keyspace_.databases()) records.emplace_back(key);
+    if (owner.ok() && keyspace_.shared().databases.has_values(owner->db)) records.emplace_back(key);
     return records.size() <= kSweptPerStep;
   });
   if (!rows.ok()) return rows.outcome();
@@ -270,7 +271,8 @@ Result<uint64_t> count_listed_parts(Keyspace& keyspace, std::map<uint16_t, Parts
   const auto count = [&](std::string_view key, std::string_view value) {
     const Result<PartSummary> summary = decode_part_summary(value);
     const Result<PartOwner> owner = owner_of_record(key);
-    if (!summary.ok() || !owner.ok() || owner->db >= keyspace.databases()) return true;
+    if (!summary.ok() || !owner.ok() || !keyspace.shared().databases.has_values(owner->db))
+      return true;
     const HlcStamp flushed = store.databases().flush_stamp(owner->db);
     if (decode_part_record(value).value_or(PartRecord{}).stamp <= flushed) return true;
     const bool has_listed = summary->listed != 0 && summary->newest.stamp > flushed;

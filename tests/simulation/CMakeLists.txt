@@ -14,6 +14,7 @@ syntropy_library(
           long_writes.cc
           document_changes.cc
           document_clients.cc
+          feed_clients.cc
           majority_clients.cc
           mix.cc
           network_trouble.cc
@@ -27,7 +28,7 @@ syntropy_library(
           troubles.cc
           virtual_work.cc
           world.cc
-  LINK syntropy_admission memory_engine memory_network syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
+  LINK feed_copy syntropy_admission memory_engine memory_network syntropy_cluster syntropy_trees syntropy::xxhash)
 syntropy_lump(simulation 14)
 
 # A whole run links the server's commands, which the other users of `simulation` don't need.

@@ -97,6 +97,7 @@ void Clients::begin() {
   if (world_.mix().has_long_writes()) client_of_long_writes();
   if (world_.mix().patches) client_of_reshaped_keys();
   if (world_.mix().patches) client_of_documents();
+  if (world_.mix().feeds) client_of_feeds();
   if (world_.mix().was_standalone) client_of_inherited_values();
   if (world_.mix().flushes) flush_some();
 }
@@ -186,6 +187,12 @@ void Clients::client_of_documents() {
   if (!world_.troubled() || world_.over()) return;
   world_.in(pause_ms(60), [this] { client_of_documents(); });
   documents_.request();
+}
+
+void Clients::client_of_feeds() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(pause_ms(60), [this] { client_of_feeds(); });
+  feeds_.request();
 }
 
 void Clients::client_of_majorities() {

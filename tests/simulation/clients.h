@@ -12,6 +12,7 @@
 #include "tests/simulation/bank_clients.h"
 #include "tests/simulation/document_clients.h"
 #include "tests/simulation/expiring_keys.h"
+#include "tests/simulation/feed_clients.h"
 #include "tests/simulation/inherited_values.h"
 #include "tests/simulation/long_writes.h"
 #include "tests/simulation/majority_clients.h"
@@ -37,6 +38,7 @@ class Clients {
   InheritedValues& inherited() { return inherited_; }
   LongWriteClients& long_writes() { return long_writes_; }
   const DocumentClients& documents() const { return documents_; }
+  FeedClients& feeds() { return feeds_; }
   BankClients& banks() { return banks_; }
 
  private:
@@ -49,6 +51,7 @@ class Clients {
   void client_of_long_writes();
   void client_of_reshaped_keys();
   void client_of_documents();
+  void client_of_feeds();
   void client_of_majorities();
   void client_of_banks();
   void ask_at_once(SimNode& node);
@@ -72,6 +75,7 @@ class Clients {
   LongWriteClients long_writes_;
   ReshapingClients reshaping_;
   DocumentClients documents_{world_};
+  FeedClients feeds_{world_};
   MajorityClients majorities_;
   BankClients banks_;
 };

@@ -11,7 +11,8 @@ void DocumentClients::request() {
   const bool is_order = random_.one_in(2);
   const std::string key = is_order ? kBookKey : kChangedKey;
   const std::optional<Admitted> admitted = admit_anywhere(world_, key);
-  if (!admitted) return;
+  // An older version runs the present code, but it would not know the commands.
+  if (!admitted || admitted->node->formats() < FormatLevel::kDocuments) return;
   const int64_t order = ++orders_;
   const Status done = execute_admitted(*admitted, [&](Tick& tick) {
     if (is_order) {

@@ -204,6 +204,7 @@ std::string Mix::text() const {
   add(has_long_writes(), "long writes of " + std::to_string(long_write_elements));
   add(long_rows, "long rows");
   add(patches, "patches");
+  add(feeds, "feeds");
   add(flushes, "flushes");
   add(quiet_shards, "quiet shards");
   text += "; " + std::to_string(spell_percent) + "% spells of";
@@ -221,6 +222,8 @@ Mix draw_mix(uint64_t seed, const Narrowing& narrowing) {
   draw_workloads(SeededRandom(seeds.next()), narrowing, &mix);
   draw_troubles(SeededRandom(seeds.next()), narrowing, &mix);
   mix.names = seeds.one_in(8) || std::ranges::count(mix.troubles, Trouble::kFailResolver) != 0;
+  mix.feeds = (seeds.one_in(5) || narrowing.feeds) && mix.reads(FormatLevel::kDocuments) &&
+              !narrowing.machines;
   if (narrowing.machines) {
     mix.nodes = 0;
     mix.node_timeout_ms = std::min<TimeMs>(mix.node_timeout_ms, 750);  // their runs are long

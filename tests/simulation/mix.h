@@ -79,6 +79,7 @@ struct Narrowing {
   bool long_writes = false;
   bool long_rows = false;
   bool patches = false;
+  bool feeds = false;
   bool moves = false;  // slots move all the time; implies a cluster
   bool disks = false;  // writes and syncs fail often
   bool machines =
@@ -111,6 +112,7 @@ struct Mix {
   TimeMs spool_step_ms = 0;        // to apply one chunk of a spool, which has two elements
   bool long_rows = false;          // the rows of hashes are long enough to change in place
   bool patches = false;            // the log has patches of short rows too, and keys change shape
+  bool feeds = false;              // all changes are recorded (feed_clients.h)
   bool flushes = false;
   bool quiet_shards = false;  // most shards have few writes
 

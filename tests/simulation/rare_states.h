@@ -34,6 +34,7 @@ enum class RareState : uint8_t {
   kPatchChain,
   kFinishedMove,
   kPurge,
+  kCopyFromFeed,
   kRelayAnsweredByReceipt,
   kRelayRepeated,
   kRelayWatchMoved,
@@ -96,6 +97,8 @@ constexpr std::string_view describe(RareState state) {
       return "a move of slots comes to its end";
     case RareState::kPurge:
       return "a deletion is purged";
+    case RareState::kCopyFromFeed:
+      return "a copy from a feed equals the store";
     case RareState::kRelayAnsweredByReceipt:
       return "a relayed request is answered by its receipt";
     case RareState::kRelayRepeated:

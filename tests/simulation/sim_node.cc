@@ -5,6 +5,7 @@
 
 #include "server/cluster/announce_disk.h"
 #include "server/cluster/open_store.h"
+#include "storage/feed/feed_listing.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/upkeep/active_expiry.h"
@@ -271,6 +272,8 @@ void SimNode::expire() {
   work_->change([this] {
     const Result<uint64_t> drained = expire_due(*keyspace_, clock_.wall_ms(), kExpireStep);
     if (!drained.ok() && engine().health().ok()) watch_.violation(name() + " can't expire keys");
+    if (!list_feed_keys(*keyspace_, clock_.wall_ms()).ok() && engine().health().ok())
+      watch_.violation(name() + " can't list keys for a feed");
   });
 }
 
@@ -391,6 +394,7 @@ Status SimNode::write(uint64_t generation, const std::function<void(Tick&)>& wri
   tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
   tick.begin_write();
   write(tick);
+  if (tick.error().ok()) tick.end_command();
   if (!tick.error().ok()) return tick.error();
   (void)tick.bury_expired_keys();
   return tick.commit();

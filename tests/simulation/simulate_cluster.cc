@@ -27,6 +27,7 @@ Each seed draws its own mix. These flags narrow it:
   --strict, --merge                    the mode
   --witness, --was-standalone          a set with a witness, or whose first member has older values
   --long-writes, --long-rows, --patches   clients that write through spools, in place, or as patches
+  --feeds                                 feeds record all changes, if all nodes read their format
   --moves, --disks                     slots move all the time; writes and syncs fail often
   --troubles A,B                       only these of: %s
 A run of %llu seeds or more that is not narrowed fails unless it reaches every rare state.
@@ -53,6 +54,7 @@ bool parse_flag(std::string_view word, Arguments* arguments) {
       {"--long-writes", &narrowing.long_writes},
       {"--long-rows", &narrowing.long_rows},
       {"--patches", &narrowing.patches},
+      {"--feeds", &narrowing.feeds},
       {"--machines", &narrowing.machines},
       {"--moves", &narrowing.moves},
       {"--disks", &narrowing.disks}};

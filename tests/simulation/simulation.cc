@@ -216,6 +216,11 @@ void Simulation::set_up() {
   if (!world_.run_until([this] { return unrest().empty(); }, kSetUpMs)) {
     world_.fail("the new cluster doesn't come to rest: " + unrest());
   }
+  if (world_.mix().feeds && !world_.over()) {
+    clients_.feeds().create();
+    if (!world_.run_until([this] { return unrest().empty(); }, kSetUpMs))
+      world_.fail("the feeds don't come to rest: " + unrest());
+  }
   world_.trace("set up");
 }
 
@@ -279,6 +284,9 @@ std::string Simulation::unrest() {
     }
     if (node->keyspace().overrun_ms() != 0) return node->name() + " has early expiries to settle";
     if (node->keyspace().spools().pending_count() != 0) return node->name() + " has a spool";
+    if (!membership.primary()) {
+      if (std::string feeds = FeedClients::unrest(*node); !feeds.empty()) return feeds;
+    }
     if (!node->cluster().mover().leaving().empty()) return node->name() + " moves slots";
     const OwnershipState& own = membership.epochs();
     if (!own.given.empty()) return node->name() + " has given slots that nobody took";
@@ -407,6 +415,9 @@ void Simulation::check_writes() {
   if (SimNode* const owner = owner_of(DocumentClients::kBookKey)) {
     if (std::string wrong = clients_.documents().check(*owner, may_have_lost); !wrong.empty())
       world_.fail(wrong);
+  }
+  if (world_.mix().feeds) {
+    if (std::string wrong = clients_.feeds().check(); !wrong.empty()) world_.fail(wrong);
   }
   clients_.banks().check();
   clients_.long_writes().check();

@@ -5,8 +5,9 @@
 #include <algorithm>
 
 #include "storage/base/slot.h"
-#include "storage/keyspace/spool/spool_table.h"
+#include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
+#include "tests/simulation/feed_clients.h"
 #include "tests/sites/row_text.h"
 
 namespace syntropy::testing {
@@ -29,6 +30,7 @@ std::map<std::string, std::string> user_rows(Engine& engine) {
 
 std::string SiteSimulation::run() {
   set_up();
+  if (world_.violation().empty() && has_feeds_) create_feeds();
   if (world_.violation().empty()) {
     world_.set_troubled(true);
     clients_.begin();
@@ -38,6 +40,7 @@ std::string SiteSimulation::run() {
   }
   if (world_.violation().empty()) rest();
   if (world_.violation().empty()) clients_.check_all();
+  if (world_.violation().empty() && has_feeds_) check_feeds();
   // The waits that end with a node call the clients.
   for (const auto& node : world_.nodes()) {
     node->sim().kill();
@@ -73,6 +76,44 @@ void SiteSimulation::set_up() {
   if (!world_.run_until([&] { return is_idle() && std::ranges::all_of(world_.nodes(), is_linked); },
                         kLinkMs))
     world_.fail("the sites don't link: " + unrest());
+}
+
+// Each site that has joined by now gets feeds of its own.
+void SiteSimulation::create_feeds() {
+  for (const auto& node : world_.nodes()) {
+    SimNode& sim = node->sim();
+    if (!node->site().is_member() || !sim.log().writer()) continue;
+    const Status created = sim.write(kSpoolGeneration, create_simulated_feeds);
+    if (!created.ok()) world_.fail("the feeds can't be made: " + std::string(created.message()));
+  }
+}
+
+void SiteSimulation::check_feeds() {
+  for (const auto& site : world_.sites()) {
+    std::vector<LinkedNode*> writers;
+    std::vector<std::vector<FeedItem>> streams;
+    for (LinkedNode* const node : site->nodes) {
+      if (!node->sim().up() || !node->sim().log().writer()) continue;
+      if (!node->sim().keyspace().feeds().has_feeds()) continue;
+      writers.push_back(node);
+      streams.push_back(read_feed(node->sim().keyspace(), 0, kWholeFeed));
+    }
+    // A store that was replaced, or a shard that has ended, has taken its stream along.
+    if (writers.size() != site->shards || !site->is_member()) continue;
+    FeedCopy copy;
+    for (const FeedItem& entry : in_order_of_tail(streams)) {
+      copy.apply(entry);
+      if (field_of(entry, "key") != world_.options().trace_key || !world_.options().trace) continue;
+      world_.trace(
+          fmt::format("{}: {} {:.40}", site->name, entry.id.text(), fmt::join(entry.fields, " ")));
+    }
+    for (LinkedNode* const node : writers) {
+      const std::string difference =
+          copy.difference(node->sim().keyspace(), 0,
+                          [node](std::string_view key) { return node->leads(slot_of(key)); });
+      if (!difference.empty()) world_.fail("at " + node->name() + ", " + difference);
+    }
+  }
 }
 
 void SiteSimulation::trace_rows() {
@@ -122,6 +163,9 @@ std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
   if (node.site().hub != nullptr && node.site().own_scope() != node.site().scope)
     return node.name() + " has old prefixes";
   if (node.sim().keyspace().spools().pending_count() != 0) return node.name() + " has a spool";
+  if (node.sim().log().writer()) {
+    if (std::string listing = FeedClients::unrest(node.sim()); !listing.empty()) return listing;
+  }
   // A member of a strict shard may have discarded rows since the report was made.
   const std::shared_ptr<const SiteList> list = node.sim().keyspace().site().list();
   for (const PeerReport& peer : report->peers) {

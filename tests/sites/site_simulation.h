@@ -31,7 +31,9 @@ class SiteSimulation {
   using Rows = std::map<std::string, std::string>;
 
   void set_up();
+  void create_feeds();
   void rest();
+  void check_feeds();
   void trace_rows();
   // Each says what is not at rest; or nothing.
   std::string unrest();
@@ -43,6 +45,7 @@ class SiteSimulation {
   SiteOperator operator_{world_};
   SiteClients clients_{world_, figures_};
   SiteTroubles troubles_{world_, operator_, clients_, figures_};
+  const bool has_feeds_ = world_.options().seed % 4 == 3;
   uint64_t sent_rows_ = 0;
   TimeMs sent_at_ = 0;                    // when that has last changed
   std::map<size_t, std::string> traced_;  // by node

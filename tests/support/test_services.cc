@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/commands/table.h"
+#include "storage/feed/feed_recorder.h"
 
 namespace syntropy::testing {
 namespace {
@@ -17,6 +18,7 @@ std::unique_ptr<Keyspace> open_keyspace(Engine& engine, Clock& clock, PurgePolic
   options.row_cache_bytes = row_cache_bytes;
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine, clock, purge, options);
   EXPECT_TRUE(keyspace.ok()) << keyspace.status().message();
+  install_feed_recorder(**keyspace);
   return std::move(*keyspace);
 }
 

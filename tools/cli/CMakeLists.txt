@@ -30,17 +30,23 @@ add_library(
   compare/explain/explanation_format.cc
   compare/explain/key_explanation.cc
   compare/explain/row_explanation.cc
+  feed/feed_tail.cc
   topology.cc
   inner_ports.cc)
 target_link_libraries(
   syntropy_cli PUBLIC syntropy_flags syntropy_protocol syntropy_services syntropy_keyspace syntropy_trees
-                      syntropy_routing syntropy_types
+                      syntropy_routing syntropy_feed syntropy_feed_reader
                       CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL
                       OpenSSL::Crypto)
 syntropy_use_precompiled(syntropy_cli precompiled_cli)
 syntropy_lump(syntropy_cli 30)
 syntropy_lump_apart(compare/comparison.cc compare/comparison_report.cc compare/key_repair.cc
                     compare/node_side.cc)
+
+# The simulation reads feeds as the tool does.
+add_library(syntropy_feed_reader STATIC feed/feed_line.cc feed/feed_order.cc)
+target_link_libraries(syntropy_feed_reader PUBLIC syntropy_flags syntropy_protocol
+                      PRIVATE nlohmann_json::nlohmann_json OpenSSL::Crypto)
 
 add_library(
   syntropy_backup STATIC
@@ -102,6 +108,7 @@ syntropy_executable(
     help_formatter.cc
     site.cc
     site_admin.cc
+    feed/feed_command.cc
   LINK syntropy_admin syntropy_backup syntropy_build_commit syntropy_cli syntropy_cluster syntropy_follow syntropy_node
        syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)

@@ -25,6 +25,7 @@ enum ExitCode : int {
 void add_certificates_command(CLI::App& app, int* exit_code);
 void add_cluster_command(CLI::App& app, int* exit_code);
 void add_compare_command(CLI::App& app, int* exit_code);
+void add_feed_command(CLI::App& app, int* exit_code);
 void add_follow_command(CLI::App& app, int* exit_code);
 void add_import_command(CLI::App& app, int* exit_code);
 void add_repair_command(CLI::App& app, int* exit_code);

@@ -70,6 +70,7 @@ int run(int argc, char** argv) {
   add_certificates_command(app, &exit_code);
   add_cluster_command(app, &exit_code);
   add_compare_command(app, &exit_code);
+  add_feed_command(app, &exit_code);
   add_follow_command(app, &exit_code);
   add_import_command(app, &exit_code);
   add_repair_command(app, &exit_code);

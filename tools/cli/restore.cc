@@ -64,10 +64,18 @@ Status write_restored(const RestoreRequest& request, RestoreState& state, Restor
       if (Status loaded = target.load_library(code); !loaded.ok()) return loaded;
     }
   }
-  const Status written = state.for_each([&](uint16_t db, const RestoredValue& value) {
-    return target.write(db, request.new_name.value_or(std::string(value.key)), value);
-  });
-  return written.ok() ? target.flush() : written;
+  const auto write = [&](uint16_t db, const RestoredValue& value) {
+    const std::string_view key =
+        value.physical_db == kLibraryDb ? client_name_of(value.key) : value.key;
+    return target.write(db, request.new_name.value_or(std::string(key)), value);
+  };
+  Status written = state.for_each(write, /*with_feeds=*/request.has_libraries());
+  if (written.ok()) written = target.flush();
+  // Feeds come last: the restored keys are no changes, and each feed takes the stream of its name.
+  for (const std::string& feed : state.feeds()) {
+    if (written.ok() && request.has_libraries()) written = target.create_feed(feed);
+  }
+  return written;
 }
 
 void print_restore_count(std::string_view what, uint64_t count) {
@@ -188,6 +196,7 @@ Result<int> restore_backup(const RestoreRequest& request) {
   if (!survey.ok())
     return Status::unavailable(fmt::format("{}. Nothing was written", survey.status().message()));
   print_survey(request, *survey, state.libraries().size(), users.ok() ? users->size() : 0);
+  if (request.has_libraries()) print_restore_count("feeds", state.feeds().size());
   if (request.selection.key && survey->keys.empty()) {
     if (survey->expired == 0)
       fmt::print("database {} had no key {} then\n", *request.selection.db,

@@ -2,5 +2,5 @@
 syntropy_library(
   syntropy_moves
   SOURCES slot_export.cc slot_import.cc
-  LINK syntropy_replication)
+  LINK syntropy_feed syntropy_replication)
 syntropy_lump(syntropy_moves 8)

@@ -5,6 +5,7 @@
 
 #include "server/cluster/replication/oldest_reader.h"
 #include "server/system/logger.h"
+#include "storage/feed/feed_catalog.h"
 #include "storage/merge/purge_scan.h"
 
 namespace syntropy {
@@ -334,9 +335,21 @@ void SlotMover::give(Export& moving, TimeMs now) {
   } else if (!std::exchange(moving.completing, true)) {
     const uint64_t serial = moving.serial;
     events_.complete(Copy::kAcknowledged, kCompleteMs, [this, serial](const Status& all) {
-      transport_.post([this, serial, all] { complete(serial, all); });
+      transport_.post([this, serial, all] { await_feed_readers(serial, all); });
     });
   }
+}
+
+// A shard without slots joins another one, and the streams of its feeds end with it.
+void SlotMover::await_feed_readers(uint64_t serial, const Status& all) {
+  const Export* const moving = find_export(serial);
+  const bool ends_feeds = moving != nullptr && keyspace_.feeds().has_feeds() &&
+                          moving->session->slots().contains(membership().epochs().slots);
+  if (!all.ok() || !ends_feeds) return complete(serial, all);
+  work_.read([this, serial] {
+    const Status read = check_feeds_are_read(keyspace_);
+    transport_.post([this, serial, read] { complete(serial, read); });
+  });
 }
 
 // From here on the slots aren't served here, whatever happens.

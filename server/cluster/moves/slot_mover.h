@@ -186,6 +186,7 @@ class SlotMover final : public SlotMoves {
   void act(Export& moving, const SlotExport::Ready& ready);
   void asked(uint64_t serial, const Result<RowStep>& step);
   void give(Export& moving, TimeMs now);
+  void await_feed_readers(uint64_t serial, const Status& all);
   void complete(uint64_t serial, const Status& all);
   void end_export();
   bool pump_import(Import& import, TimeMs now);

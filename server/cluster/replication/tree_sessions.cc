@@ -422,9 +422,12 @@ Result<SlotRanges> TreeSessions::occupied_slots() const {
   Result<SlotRanges> occupied = trees_.occupied_slots();
   if (!occupied.ok() || std::ranges::count(trees_.databases(), kLibraryDb) == 0) return occupied;
   const SlotRange slot{library_slot(), library_slot()};
-  const Result<RowTrees::Frozen> frozen = freeze(SlotRanges{slot}, {});
-  if (!frozen.ok()) return frozen.status();
-  if (frozen->tree->slot(slot.first).rows == 0) occupied->remove(slot);
+  if (peers_ == Peers::kOwnShard) return occupied;
+  const Result<RowTrees::Frozen> frozen = trees_.freeze(SlotRanges{slot}, {});
+  const Result<bool> has_keys =
+      frozen.ok() ? has_keys_in_library_slot(keyspace_, *frozen) : frozen.status();
+  if (!has_keys.ok()) return has_keys.status();
+  if (!*has_keys) occupied->remove(slot);
   return occupied;
 }
 

@@ -53,5 +53,7 @@ class FrozenTreeRows final : public ReconcileStore {
 /// Takes the libraries and the rows beside them out of what is frozen, for a session with another shard.
 /// Errors are the engine's.
 Status hide_libraries(Engine& engine, RowTrees::Frozen* frozen);
+/// Whether the slot of the libraries has covered rows that hide_libraries() would leave. Errors are the engine's.
+Result<bool> has_keys_in_library_slot(Keyspace& keyspace, const RowTrees::Frozen& frozen);
 
 }  // namespace syntropy

@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "server/cluster/cluster.h"
+#include "server/cluster/redirect.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/values.h"
 #include "server/config/config_store.h"
@@ -218,10 +220,20 @@ class Migration {
     return false;
   }
 
+  /// Whether the key stays in this cluster.
+  bool is_slot_move(std::string_view key) const {
+    if (!call_.server.has_slots()) return false;
+    RequestKeys keys;
+    keys.add(key);
+    return moves_here(*call_.server.cluster->gate().routing(), keys);
+  }
+
   /// Removes what is still as it was sent; the rest has to be sent again.
   Status remove(const std::vector<Sent>& sent, std::vector<std::string>* again) {
     if (sent.empty()) return {};
     return run_alone(call_.server, {.now_ms = 0, .lock = RunLock::kExclusive}, [&](Tick& tick) {
+      if (is_slot_move(sent.front().key))
+        tick.feeds().set_removals(TickFeeds::Removals::kMovedToOtherShard);
       for (const Sent& one : sent) {
         const Result<bool> gone = RowPurger(tick).remove_value(one.row_key, one.stamp);
         if (!gone.ok()) return gone.status();

@@ -129,7 +129,9 @@ std::string_view ScriptRules::refuse_keys(const CommandSpec& spec,
                            .may_serve = may_serve_,
                            .reads_when_down = attempt.config->cluster.allow_reads_when_down};
   RequestKeys keys;
-  for_each_key(spec, args, [&](std::string_view key) { keys.add(key); });
+  for_each_key(spec, args, [&](std::string_view key) {
+    keys.add(key, call_.server.keyspace.feeds(), call_.db());
+  });
   if (keys.empty() && !terms.writes) return {};
   if (attempt.routing == nullptr) return kDown;
   if (!of_channels && moves_here(*attempt.routing, keys)) {

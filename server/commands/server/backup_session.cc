@@ -146,10 +146,12 @@ Status BackupSession::freeze(const std::function<Status()>& begin, Start* start)
   }
   Tick tick(keyspace_);
   tick.read_from(*rows_.snapshot, 0);
-  walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
+  walk_saved_library_rows(tick, [&](std::string_view key, std::string_view value) {
     put_backup_row(&start->items, key, unless_tombstone(value));
     return true;
   });
+  if (exceeds_level(readable_level_, start->items) && !older_rows_)
+    return Status::invalid_argument(std::string(kUpgradeTheTool));
   return tick.error();
 }
 
@@ -193,7 +195,8 @@ std::shared_ptr<BackupSession> BackupSession::of(const ServerContext& server, ui
 bool BackupSession::belongs_in_backup(const RowKeyView& key, const RowView& row,
                                       std::string_view row_key) const {
   const RowCoverage& coverage = rows_.coverage;
-  if (key.db >= server_.keyspace.databases() || is_library_row(row_key)) return false;
+  const bool is_key = key.db < server_.keyspace.databases() && !is_library_row(row_key);
+  if (!is_key && !RowRecorder::saves_feed_row(row_key, slots_)) return false;
   if (row.kind == RowKind::kTombstone || row.version.stamp <= coverage.flush_stamp(key.db))
     return false;
   return !key.subkey.empty() || row.expires_at_ms == 0 || coverage.overrun.returns ||

@@ -88,11 +88,17 @@ bool RowRecorder::add_commit(Keyspace& keyspace, const CommitView& commit, const
     const std::string_view key = entry.current->key();
     if (entry.unchanged()) return;
     const bool is_library = is_library_row(key);
-    if (is_library ? !holds_code(key) : !slots.contains(load_be<uint16_t>(key.data()))) return;
+    const bool is_saved = is_library ? is_saved_with_libraries(key) || saves_feed_row(key, slots)
+                                     : slots.contains(load_be<uint16_t>(key.data()));
+    if (!is_saved) return;
     const HlcStamp flushed = is_library ? 0 : commit.databases().flush_stamp(entry.db);
     if (has_room_for(key.size() + entry.current->value_bytes())) add(entry, flushed, items);
   });
   return fits;
+}
+
+bool RowRecorder::saves_feed_row(std::string_view row_key, const SlotRanges& slots) {
+  return feed_row_of(row_key) == FeedRow::kStream && slots.count() == kSlotCount;
 }
 
 void RowRecorder::begin_commit(HlcStamp latest, std::optional<std::string_view> followed) {

@@ -66,6 +66,9 @@ class RowRecorder {
   void add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items);
   /// From now on, rows may have histories. Such a row is recorded whole, as plain_row() makes it.
   void expect_histories() { expects_histories_ = true; }
+  /// Whether the row belongs to the stream of a feed, and a backup of a shard with these slots has it. The
+  /// streams of several shards can't be told apart, so only that of a sole shard is saved.
+  static bool saves_feed_row(std::string_view row_key, const SlotRanges& slots);
   /// A backup holds no part of a site's group, and so no histories. Unset: the row has none.
   static std::optional<std::string> plain_row(std::string_view row);
 

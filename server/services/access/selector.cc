@@ -210,7 +210,7 @@ bool Selector::may_allow(size_t command) const {
 bool Selector::allows_key(const AccessRequest::Key& key) const {
   return std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
     if ((pattern.access & key.access) != key.access) return false;
-    if (!pattern.is_prefix) return glob_match(pattern.glob, key.name);
+    if (!pattern.is_prefix) return !key.is_prefix && glob_match(pattern.glob, key.name);
     const size_t bytes = pattern.glob.size() - 1;
     return key.name.size() >= bytes &&
            compare_short({key.name.data(), bytes}, {pattern.glob.data(), bytes}) == 0;

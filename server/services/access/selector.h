@@ -48,6 +48,7 @@ struct AccessRequest {
   struct Key {
     std::string_view name;
     uint8_t access = 0;
+    bool is_prefix = false;  // it stands for all keys that begin with `name`
   };
   struct Database {
     uint32_t number = 0;

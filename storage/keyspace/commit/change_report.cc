@@ -81,8 +81,9 @@ const RowChanges& ChangeReport::collect() {
 }
 
 // No flush kills libraries, so a listener that forgets all rows is told of them anew. False: they
-// could not be read.
+// could not be read, or they are the many rows of a feed.
 bool ChangeReport::add_libraries() {
+  if (parts_in_library_slot(rows_).of_feeds) return false;
   std::vector<RowRef> libraries;
   walk_library_rows(rows_, [&](std::string_view key, std::string_view value) {
     const Result<RowView> row = decode_row(value);

@@ -47,6 +47,7 @@ bool RowCoverage::was_drained(const RowView& row, std::string_view row_key) cons
 
 bool RowCoverage::covers(const RowKeyView& key, const RowView& row,
                          std::string_view row_key) const {
+  if (hides_libraries && is_library_row(row_key)) return false;
   // Where dead rows are covered it doesn't matter, and may cost a look into the store.
   const auto is_drained = [&] {
     return !dead_rows && key.subkey.empty() && was_drained(row, row_key);

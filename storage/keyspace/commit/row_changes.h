@@ -53,6 +53,7 @@ struct RowCoverage {
   Overrun overrun;
   Engine* engine = nullptr;  // whose expiry index tells what the overrun leaves open
   const EngineSnapshot* snapshot = nullptr;  // null: as it is when it is asked. Outlives this
+  bool hides_libraries = false;  // for another shard or site, which must not get such rows
 
   /// 0: never.
   HlcStamp flush_stamp(uint16_t db) const;

@@ -64,8 +64,8 @@ bool TickCommit::has_writes() const {
 }
 
 void TickCommit::drop_transient_writes() {
-  const bool is_heard =
-      shared_.has_log() || shared_.interest.in_transient_keys || shared_.interest.in_events != 0;
+  const bool is_heard = shared_.has_log() || shared_.interest.in_transient_keys ||
+                        shared_.interest.in_events != 0 || store_.feeds().is_active();
   if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
   bool lasts = false;
   rows_.overlay().for_each_as_written([&](const Overlay::Entry& entry) {
@@ -348,6 +348,15 @@ void TickCommit::publish() {
   if (changes.purged_up_to != 0) shared_.databases.purged_up_to.store(changes.purged_up_to);
   show_rows();
   if (shared_.has_log()) publish_site_rows();
+  publish_feeds();
+}
+
+void TickCommit::publish_feeds() {
+  for (const auto& [position, entry] : sorted_) {
+    if (entry->db != kLibraryDb || feed_row_of(entry->current->key()) != FeedRow::kDefinition)
+      continue;
+    shared_.feeds.note_row(entry->current->key(), entry->current->value());
+  }
 }
 
 // The marks come first: a store that has the list is linked, and goes by them.
@@ -364,10 +373,13 @@ void TickCommit::publish_site_rows() {
 
 void TickCommit::forget_writes() {
   std::atomic<uint64_t>& epoch = shared_.databases.library_epoch;
-  const auto is_library = [](const auto& row) { return row.second->db == kLibraryDb; };
-  if (epoch % 2 != 0 || std::any_of(sorted_.begin(), sorted_.end(), is_library)) {
-    epoch = (epoch | 1) + 1;
-  }
+  // Nearly every commit may append to a feed, which concerns no reader of the epoch.
+  bool writes_library = false;
+  rows_.overlay().for_each_as_written([&](const Overlay::Entry& entry) {
+    writes_library =
+        writes_library || (entry.db == kLibraryDb && !feed_row_of(entry.current->key()));
+  });
+  if (epoch % 2 != 0 || writes_library) epoch = (epoch | 1) + 1;
   batch_->clear();
   rows_.clear();
   databases_.restore({});

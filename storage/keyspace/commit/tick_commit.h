@@ -35,6 +35,8 @@ class TickCommit {
   /// Writes all; errors as Tick::commit(). Either way the tick is empty afterwards. True: the log has
   /// changed, and the listeners are to be told so once the lock is released.
   Result<bool> write();
+  /// Instead of write(): drops all.
+  void forget_writes();
 
  private:
   void fill_batch(EngineBatch& batch);
@@ -51,9 +53,9 @@ class TickCommit {
   void for_each_cached(const Visit& visit);
   void publish();
   void publish_site_rows();
+  void publish_feeds();
   void hide_rows();
   void show_rows();
-  void forget_writes();
 
   Tick* const tick_;
   TickStore& store_;

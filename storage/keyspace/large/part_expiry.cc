@@ -49,6 +49,7 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   parts.relist(at, name_of(key));
   if (parts.summary().listed < listed && outlives_its_parts(store, owner_of(key))) {
     note_field_expired(store, key.db, key.key, /*was_last=*/parts.summary().listed == 0);
+    store.feeds().note_expired_field(key.db, key.key, name_of(key));
   }
   const std::optional<RowView> part = parts.row_at(at);
   const bool goes =

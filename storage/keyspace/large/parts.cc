@@ -405,7 +405,7 @@ void Parts::rebuild(TickStore& store, uint16_t slot, const PartOwner* only) {
   TickRows& rows = store.rows();
   const TickRows::UseDisk disk(rows);
   const auto is_wanted = [&](const PartOwner& owner) {
-    return only != nullptr ? owner == *only : owner.db < store.shared().databases.count;
+    return only != nullptr ? owner == *only : store.shared().databases.has_values(owner.db);
   };
   std::map<std::string, Version> floors;  // by the key of the summary
   rows.walk(part_records_of_slot(kPartSummaryPrefix, slot),

@@ -73,10 +73,14 @@ void StringPieces::create(TickStore& store, RowPlace& at, std::string_view key, 
   pieces.end_write(at);
 }
 
+bool StringPieces::is_complete() const {
+  const PartSummary& summary = parts().summary();
+  return summary.listed >= head_.pieces && summary.newest <= head_.version;
+}
+
 // Fails the command unless a piece that isn't here was never written.
 void StringPieces::check_complete() const {
-  const PartSummary& summary = parts().summary();
-  if ((summary.listed < head_.pieces || summary.newest > head_.version) && store_.rows().ok()) {
+  if (!is_complete() && store_.rows().ok()) {
     store_.rows().fail_at(
         owner_.key, Status::unavailable("pieces of the string have not reached this node yet"));
   }

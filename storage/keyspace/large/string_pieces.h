@@ -42,6 +42,8 @@ class StringPieces {
   uint64_t size() const { return head_.bytes; }
   /// Appends `count` bytes from `offset` on, which lie within the string.
   void read(uint64_t offset, uint64_t count, std::string* out) const;
+  /// False: the head and the pieces of another node have not all come yet, so a read may fail.
+  bool is_complete() const;
   /// How many pieces are stored.
   uint64_t count() const { return parts().summary().listed; }
   /// The numbers of the stored pieces, ascending. Reads only the directory.

@@ -27,6 +27,16 @@ void add_rank(uint64_t rank, std::vector<RankRange>* ranges) {
 
 }  // namespace
 
+Stream::Stream(Tick& tick, uint16_t db, std::string_view key)
+    : StreamReader(tick, db, key),
+      tick_(tick),
+      feed_(tick.feeds().named(db, key)),
+      db_(feed_ != nullptr ? kLibraryDb : db),
+      key_(feed_ != nullptr ? feed_->stream_key : key) {
+  // A spool would lock the stream, and with it every key of the feed.
+  if (feed_ != nullptr) tick.long_command().allow_other_write();
+}
+
 std::optional<EntryId> Stream::automatic_id(EntryId last_id, uint64_t now_ms) const {
   std::optional<EntryId> id = now_ms > last_id.ms ? EntryId{now_ms, 0} : last_id.next();
   const SiteState& site = tick_.store().shared().site;
@@ -103,6 +113,7 @@ void Stream::stage_removed_entries(uint64_t count, EntryId max_deleted_id) {
 }
 
 void Stream::stage_entries(std::span<const NewEntry> entries) {
+  if (feed_ != nullptr) tick_.fail(feed_is_protected());
   stage_creation();
   const Version version = now();
   const uint64_t tag = entry_tag(version);
@@ -266,6 +277,7 @@ uint64_t Stream::remove(std::span<const EntryId> ids) {
 }
 
 void Stream::set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id) {
+  if (feed_ != nullptr) tick_.fail(feed_is_protected());
   staged_.push_back({std::string(kStreamMetaName),
                      encode_stream_meta({now().stamp, last_id, added - length(), max_deleted_id})});
   write();

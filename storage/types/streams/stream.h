@@ -68,8 +68,8 @@ struct StreamClaim {
 
 class Stream final : public StreamReader {
  public:
-  Stream(Tick& tick, uint16_t db, std::string_view key)
-      : StreamReader(tick, db, key), tick_(tick), db_(db), key_(key) {}
+  /// If the key names a feed, adding entries and set_counts() fail the tick.
+  Stream(Tick& tick, uint16_t db, std::string_view key);
 
   struct NewEntry {
     EntryId id;
@@ -177,6 +177,7 @@ class Stream final : public StreamReader {
   void write_without(std::span<const RankRange> ranks);
 
   Tick& tick_;
+  const FeedTable::Entry* const feed_;  // that the client has named; null: none
   const uint16_t db_;
   const std::string_view key_;
   std::vector<Staged> staged_;

@@ -12,6 +12,7 @@ syntropy_test(
     command_info_test.cc
     dump_test.cc
     expiry_test.cc
+    feed_test.cc
     field_expiry_test.cc
     hashes_test.cc
     info_test.cc
@@ -38,7 +39,7 @@ syntropy_test(
     unknown_command_test.cc
     ../../support/fake_cluster.cc
     ../../support/test_services.cc
-  LINK memory_engine syntropy_commands syntropy_services)
+  LINK feed_copy memory_engine syntropy_commands syntropy_services)
 syntropy_lump_apart(client_test.cc cluster_view_test.cc)
 syntropy_lump_apart(server_test.cc)
 

@@ -126,6 +126,7 @@ void CommandFixture::execute(Call& call, std::string* out) {
     condition_ == Condition::kListener ? call_handler(call) : call.spec.handler(call);
     tick.end_shared();
     std::vector<std::string> misses = tick.misses();
+    if (misses.empty()) tick.end_command();
     if (misses.empty() && !std::exchange(is_rehearsal, false)) break;
     if (misses.empty()) continue;
     ASSERT_TRUE(is_cold && tier == ReadTier::kMemory);

@@ -260,7 +260,7 @@ constexpr std::string_view kLater =
     "cluster|getsetaside cluster|getslotmigrations cluster|listsetaside cluster|migrateslots "
     "cluster|recover "
     "cluster|machines cluster|removemachine "
-    "cluster|myshardid cluster|secret cluster|slot-stats commandlog delex delifeq digest "
+    "cluster|myshardid cluster|secret cluster|slot-stats commandlog delex delifeq digest feed "
     "hexpire hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat "
     "hpexpiretime hpttl hsetex httl increx msetex reconcile script|show sentinel site "
     "waitaof xackdel xcfgset xdelex xidmprecord xnack ";

@@ -5,6 +5,7 @@ syntropy_test(
     compare_options_test.cc
     comparison_test.cc
     endpoint_test.cc
+    feed_order_test.cc
     key_repair_test.cc
     node_status_test.cc
     progress_test.cc

@@ -98,7 +98,8 @@ Status RestoreState::apply(size_t index, const BackupItem& item) {
     flushes.push_back({shard.slots, item.number});
   }
   if (item.kind == BackupItem::Kind::kSpool) return changes_->add(index, item);
-  if (item.kind == BackupItem::Kind::kRow && is_library_row(item.key)) {
+  if (item.kind == BackupItem::Kind::kRow && is_library_row(item.key) &&
+      is_saved_with_libraries(item.key)) {
     shard.libraries[std::string(item.key)] = item.value;
     return check_backup_row(item.key, item.value);
   }
@@ -121,8 +122,20 @@ std::map<std::string_view, std::string_view> RestoreState::library_rows() const 
 
 std::vector<std::string> RestoreState::libraries() const {
   std::vector<std::string> code;
-  for (const auto& [key, row] : library_rows()) code.emplace_back(decode_row(row)->payload);
+  for (const auto& [key, row] : library_rows()) {
+    if (holds_code(key)) code.emplace_back(decode_row(row)->payload);
+  }
   return code;
+}
+
+std::vector<std::string> RestoreState::feeds() const {
+  std::vector<std::string> definitions;
+  for (const auto& [key, row] : library_rows()) {
+    if (feed_row_of(key) != FeedRow::kDefinition) continue;
+    if (!selection_.db || selection_.db == database_of_feed_key(decode_row_key(key)->key))
+      definitions.emplace_back(decode_row(row)->payload);
+  }
+  return definitions;
 }
 
 std::optional<uint16_t> RestoreState::database_of(uint16_t slot, uint16_t physical_db) const {
@@ -131,12 +144,19 @@ std::optional<uint16_t> RestoreState::database_of(uint16_t slot, uint16_t physic
   return load_le<uint16_t>(&numbers[physical_db * sizeof(uint16_t)]);
 }
 
+std::optional<uint16_t> RestoreState::client_database(uint16_t physical_db,
+                                                      std::string_view key) const {
+  const bool is_feed = physical_db == kLibraryDb && client_name_of(key) != key;
+  return is_feed ? database_of_feed_key(key) : database_of(slot_of(key), physical_db);
+}
+
 Status RestoreState::visit_if_selected(const BackupItem& item, const RowVisitor& visit) {
   if (item.value.empty() || !selection_.has_slot(slot_of_row(item.key))) return {};
   if (Status checked = check_backup_row(item.key, item.value); !checked.ok()) return checked;
   const RowKeyView key = *decode_row_key(item.key);
   const RowView row = *decode_row(item.value);
-  const std::optional<uint16_t> db = database_of(key.slot, key.db);
+  if (is_library_row(item.key) && !shows_feeds_) return {};
+  const std::optional<uint16_t> db = client_database(key.db, key.key);
   if (!db || (selection_.db && selection_.db != db) ||
       (selection_.key && *selection_.key != key.key))
     return {};
@@ -198,7 +218,7 @@ Result<std::string> RestoreState::write_store() {
         return loader.add(row_key, item.value);
       });
   for (const auto& [key, row] : library_rows()) {
-    if (done.ok()) done = loader.add(key, row);
+    if (done.ok() && holds_code(key)) done = loader.add(key, row);
   }
   if (done.ok()) done = loader.commit();
   if (done.ok()) done = (*store)->sync();
@@ -206,7 +226,11 @@ Result<std::string> RestoreState::write_store() {
   return temp_ + "/whole";
 }
 
-Status RestoreState::for_each(const Visitor& visit) {
+Status RestoreState::for_each(const Visitor& visit, bool with_feeds) {
+  // The archive of a shard that has given slots away lacks the later rows of its streams.
+  shows_feeds_ = with_feeds && std::ranges::any_of(shards_, [](const Shard& shard) {
+                   return shard.slots.count() == kSlotCount;
+                 });
   const Result<std::unique_ptr<Engine>> store = open_store("merged");
   const auto keyspace = store.ok() ? open_keyspace(**store) : store.status();
   if (!keyspace.ok()) return keyspace.status();
@@ -215,15 +239,16 @@ Status RestoreState::for_each(const Visitor& visit) {
   SortedParts parts(std::move(*sorted), **keyspace, [this] { return now_ms(); });
   Tick reader(**keyspace);  // for a value in one row it only tells the time
   reader.begin_command(now_ms(), ReadTier::kDisk);
-  Status walked = walk("restoring", [&](const BackupItem& item, const RowKeyView& key,
-                                        const RowView& row) {
-    if (row.expired(reader.now_ms())) return Status();
-    if (!key.subkey.empty() || has_parts(row)) return parts.add(item.key, item.value);
-    return visit(*database_of(key.slot, key.db), RestoredValue::of(reader, {key.db, key.key, row}));
-  });
+  Status walked =
+      walk("restoring", [&](const BackupItem& item, const RowKeyView& key, const RowView& row) {
+        if (row.expired(reader.now_ms())) return Status();
+        if (!key.subkey.empty() || has_parts(row)) return parts.add(item.key, item.value);
+        return visit(*client_database(key.db, key.key),
+                     RestoredValue::of(reader, {key.db, key.key, row}));
+      });
   if (!walked.ok()) return walked;
   return parts.for_each(pulse_, [&](const RestoredValue& value) {
-    return visit(*database_of(slot_of(value.key), value.physical_db), value);
+    return visit(*client_database(value.physical_db, value.key), value);
   });
 }
 

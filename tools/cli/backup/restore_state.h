@@ -58,10 +58,13 @@ class RestoreState {
   Status load(const std::string& temp_dir);
   /// Reads and checks all that for_each() will read.
   Result<Survey> survey();
-  /// Visits the keys that haven't expired. Call it once.
-  Status for_each(const Visitor& visit);
+  /// Visits the keys that haven't expired. Call it once. `with_feeds`: also the streams of feeds, if the
+  /// backup has them; client_name_of() gives their names.
+  Status for_each(const Visitor& visit, bool with_feeds = false);
   /// The code of each library. If shards differ, the version that was loaded last.
   std::vector<std::string> libraries() const;
+  /// The definition of each feed, as FEED RESTORE takes it.
+  std::vector<std::string> feeds() const;
   /// Writes all rows, with their versions, into a new temporary store, and returns its folder. Call it
   /// once, in the place of for_each().
   Result<std::string> write_store();
@@ -91,6 +94,7 @@ class RestoreState {
   HlcStamp flush_stamp(const RowKeyView& key) const;
   std::map<std::string_view, std::string_view> library_rows() const;
   std::optional<uint16_t> database_of(uint16_t slot, uint16_t physical_db) const;
+  std::optional<uint16_t> client_database(uint16_t physical_db, std::string_view key) const;
   Status walk(std::string_view work, const RowVisitor& visit);
   Status visit_if_selected(const BackupItem& item, const RowVisitor& visit);
 
@@ -98,6 +102,7 @@ class RestoreState {
   const RestorePoint point_;
   const RestoreSelection selection_;
   const BackupPulse pulse_;
+  bool shows_feeds_ = false;  // walk() also shows the rows of their streams
   SystemClock clock_;
   std::string temp_;
   std::optional<ArchivedRows> changes_;

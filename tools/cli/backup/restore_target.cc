@@ -151,6 +151,23 @@ Status RestoreTarget::load_library(const std::string& code) {
   return {};
 }
 
+Status RestoreTarget::create_feed(const std::string& definition) {
+  ByteReader reader(definition);
+  const Result<Feed> feed = decode_feed(&reader);
+  const Result<RespRouter*> nodes = feed.ok() ? router(0) : feed.status();
+  if (!nodes.ok()) return nodes.status();
+  std::string refusal;
+  for (size_t node = 0; node < (*nodes)->node_count(); ++node) {
+    const Result<RespReply> reply = ask_until_taken(address_, [&] {
+      return (*nodes)->ask_node(node, {"FEED", "RESTORE", definition, "ADOPT"});
+    });
+    if (!reply.ok()) return reply.status();
+    if (reply->is_error()) refusal = reply->text;
+  }
+  if (!refusal.empty()) note_failure("feed " + feed->name, refusal);
+  return {};
+}
+
 // This tool's own user comes last, because it may lose the right to change others. The node
 // passes users on to the other nodes.
 Status RestoreTarget::set_users(const std::vector<std::string>& lines) {
@@ -188,7 +205,7 @@ void RestoreTarget::note_failure(const std::string& name, std::string_view why) 
 }
 
 bool RestoreTarget::was_taken(const std::string& key, const RespReply& reply) {
-  if (reply.is_error("BUSYKEY")) {
+  if (reply.is_error("BUSYKEY") || reply.is_error("ERR the key is the stream of a feed")) {
     note_kept(key);
   } else if (reply.is_error()) {
     note_failure(key, reply.text);

@@ -55,6 +55,8 @@ class RestoreTarget {
   Result<uint64_t> key_count(uint16_t db);
   /// Loads it on every primary.
   Status load_library(const std::string& code);
+  /// Makes the feed on every primary, and gives it the stream that was restored under its name.
+  Status create_feed(const std::string& definition);
   /// Defines the users by their lines of ACL LIST. It may change the password that this tool needs, so
   /// it is the last call. A user that is refused counts as failed.
   Status set_users(const std::vector<std::string>& lines);

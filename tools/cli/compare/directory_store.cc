@@ -12,6 +12,7 @@
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/unwritten_engine.h"
+#include "storage/feed/feed_recorder.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
 #include "storage/keyspace/tick.h"
@@ -139,6 +140,7 @@ Status DirectoryStore::begin(Engine& engine, const std::string& trees_dir) {
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine, clock_, purge_, options);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
+  install_feed_recorder(*keyspace_);
   RowTreesOptions trees;
   trees.dir = trees_dir;
   trees.background = false;
