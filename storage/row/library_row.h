@@ -27,8 +27,8 @@ inline constexpr uint16_t kLibraryDb = kPartsArea - 1;
 inline constexpr std::string_view kLibraryPrefix = "{\377functions}";
 
 inline uint16_t library_slot() {
-  static const uint16_t slot = slot_of(kLibraryPrefix);
-  return slot;
+  static const uint16_t kSlot = slot_of(kLibraryPrefix);
+  return kSlot;
 }
 
 /// Also true of a part. `row_key` has at least a slot and a database.

@@ -153,7 +153,8 @@ class FeedCase(CompareCase):
         changes = [line for line in tail.lines if line.get("cause") != "snapshot"]
         numbers = collections.Counter(
             number for line in changes
-            for number in ([line["value"]] if "value" in line else line.get("written", {}).values()))
+            for number in ([line["value"]] if "value" in line
+                           else line.get("written", {}).values()))
         self.assertEqual([number for number, count in numbers.items() if count != 1], [])
         self.assertEqual(writer.acknowledged - set(numbers), set())
         self.assertEqual(set(numbers) - writer.acknowledged - writer.unknown, set())
@@ -225,7 +226,9 @@ class OnANode(FeedCase):
         self.client.rename("kh", "kh2")
         self.client.set("ks", 1, px=20)
         self.assertEqual(self.client.hlen("kh2"), len(fields))
-        wait_until(lambda: fed_entries(self.client)[-1]["event"] == "expired", 10, "the expiry")
+        # The steps of the long write may come after it.
+        wait_until(lambda: "expired" in [entry["event"] for entry in fed_entries(self.client)], 10,
+                   "the expiry")
         self.assertEqual(copy_of(tail_once(self.server.port)), {"kh2": fields})
         self.client.config_set("maxmemory-policy", "allkeys-random")
         self.client.config_set("max-stored-bytes", 1)

@@ -13,7 +13,8 @@ from harness.resp import is_error
 
 CALLS = [call for line in (pathlib.Path(__file__).parent / "differential" / "watched_writes.txt")
          .read_text("ascii").splitlines() if line and line[0] != "#" for call in line.split(" ; ")]
-ONLY_OURS = {"cluster|dropsetaside"}  # it takes no key
+# They write no key that WATCH can see.
+ONLY_OURS = {"cluster|dropsetaside", "feed|create", "feed|drop", "feed|restore"}
 FOR_REDIS_8 = "XADD @stream IDMP p i * f v"  # Redis 7 has no such option
 FOR_REDIS_7 = "SET @string x EXAT 1"  # in Redis 8 it is no write to an absent key
 # More than fit into one row, in a replica set.

@@ -54,7 +54,7 @@ def debian_system():
     package(folder / "first")
     wanted = {
         "systemd", "apt", "curl", "iproute2", "openssh-server", "openssl", "prometheus",
-        "redis-server"
+        "python3", "redis-server"
     }
     for deb in folder.glob("first/syntropy-*.deb"):
         wanted |= {item.split()[0] for item in run("dpkg-deb", "-f", deb, "Depends").split(",")}
@@ -194,6 +194,15 @@ class OneNode(Example):
         a.start(f"{subscribe} >events")
         a.await_output("redis-cli -p 7379 SET k v; cat events", "__keyevent@0__:set")
         self.check(example("json", "JSON.SET"), 'OK\n1\n[4]\n["tea"]')
+
+    def test_feeds(self):
+        (a,) = self.boot()
+        a.serve("syntropyd")
+        self.check(example("feed", "feed tail"), '"name":"Ann"')
+        self.assertIn("MAXLEN", example("feed", "FEED CREATE name"))  # a syntax
+        a.write("/srv/docs/examples/feed_to_sqlite.py",
+                (TOP / "docs/examples/feed_to_sqlite.py").read_text())
+        self.check("cd /srv\n" + example("feed", "feed_to_sqlite") + "\ngrep -c Ann users.db")
 
     def test_monitoring(self):
         (a,) = self.boot()

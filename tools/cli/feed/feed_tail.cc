@@ -117,6 +117,7 @@ Status FeedTail::open_shards(const Topology& topology,
   shards_.clear();
   without_feed_.clear();
   std::vector<NodeAddress> primaries;
+  primaries.reserve(topology.shards.size() + topology.slotless.size());
   for (const ShardNodes& shard : topology.shards) primaries.push_back(shard.primary);
   primaries.insert(primaries.end(), topology.slotless.begin(), topology.slotless.end());
   std::vector<std::optional<EntryId>> places;
