@@ -18,7 +18,7 @@ PASSWORD = "e2e-password"
 class Node(E2ETest):
     def setUp(self):
         if not shutil.which("node") or not shutil.which("npm"):
-            self.skipTest("needs node and npm (Debian: nodejs, npm)")
+            self.skipTest("needs node and npm")
         self.folder = os.environ["SYNTROPY_E2E_NODE"]
         install(self.folder)
 
@@ -31,8 +31,10 @@ class Node(E2ETest):
         self.assertIn("all replies as expected", finished.stdout)
 
     def run_with_server(self, name):
-        server = self.start_server("--requirepass", PASSWORD)
-        self.run_program(name, server.port, PASSWORD)
+        for protocol in (2, 3):
+            with self.subTest(protocol=protocol):
+                server = self.start_server("--requirepass", PASSWORD)
+                self.run_program(name, server.port, PASSWORD, protocol)
 
     def test_ioredis(self):
         self.run_with_server("ioredis_client.js")

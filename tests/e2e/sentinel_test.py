@@ -76,7 +76,7 @@ class Followed(E2ETest):
 
     def test_ioredis(self):
         if not shutil.which("node") or not shutil.which("npm"):
-            self.skipTest("needs node and npm (Debian: nodejs, npm)")
+            self.skipTest("needs node and npm")
         folder = os.environ["SYNTROPY_E2E_NODE"]
         install(folder)
         program = shutil.copy(os.path.join(SOURCE, "sentinel_client.js"), folder)

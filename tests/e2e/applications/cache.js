@@ -2,7 +2,7 @@
 'use strict';
 const assert = require('assert');
 const {setTimeout: sleep} = require('timers/promises');
-const {BasicClientSideCache, createClient} = require('redis5');
+const {BasicClientSideCache, createClient} = require('redis');
 const halfway = require('./halfway');
 
 const url = `redis://127.0.0.1:${process.env.PORT}`;

@@ -25,14 +25,15 @@ async function nodeRedis() {
   const folder = path.join(path.dirname(require.resolve('@redis/client')), 'lib', 'commands');
   const declared = fs.readdirSync(folder).filter((file) => /^[A-Z].*\.js$/.test(file))
     .map((file) => file.slice(0, -3));
-  const call = (args) => {
+  const { getTransformReply } = require(path.join(folder, '..', 'commander'));
+  const send = (args) => mode === 'cluster'
+    ? client.sendCommand(args.find((arg) => arg.startsWith('{')), false, args) : client.sendCommand(args);
+  const call = async (args) => {
     const name = [`${args[0]}_${args[1]}`, `${args[0]}_${args.at(-1)}`, args[0]]
       .find((one) => declared.includes(one));
-    return client.commandsExecutor({
-      transformReply: name && require(path.join(folder, name)).transformReply,
-      transformArguments: () => args,
-      FIRST_KEY_INDEX: () => args.find((arg) => arg.startsWith('{')),
-    }, []);
+    const decode = name && getTransformReply(require(path.join(folder, name)).default, 3);
+    const reply = await send(args);
+    return decode ? decode(reply) : reply;
   };
   return { declared, call, client };
 }

@@ -36,7 +36,7 @@ async function nodeRedis() {
   for (let i = 0; i < COUNT; ++i) assert.strictEqual(await cluster.get(`nr:${i}`), String(i));
   const replies = await cluster.multi().set("{nr}a", "1").incr("{nr}a").exec();
   assert.deepStrictEqual(replies.map(String), ["OK", "2"]);
-  await cluster.quit();
+  await cluster.close();
 }
 
 ioredis().then(nodeRedis).then(

@@ -1,4 +1,4 @@
-// ioredis as applications use it. Usage: node ioredis_client.js <port> <password>.
+// ioredis as applications use it. Usage: node ioredis_client.js <port> <password> <2 or 3, for RESP>.
 // The server behind <port> must be empty and require the password.
 "use strict";
 const assert = require("node:assert");
@@ -6,6 +6,7 @@ const Redis = require("ioredis");
 
 const port = Number(process.argv[2]);
 const password = process.argv[3];
+const protocol = Number(process.argv[4]);
 
 async function strings(redis) {
   assert.strictEqual(await redis.set("name", "value"), "OK");
@@ -73,7 +74,7 @@ async function reconnection(redis, other) {
 }
 
 async function main() {
-  const options = { port, host: "127.0.0.1", password, connectionName: "ioredis-e2e" };
+  const options = { port, host: "127.0.0.1", password, protocol, connectionName: "ioredis-e2e" };
   const redis = new Redis(options);
   const other = new Redis(options);
   assert.strictEqual(await redis.client("GETNAME"), "ioredis-e2e");
@@ -83,7 +84,7 @@ async function main() {
   await iteration(redis);
   await reconnection(redis, other);
   const stranger = new Redis({ port, host: "127.0.0.1", lazyConnect: true, retryStrategy: null,
-                               enableReadyCheck: false });
+                               enableReadyCheck: false, protocol: 2 });
   stranger.on("error", () => {});
   await assert.rejects(stranger.get("t"), /NOAUTH/);
   stranger.disconnect();

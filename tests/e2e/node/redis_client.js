@@ -1,14 +1,15 @@
-// node-redis as applications use it. Usage: node redis_client.js <port> <password>.
+// node-redis as applications use it. Usage: node redis_client.js <port> <password> <2 or 3, for RESP>.
 // The server behind <port> must be empty and require the password.
 "use strict";
 const assert = require("node:assert");
-const { createClient, commandOptions, WatchError } = require("redis");
+const { createClient, RESP_TYPES, WatchError } = require("redis");
 
 const port = Number(process.argv[2]);
 const password = process.argv[3];
+const RESP = Number(process.argv[4]);
 
 async function connected(options) {
-  const client = createClient({ socket: { port, host: "127.0.0.1" }, password, ...options });
+  const client = createClient({ socket: { port, host: "127.0.0.1" }, password, RESP, ...options });
   client.on("error", () => {});
   await client.connect();
   return client;
@@ -30,11 +31,11 @@ async function strings(client) {
   assert.strictEqual(await client.bitCount("bits"), 1);
   assert.strictEqual(await client.exists(["name", "missing"]), 1);
   assert.strictEqual(await client.type("name"), "string");
-  assert.strictEqual(await client.copy("name", "name2"), true);
+  assert.strictEqual(await client.copy("name", "name2"), 1);
   assert.deepStrictEqual((await client.keys("name*")).sort(), ["name", "name2"]);
   const binary = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
   await client.set("binary", binary);
-  const read = await client.get(commandOptions({ returnBuffers: true }), "binary");
+  const read = await client.withTypeMapping({ [RESP_TYPES.BLOB_STRING]: Buffer }).get("binary");
   assert.ok(read.equals(binary));
   await assert.rejects(client.incr("name"), /not an integer/);
   await assert.rejects(client.sendCommand(["NOSUCH"]), /unknown command/);
@@ -50,11 +51,9 @@ async function pipelines(client) {
 async function transactions(client, other) {
   assert.deepStrictEqual(await client.multi().set("t", "1").incr("t").get("t").exec(),
                          ["OK", 2, "2"]);
-  await client.executeIsolated(async (isolated) => {
-    await isolated.watch("t");
-    await other.set("t", "changed");
-    await assert.rejects(isolated.multi().set("t", "mine").exec(), WatchError);
-  });
+  await client.watch("t");
+  await other.set("t", "changed");
+  await assert.rejects(client.multi().set("t", "mine").exec(), WatchError);
   assert.strictEqual(await client.get("t"), "changed");
 }
 
@@ -62,9 +61,8 @@ async function iteration(client) {
   await client.select(2);
   const keys = Array.from({ length: 2000 }, (_, i) => `scan:${i}`);
   await client.mSet(keys.map((key) => [key, "1"]));
-  const seen = new Set();
-  for await (const key of client.scanIterator({ MATCH: "scan:*", COUNT: 100 })) seen.add(key);
-  assert.strictEqual(seen.size, keys.length);
+  const batches = await Array.fromAsync(client.scanIterator({ MATCH: "scan:*", COUNT: 100 }));
+  assert.strictEqual(new Set(batches.flat()).size, keys.length);
   assert.strictEqual(await client.dbSize(), keys.length);
   await client.flushDb();
   await client.select(0);
@@ -90,8 +88,8 @@ async function main() {
   await assert.rejects(connected({ password: "wrong", disableOfflineQueue: true,
                                    socket: { port, host: "127.0.0.1", reconnectStrategy: false } }),
                        /WRONGPASS/);
-  await other.quit();
-  await client.disconnect();
+  await other.close();
+  client.destroy();
   console.log("node-redis: all replies as expected");
 }
 
