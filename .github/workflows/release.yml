@@ -25,6 +25,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Install the toolchain
+        run: tools/install-toolchain /opt/toolchain >>"$GITHUB_PATH"
       - name: Check the tag
         run: |
           git config --global --add safe.directory "$PWD"

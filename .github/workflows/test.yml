@@ -17,11 +17,16 @@ jobs:
       image: debian:12
       options: --privileged --init # tests make network namespaces
     steps:
-      - name: Install git
-        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - name: Install what the actions need
+        run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the lint asks the history which files are new
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Install the toolchain
+        run: tools/install-toolchain /opt/toolchain >>"$GITHUB_PATH"
       - name: Build and test
         run: |
           git config --global --add safe.directory "$PWD"

@@ -44,8 +44,3 @@ syntropy_executable(
   LINK syntropy_build_commit syntropy_machine syntropy_node_archiver syntropy_node syntropy::jemalloc
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropyd 8)
-
-# GCC 12 for arm64 takes the constant list of GossipOptions::urgent_keys for uninitialized.
-if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  target_compile_options(syntropy_node PRIVATE -Wno-error=uninitialized)
-endif()

@@ -21,23 +21,8 @@ namespace syntropy {
 namespace coding_detail {
 
 template <std::unsigned_integral T>
-constexpr T swap_bytes(T value) {
-  // std::byteswap is C++23, and a loop isn't seen for what it is: GCC 12 runs it byte by byte.
-  if constexpr (sizeof(T) == 8) {
-    return __builtin_bswap64(value);
-  } else if constexpr (sizeof(T) == 4) {
-    return __builtin_bswap32(value);
-  } else if constexpr (sizeof(T) == 2) {
-    return __builtin_bswap16(value);
-  } else {
-    static_assert(sizeof(T) == 1);
-    return value;
-  }
-}
-
-template <std::unsigned_integral T>
 constexpr T to_order(T value, std::endian order) {
-  return order == std::endian::native ? value : swap_bytes(value);
+  return order == std::endian::native ? value : std::byteswap(value);
 }
 
 }  // namespace coding_detail

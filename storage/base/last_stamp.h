@@ -17,8 +17,7 @@ namespace syntropy {
 /// The end of the year 9999.
 inline constexpr HlcStamp kLastStamp = hlc_stamp(253'402'300'799'999, UINT16_MAX);
 
-// Not inlined: with a constant `what`, GCC 12 warns of an overflow that can't happen.
-[[gnu::noinline]] inline Status stamp_too_late(std::string_view what) {
+inline Status stamp_too_late(std::string_view what) {
   return Status::corruption(std::string(what) + ": the stamp is no time, but after the year 9999");
 }
 

@@ -27,7 +27,6 @@ syntropy_library(
           feeds/feed_rows.cc
   LINK syntropy_storage_base syntropy::xxhash
   PRECOMPILED precompiled_hot)
-# With all files in one lump, GCC 12 wrongly warns of an array's bounds in encode_delivery().
 syntropy_lump(syntropy_row 16)
 syntropy_lump_apart(feeds/feed_rows.cc)
 syntropy_lump_apart(counter.cc sites/decimal.cc sites/history.cc sites/history_format.cc)

@@ -23,7 +23,7 @@ pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 add_executable(syntropy_hiredis_client hiredis_client.c)
 target_link_libraries(syntropy_hiredis_client PRIVATE PkgConfig::HIREDIS)
 target_compile_options(syntropy_hiredis_client PRIVATE -Wall -Wextra -Werror)
-set_target_properties(syntropy_hiredis_client PROPERTIES C_STANDARD 11 C_EXTENSIONS ON)
+set_target_properties(syntropy_hiredis_client PROPERTIES C_STANDARD 23 C_EXTENSIONS ON)
 
 add_executable(syntropy_crash_load crash_load.cc)
 target_link_libraries(syntropy_crash_load PRIVATE syntropy_flags PkgConfig::HIREDIS Threads::Threads)
@@ -34,7 +34,7 @@ foreach(preloaded shifted_clock power_cut)
   target_compile_options(syntropy_${preloaded} PRIVATE -Wall -Wextra -Werror)
   set_target_properties(
     syntropy_${preloaded}
-    PROPERTIES C_STANDARD 11 C_EXTENSIONS ON PREFIX ""
+    PROPERTIES C_STANDARD 23 C_EXTENSIONS ON PREFIX ""
                LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 endforeach()
 

@@ -2,10 +2,7 @@
 # other makes <name>_smoke, which runs the seeds and fixed mutations of them as a test of ctest.
 # Seeds: corpus/<name>.
 
-if(SYNTROPY_BUILD_FUZZERS)
-  # With a precompiled header, clang 14 leaves out a template of fmt 9 that spdlog calls.
-  set_target_properties(syntropy_access syntropy_sites PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
-else()
+if(NOT SYNTROPY_BUILD_FUZZERS)
   syntropy_library(fuzz_smoke_main SOURCES smoke_main.cc)
 endif()
 

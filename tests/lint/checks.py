@@ -85,8 +85,6 @@ STORAGE_INSIDES = re.compile(r"\b(?:tick|keyspace)\w*(?:\(\))?(?:\.|->)"
                              r"|\b(?:TickStore|TickRows|SharedState)\b")
 UNFINISHED = re.compile(r"\b(?:TO[D]O|FIX[M]E)\b")
 # With the algorithms that return a subrange.
-RANGE_VIEW = re.compile(r"\bviews::|\branges::(subrange|equal_range|find_end|search(_n)?|rotate"
-                        r"|remove(_if)?|unique|(stable_)?partition)\b")
 
 
 def is_cpp(path):
@@ -168,16 +166,6 @@ def bare_prefetches(path, text):
     for number, line in enumerate(blank(text).splitlines(), 1):
         if "__builtin_prefetch" in line:
             yield number, "the compiler may drop this: use storage/base/prefetch.h"
-
-
-def range_views(path: str, text: str) -> Iterator[tuple[int, str]]:
-    """Debian's clang 14 builds the fuzz targets, and can't compile the views of libstdc++ 12."""
-    is_fuzzed = not path.startswith("tests/") or path.startswith(("tests/fuzz/", "tests/support/"))
-    if not is_cpp(path) or not is_fuzzed:
-        return
-    for number, line in enumerate(blank(text).splitlines(), 1):
-        if RANGE_VIEW.search(line):
-            yield number, "clang 14 can't compile a view or a subrange: use iterators"
 
 
 def loose_ends(path, text):
@@ -284,5 +272,5 @@ def links(files):
 
 
 FILE_CHECKS = (includes, file_length, function_length, header_form, no_sleeps, storage_insides,
-               bare_prefetches, range_views)
+               bare_prefetches)
 EVERY_CHECK = FILE_CHECKS + (loose_ends,)

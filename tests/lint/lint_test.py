@@ -164,12 +164,6 @@ class Rules(unittest.TestCase):
         self.assert_bites("storage/base/a.cc", "__builtin_prefetch(row);\n", "prefetch.h")
         self.assert_fine("storage/base/a.cc", "prefetch_line(row);  // no __builtin_prefetch\n")
 
-    def test_what_the_fuzz_targets_link_has_no_views(self):
-        for code in ("std::views::iota(0, n);\n", "std::ranges::equal_range(ids, id);\n"):
-            self.assert_bites("storage/base/a.cc", code, "clang 14")
-            self.assert_fine("tests/storage/a.cc", code)
-        self.assert_fine("storage/base/a.cc", "std::ranges::partition_point(ids, is_low);\n")
-
     def test_machine_paths(self):
         for name in ("work", "home", "root", "Users"):
             self.assert_bites("docs/a.md", "see /" + name + "/you/x\n", "machine")

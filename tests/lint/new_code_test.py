@@ -18,7 +18,7 @@ bool empty(std::string text) { return text.size() == 0; }
 bool %s(const char* text) { return empty(text); }
 """
 # As CMake writes them for GCC with precompiled headers: clang can't read those.
-COMMAND = ("/usr/bin/c++ -DTWO=2 -I{top} -isystem {top}/lib -O2 -fpch-preprocess -std=c++20 -Werror"
+COMMAND = ("/usr/bin/c++ -DTWO=2 -I{top} -isystem {top}/lib -O2 -fpch-preprocess -std=c++23 -Werror"
            " -Winvalid-pch -include {top}/build/cmake_pch.hxx -o a.cc.o -c {top}/storage/a.cc")
 
 

@@ -1,7 +1,8 @@
 """The life of the packages on an empty Debian 12: debian_test.py <folder of this build>.
 
 The dependencies of libsyntropy-dev are large. Only with SYNTROPY_SOAK are they installed, and the
-embedding example is built with them. Exits with 77 if this machine cannot boot such a system.
+embedding example is built with them, which needs micromamba. Exits with 77 if this machine cannot
+boot such a system.
 """
 
 import os
@@ -30,12 +31,14 @@ class Packages(unittest.TestCase):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         packages, root = folder / "packages", folder / "system"
         run(TOP / "tools/package", "--from", BUILD, "--output", packages, "--revision", "2")
-        wanted = {"systemd", "logrotate", "redis-tools", *(["g++", "cmake", "make"] * SOAK)}
+        wanted = {"systemd", "logrotate", "redis-tools", *(["libc6-dev", "make"] * SOAK)}
         for package in packages.glob("*.deb" if SOAK else "syntropy-*.deb"):
             depends = run("dpkg-deb", "--field", package, "Depends")
             wanted |= {item.split()[0] for item in depends.split(",")}
         bootstrap(root, sorted(wanted))
         packages.rename(root / "packages")
+        if SOAK:
+            run(TOP / "tools/install-toolchain", root / "opt/toolchain")
         self.sh = self.enterContext(booted(root))
 
     def ask(self, unit, command):
@@ -78,7 +81,8 @@ class Packages(unittest.TestCase):
                     ls /usr/include/syntropy/node.h
                     dpkg -S libsyntropy.a syntropy-config.cmake""")
         if SOAK:
-            self.sh(f"cmake -S {MANUAL}/examples/embedded -B /example; cmake --build /example")
+            self.sh(f"""PATH=/opt/toolchain/bin:$PATH
+                        cmake -S {MANUAL}/examples/embedded -B /example; cmake --build /example""")
             self.assertIn("3 users", self.sh("/example/embedded /example/data"))
 
     def add_instance(self):

@@ -13,9 +13,10 @@ import unittest
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.abspath(sys.argv.pop())
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(other LANGUAGES CXX)
 set(CMAKE_BUILD_TYPE Debug)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 enable_testing()
 %s
 add_subdirectory(program)

@@ -23,4 +23,6 @@ install(FILES ${syntropy_support}/syntropy.conf DESTINATION /etc/syntropy
 install(FILES ${syntropy_support}/logrotate.conf DESTINATION /etc/logrotate.d
         RENAME syntropy-server COMPONENT server EXCLUDE_FROM_ALL)
 
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
+                OUTPUT_VARIABLE syntropy_libstdcxx OUTPUT_STRIP_TRAILING_WHITESPACE)
 configure_file(${syntropy_support}/CPackConfig.cmake.in ${PROJECT_BINARY_DIR}/CPackConfig.cmake @ONLY)

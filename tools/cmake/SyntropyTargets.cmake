@@ -9,17 +9,24 @@
 # Includes start at the top folder ("storage/base/status.h"); warnings are errors in our own code,
 # while headers of other projects come in as SYSTEM, because their targets are imported.
 
-set(CMAKE_CXX_STANDARD 20)
+# A cross compiler may be older: that of tools/package --arm64 is.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16
+   AND NOT CMAKE_CROSSCOMPILING)
+  message(FATAL_ERROR "Syntropy needs GCC 16 or newer, but ${CMAKE_CXX_COMPILER} is GCC "
+                      "${CMAKE_CXX_COMPILER_VERSION}. See docs/internals/building.md")
+endif()
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# No file imports a module, and CMake leaves a file that it scans out of its lump.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 if(PROJECT_IS_TOP_LEVEL)
-  # Each new compiler has new warnings, which must not stop a user's build. tools/test --newer
-  # builds with the newest one that is named here.
+  # Each new compiler has new warnings, which must not stop a user's build.
   set(compiler_is_tested OFF)
-  if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 15)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 17)
     set(compiler_is_tested ON)
   endif()
   option(CMAKE_COMPILE_WARNING_AS_ERROR "Stop at warnings in our own code" ${compiler_is_tested})

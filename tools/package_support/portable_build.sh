@@ -37,7 +37,7 @@ build_for_old_glibc() {
   local folder=$1 prefix=$1/packages system=linux-64
   [[ $(uname -m) == x86_64 ]] || system=linux-$(uname -m)
   "$top/tools/install-packages" build archive
-  "$top/tools/install-packages" --conda "$prefix" gxx=14 "sysroot_$system=2.28" 'rocksdb=*=*default' \
+  "$top/tools/install-packages" --conda "$prefix" gxx=16 "sysroot_$system=2.28" 'rocksdb=*=*default' \
     libboost-devel fmt 'spdlog>=1.17' libprotobuf cli11 nlohmann_json libcurl openssl xxhash lz4-c \
     zstd zlib liblzf simdjson re2 libcbor
   borrow_from_debian "$prefix"
@@ -47,19 +47,25 @@ build_for_old_glibc() {
     "-DCMAKE_EXE_LINKER_FLAGS=-L$prefix/lib -Wl,-rpath,$prefix/lib"
 }
 
-# With Debian's cross compiler and its libraries for arm64, so for the glibc of this Debian release.
+# With conda-forge's newest cross compiler and Debian's libraries for arm64, so for the glibc of this
+# Debian release.
 cross_build_for_arm64() {
-  local folder=$1 root=$1/packages triplet=aarch64-linux-gnu
+  local folder=$1 root=$1/packages triplet=aarch64-linux-gnu compiler
   local -a libraries
   "$top/tools/install-packages" build archive cross
   read -ra libraries <<<"$("$top/tools/install-packages" --libraries | tr '\n' ' ')"
   [[ -d $root/usr/lib/$triplet ]] ||
     support debian_root --arch arm64 --variant extract "$root" libc6-dev libstdc++6 "${libraries[@]}"
+  "$top/tools/install-packages" --conda "$folder/compiler" 'gxx_impl_linux-aarch64>=15'
+  compiler=$folder/compiler/bin/aarch64-conda-linux-gnu-g++
+  # The archive takes its libraries from the root, and Debian's libstdc++ is too old for this compiler.
+  cp --remove-destination "$("$compiler" -print-file-name=libstdc++.so.6)" "$root/usr/lib/$triplet/"
   # These files name libraries by absolute paths.
   sed -i -E "s|([\";])/usr|\1$root/usr|g" "$root/usr/lib/$triplet"/cmake/{Snappy,rocksdb}/*Targets*.cmake
   PKG_CONFIG_SYSROOT_DIR=$root PKG_CONFIG_LIBDIR=$root/usr/lib/$triplet/pkgconfig:$root/usr/share/pkgconfig \
     configure_and_build "$folder" -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 \
-    "-DCMAKE_CXX_COMPILER=$triplet-g++" "-DCMAKE_SYSROOT=$root" \
+    "-DCMAKE_CXX_COMPILER=$compiler" "-DCMAKE_SYSROOT=$root" \
+    "-DCMAKE_CXX_FLAGS=-idirafter $root/usr/include/$triplet -B$root/usr/lib/$triplet" \
     -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_FIND_ROOT_PATH_MODE_PACKAGE=ONLY \
     -DCMAKE_FIND_ROOT_PATH_MODE_LIBRARY=ONLY -DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY \
     "-DCMAKE_EXE_LINKER_FLAGS=-Wl,-rpath-link,$root/lib/$triplet:$root/usr/lib/$triplet"

@@ -19,7 +19,7 @@ uint64_t load_word(const char* from) {
 void store_word(char* to, uint64_t word) { std::memcpy(to, &word, kWord); }
 
 uint64_t to_big_endian(uint64_t word) {
-  return std::endian::native == std::endian::little ? __builtin_bswap64(word) : word;
+  return std::endian::native == std::endian::little ? std::byteswap(word) : word;
 }
 
 uint8_t byte_at(std::string_view bytes, size_t index) { return static_cast<uint8_t>(bytes[index]); }

@@ -127,7 +127,7 @@ RocksBlockCache::RocksBlockCache(uint64_t capacity_bytes)
   rocksdb::LRUCacheOptions options;
   options.capacity = capacity_bytes;
   const uint64_t shards = std::max<uint64_t>(1, capacity_bytes / kLeastShardBytes);
-  options.num_shard_bits = std::min(6, static_cast<int>(std::bit_width(shards)) - 1);
+  options.num_shard_bits = std::min(6, std::bit_width(shards) - 1);
   options.high_pri_pool_ratio = 0.5;
   cache_ = Observer::new_cache(options, evicted_);
   tables_->set_cache(cache_);

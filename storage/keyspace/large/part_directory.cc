@@ -20,7 +20,7 @@ uint32_t reversed(uint32_t bits) {
   bits = ((bits >> 1) & 0x55555555) | ((bits & 0x55555555) << 1);
   bits = ((bits >> 2) & 0x33333333) | ((bits & 0x33333333) << 2);
   bits = ((bits >> 4) & 0x0F0F0F0F) | ((bits & 0x0F0F0F0F) << 4);
-  return __builtin_bswap32(bits);
+  return std::byteswap(bits);
 }
 
 // The page that this one, which isn't the first, was split from.

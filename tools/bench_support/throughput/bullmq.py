@@ -19,7 +19,7 @@ PACKAGES = (os.environ.get("SYNTROPY_E2E_NODE", os.path.join(BUILD, "tests", "e2
 def install() -> bool:
     """Installs BullMQ unless it is there. If that fails, says so and returns False."""
     if not (shutil.which("node") and shutil.which("npm")):
-        print("BullMQ is left out: it needs node and npm (tools/install-packages test).")
+        print("BullMQ is left out: it needs node and npm.")
         return False
     try:
         harness.node.install(PACKAGES, os.path.join(ROOT, "tests", "e2e", "applications"))
