@@ -114,6 +114,11 @@ TEST_F(ClusterSimulation, AFrontThatNoMemberKnowsMeetsASeedAgain) {
   EXPECT_EQ(MachineSimulation({.seed = 2967}).run(), "");
 }
 
+// The target's shard has lost a member and is closed, so it refuses each attempt.
+TEST_F(ClusterSimulation, ThePlannerChoosesAnewAfterAFailedMove) {
+  EXPECT_EQ(MachineSimulation({.seed = 4736}).run(), "");
+}
+
 TEST(SimulationMix, SeedsDrawEveryFeatureAndEveryTroubleWithoutAFlag) {
   std::string mixes;
   for (uint64_t seed = 1; seed <= 100; ++seed) mixes += draw_mix(seed, {}).text() + " \n";

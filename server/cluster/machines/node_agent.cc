@@ -119,6 +119,9 @@ void NodeAgent::end_stale_arrivals() {
 }
 
 void NodeAgent::follow(const PlacementStep& order) {
+  // A planner orders a move for as long as it runs. So the pause counts from the move's end, or the next
+  // attempt would begin before the planner has seen that end and can choose another step.
+  if (!cluster_.mover().leaving().empty()) pause_retries();
   if (order && !is_own_part(order)) return;
   if (std::exchange(tried_, order) != order) {
     attempts_ = 0;
@@ -126,8 +129,13 @@ void NodeAgent::follow(const PlacementStep& order) {
     error_.clear();
   }
   if (!order || cluster_.now() < retry_at_) return;
-  retry_at_ = cluster_.now() + (kFirstRetryMs << std::min(attempts_++, kMaxDoublings));
+  pause_retries();
+  ++attempts_;
   error_ = carry_out(order).message();
+}
+
+void NodeAgent::pause_retries() {
+  retry_at_ = cluster_.now() + (kFirstRetryMs << std::min(attempts_, kMaxDoublings));
 }
 
 // False also if that part is done, or under way.

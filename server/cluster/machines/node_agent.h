@@ -37,6 +37,7 @@ class NodeAgent {
   void take_first_slots();
   void end_stale_arrivals();
   void follow(const PlacementStep& order);
+  void pause_retries();
   bool is_own_part(const PlacementStep& order) const;
   Status carry_out(const PlacementStep& order);
   Status drop(const NodeId& member);
