@@ -16,14 +16,20 @@ void KeyClients::write() {
   if (!request) return;
   const size_t index = keys_[key].values.size();
   const std::string value = random.one_in(3) ? "" : std::to_string(index);
+  bool is_missing = false;
   const Status done = execute_admitted(*request, [&](Tick& tick) {
-    value.empty() ? (void)tick.erase(0, name) : (void)tick.put(0, name, RowKind::kString, value, 0);
+    if (value.empty()) {
+      is_missing = !tick.erase(0, name);
+    } else {
+      (void)tick.put(0, name, RowKind::kString, value, 0);
+    }
   });
   keys_[key].values.push_back(value);
   ++world_.figures().writes;
   if (name == world_.options().trace_key)
     world_.trace(request->node->name() + " writes '" + value + "'");
-  if (!done.ok()) return;
+  // A deletion that finds nothing is a read, and only a strict shard promises that a read isn't stale.
+  if (!done.ok() || (is_missing && !world_.mix().strict)) return;
   when_released(*request->node, /*wrote=*/true, request->guarantee, [this, key, index] {
     keys_[key].acknowledged = std::max(keys_[key].acknowledged, index);
     ++world_.figures().acknowledged;
