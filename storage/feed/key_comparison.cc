@@ -78,8 +78,10 @@ bool KeyComparison::keeps_floor() const { return have_same_parts(before_, after_
 // Whether more is undone than some elements of a large collection.
 bool KeyComparison::has_undone_value() const {
   return std::ranges::any_of(noted_.undone, [&](const FeedNote* note) {
-    return !is_spread(after_) || (!has_subkey(note->row_key) &&
-                                  !have_same_parts(checked_first_row(note->before), after_));
+    if (!is_spread(after_)) return true;
+    if (has_subkey(note->row_key)) return false;
+    const RowView undone = checked_first_row(note->before);
+    return undone.expired(tick_.now_ms()) || !have_same_parts(undone, after_);
   });
 }
 

@@ -234,6 +234,10 @@ Status LateWrites::before_row(std::string_view row_key, std::string_view row_val
   if (!key.subkey.empty()) return before_part(key, row_key, late);
   const std::optional<RowView> own = stored(key.db, row_key);
   if (!own) return store_.rows().outcome();
+  // A replaced primary may have told the readers of a feed that the key is gone.
+  if (sender_ == Sender::kOwnSite && store_.shared().merges() && late.expired(now_ms_) &&
+      !own->expired(now_ms_) && own->kind != RowKind::kTombstone)
+    tick_.feeds().note_undone(row_key, row_value);
   if (own->kind != late.kind || !is_collection(own->kind))
     return before_value(key, row_key, *own, late);
   return has_all_rules_ ? before_collection({key.db, key.key, own->kind}, *own, late) : Status();

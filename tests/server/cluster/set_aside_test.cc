@@ -8,6 +8,8 @@
 #include "storage/row/counter.h"
 #include "storage/types/collection_reader.h"
 #include "tests/server/cluster/cluster_scene.h"
+#include "tests/simulation/feed_clients.h"
+#include "tests/support/feed_copy.h"
 
 namespace syntropy {
 namespace {
@@ -65,6 +67,32 @@ TEST_F(SetAsideTest, TransactionWithoutAConflictAppearsAtOnce) {
   ASSERT_TRUE(run_until([&] { return node(3).keyspace().key_count(0) != 0; }, kLongMs));
   EXPECT_EQ(node(3).keyspace().key_count(0), keys.size());
   EXPECT_TRUE(node(3).set_aside().empty());
+}
+
+// An expired row isn't set aside. But the old primary's readers have dropped the key.
+TEST_F(SetAsideTest, AFeedRepeatsAKeyThatHasExpiredOnlyAtTheReplacedPrimary) {
+  const auto expire_in = [](SimNode& at, uint64_t ms) {
+    const auto set = [&](Tick& tick) {
+      EXPECT_TRUE(tick.set_expiry(0, "{b}a", tick.now_ms() + ms));
+    };
+    EXPECT_TRUE(at.write(at.generation(), set).ok());
+  };
+  ASSERT_TRUE(node(0).write(node(0).generation(), testing::create_simulated_feeds).ok());
+  transact(node(0), {"{b}a"});
+  ASSERT_TRUE(run_until([&] { return node(3).keyspace().key_count(0) == 1; }, kLongMs));
+  cut_off(0);
+  expire_in(node(0), 1);
+  fail_over();
+  expire_in(node(3), 100 * kLongMs);
+  rejoin();
+  std::vector<FeedItem> entries = testing::read_feed(node(3).keyspace(), 0, testing::kWholeFeed);
+  std::erase_if(entries, [](const FeedItem& entry) {
+    return testing::field_of(entry, "key").empty() ||
+           testing::field_of(entry, "cause") == "snapshot";
+  });
+  ASSERT_FALSE(entries.empty());
+  EXPECT_EQ(testing::field_of(entries.back(), "event"), "set");
+  EXPECT_EQ(testing::field_of(entries.back(), "value"), node(0).name());
 }
 
 // Nodes 1 and 2 replicate node 0.
