@@ -464,7 +464,10 @@ std::vector<NodeId> ShardGroup::next_members() const {
   std::vector<NodeId> members = present;
   std::erase_if(members, [this](const NodeId& node) { return has_left(node); });
   for (const KnownShard::Node& node : known_.nodes) {
-    const bool joins = node.id == self_ || has_caught_up(node.id);
+    // It must know that it has caught up. Or it would raise the majority, and might not count for the
+    // next leader, which needs that majority to vouch for it.
+    const bool joins = node.id == self_ ||
+                       (has_caught_up(node.id) && !progress_.find(node.id)->promise.recovering);
     if (!joins || std::ranges::binary_search(present, node.id)) continue;
     // Beside the new id, an old one would raise the majority and never be part of it.
     for (const NodeId& old_id : known_.others_in_seat_of(node.id)) {

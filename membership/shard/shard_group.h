@@ -9,10 +9,10 @@
 //      config from their answers, and writes that config anew under its term.
 //   3. A replica hands over what only it has before it follows. So once half of the members follow
 //      in this term, the leader has every write that a majority has ever acknowledged.
-//   4. The leader adds the replicas that have caught up, and removes the members that have left the
-//      shard. A replica that joins takes the place of an absent member with the same Seat. The leader
-//      takes each step of a change only when a majority has stored the present config, and holds the
-//      log as it was when that config took effect.
+//   4. The leader adds the replicas that have caught up and recover no more, and removes the members
+//      that have left the shard. A replica that joins takes the place of an absent member with the same
+//      Seat. The leader takes each step of a change only when a majority has stored the present config,
+//      and holds the log as it was when that config took effect.
 //
 // The config is not in the log (Schultz, Zhou, Dardik, Tripakis, "Design and Analysis of a Logless
 // Dynamic Reconfiguration Protocol", OPODIS 2021). tests/model has a model of these steps.

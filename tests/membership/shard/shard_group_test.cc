@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -127,6 +128,25 @@ TEST_F(ShardGroupTest, EachStepOfAChangeWaitsForTheConfigAndTheLog) {
   EXPECT_TRUE(config().is_joint()) << "only two of four hold what the former members committed";
   follow('d', 200);
   EXPECT_FALSE(config().is_joint());
+}
+
+// Without c, a next leader could not vouch for d: two of four are no majority.
+TEST_F(ShardGroupTest, ANewReplicaJoinsOnlyWhenItKnowsThatItHasCaughtUp) {
+  lead("abcd");
+  answer('b', config_of("abc"));
+  follow('b', 100);
+  follow('d', 100, /*recovering=*/true);
+  store('b');
+  store('b');
+  const auto tells_d = [](const auto& sent) {
+    return sent.first == named('d') && std::get<ShardCall>(sent.second).caught_up;
+  };
+  now_ += 10'000;
+  tick();
+  EXPECT_TRUE(std::ranges::any_of(ready_.send, tells_d));
+  EXPECT_EQ(config().members, all_named("abc"));
+  follow('d', 100);
+  EXPECT_EQ(config().members, all_named("abcd"));
 }
 
 TEST_F(ShardGroupTest, LeaderThatSeesAHigherPromiseAsksAgain) {

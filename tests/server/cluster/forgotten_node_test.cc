@@ -94,7 +94,8 @@ TEST_F(ForgottenNodeTest, PrimaryThatCannotStoreItsReturnCommitsNothingAlone) {
   };
   ASSERT_TRUE(run_until(has_decided, kFailoverMs));
   EXPECT_EQ(members(0), 0u);
-  EXPECT_TRUE(run_until([&] { return members(0) == 2; }, kFailoverMs));
+  // Node 3 may take over before the disk works again.
+  EXPECT_TRUE(run_until([&] { return members(0) == 2 || members(3) == 2; }, kFailoverMs));
 }
 
 }  // namespace
