@@ -13,6 +13,8 @@ syntropy_library(
           splice.cc
           threads/job_threads.cc
   LINK syntropy::xxhash Threads::Threads)
+syntropy_lump(syntropy_storage_base 12)
+syntropy_lump_apart(row_digest.cc)
 
 # Not every system builds xxHash with it.
 include(CheckCXXSymbolExists)

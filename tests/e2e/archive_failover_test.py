@@ -14,6 +14,7 @@ from backup_test import BackupCase, at, moment, now_ms, run
 from harness.case import main, wait_until
 from harness.cli import CLI, FAR
 from harness.cluster import SETTLE_TIMEOUT_S
+from harness.quick import quick_share
 from harness.replica_set import ReplicaSet
 from harness.resp import Connection, ConnectionClosed
 from harness.server import SANITIZER, server_under_test
@@ -102,7 +103,7 @@ class ArchiveFailover(BackupCase):
 
     def test_random_changes_over_three_failovers(self):
         self.begin()
-        for _ in range(3):
+        for _ in range(quick_share(3)):
             self.fail_over()
 
     def test_the_nodes_are_upgraded_under_the_archiver(self):

@@ -181,6 +181,7 @@ class LongWrites(CompareCase):
                                    ["DEBUG", "DIGEST-VALUE", "new"], ["EXEC"]])
         self.assertEqual(replies[-1], ("*", [digest]))
 
+    @heavy
     def test_a_transaction_through_a_member_swaps_two_values_and_survives_the_primary(self):
         members = self.new_set().start()
         primary, member = members.primary(), members.replicas()[0]
@@ -206,6 +207,7 @@ class LongWrites(CompareCase):
         self.assertFalse(pending_spools(client))
         self.expect_renamed(client)
 
+    @heavy
     def test_a_promoted_replica_finishes_it(self):
         primary, replica = Cluster(self, 2).create(1).nodes
         self.begin_rename(primary)

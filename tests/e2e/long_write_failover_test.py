@@ -90,6 +90,7 @@ class LongWriteFailover(E2ETest):
     def test_other_keys_are_written_after_a_kill(self):
         self.write_after(signal.SIGKILL)
 
+    @heavy
     def test_a_long_script_outwaits_the_timeouts(self):
         self.form()
         # Under this sanitizer, a replica stores more slowly than its primary expects of any node.

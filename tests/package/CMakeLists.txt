@@ -84,7 +84,8 @@ if(CMAKE_GENERATOR STREQUAL "Ninja" AND NOT SYNTROPY_SANITIZE)
   add_test(NAME package.subproject
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/subproject_test.py
                    ${PROJECT_BINARY_DIR})
-  set_tests_properties(package.subproject PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package)
+  set_tests_properties(package.subproject PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT}
+                                                     LABELS "package;heavy")
 endif()
 
 add_test(NAME package.help COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/help_test.py

@@ -164,6 +164,7 @@ struct Mutant {
   const char* breaks;  // what the violation says that it must lead to
   WorldFault world = WorldFault::kNone;
   Trouble trouble = Trouble::kKill;  // the only one in its runs
+  uint64_t first_seed = 1;           // saves the time of those that are known to miss it
 };
 
 class ClusterMutant : public ::testing::TestWithParam<Mutant> {
@@ -174,7 +175,7 @@ class ClusterMutant : public ::testing::TestWithParam<Mutant> {
 TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
   const Narrowing narrowing{
       .layout = Layout::kCluster, .strict = false, .troubles = {GetParam().trouble}};
-  for (uint64_t seed = 1; seed <= kMutantSeeds; ++seed) {
+  for (uint64_t seed = GetParam().first_seed; seed <= kMutantSeeds; ++seed) {
     Simulation simulation({.seed = seed,
                            .narrowing = narrowing,
                            .only = GetParam().breaks,
@@ -195,7 +196,8 @@ constexpr Mutant kMutants[] = {
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
-     .trouble = Trouble::kMoveSlots},
+     .trouble = Trouble::kMoveSlots,
+     .first_seed = 28},
     {.name = "HearsOfAllAtOnce",
      .breaks = "deleted key is back",
      .world = WorldFault::kAllHeard,

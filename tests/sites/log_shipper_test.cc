@@ -10,6 +10,7 @@
 #include "tests/sites/lone_store.h"
 #include "tests/sites/row_text.h"
 #include "tests/support/manual_clock.h"
+#include "tests/support/soak.h"
 
 namespace syntropy::testing {
 namespace {
@@ -321,10 +322,10 @@ class TwinnedGroup {
 };
 
 TEST(LogShipperProperty, MergingADeltaEqualsMergingItsWholeRow) {
-  constexpr uint64_t kSeeds = 300;
+  const uint64_t seeds = quick_share(300);
   size_t deltas = 0;
   size_t misfits = 0;
-  for (uint64_t seed = 1; seed <= kSeeds && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     TwinnedGroup group(seed);
     for (int i = 0; i < 200 && !HasFailure(); ++i) group.step();
@@ -332,7 +333,7 @@ TEST(LogShipperProperty, MergingADeltaEqualsMergingItsWholeRow) {
     deltas += group.deltas();
     misfits += group.misfits();
   }
-  EXPECT_GT(deltas, 20 * kSeeds);
+  EXPECT_GT(deltas, 20 * seeds);
   EXPECT_LE(misfits, deltas / 1000);
 }
 

@@ -14,9 +14,9 @@ inline uint64_t soak_rounds(uint64_t usual) {
   return soak == nullptr ? usual : std::strtoull(soak, nullptr, 10);
 }
 
-/// How many of `seeds` this run does: all, or a third in a plain `tools/test`, which is a quick run.
+/// How many of `seeds` this run does: all, or a fifth in a plain `tools/test`, which is a quick run.
 inline uint64_t quick_share(uint64_t seeds) {
-  return std::getenv("SYNTROPY_QUICK") == nullptr ? seeds : (seeds + 2) / 3;
+  return std::getenv("SYNTROPY_QUICK") == nullptr ? seeds : (seeds + 4) / 5;
 }
 
 }  // namespace syntropy::testing

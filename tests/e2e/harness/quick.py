@@ -13,5 +13,5 @@ heavy = unittest.skipIf(IS_QUICK, "heavy: tools/test --all runs it")
 
 
 def quick_share(count):
-    """How many of `count` seeds, rounds or steps this run does: all, or a third."""
-    return math.ceil(count / 3) if IS_QUICK else count
+    """How many of `count` seeds, rounds or steps this run does: all, or a fifth."""
+    return math.ceil(count / 5) if IS_QUICK else count
