@@ -194,8 +194,11 @@ const Planner::Node* Planner::find_heir(const Shard& shard) const {
 }
 
 bool Planner::may_drop(const Shard& shard, const Node& member) const {
+  // The lost member may be what keeps the new one from counting. The primary knows whether it is.
+  const bool may_block = member.silent_since && !stays(member) && !shard.primary().fact.counts;
   const auto remains = [&](const Node& other) {
-    return &other != &member && stays(other) && other.is_complete();
+    return &other != &member && stays(other) &&
+           (may_block ? !other.silent_since : other.is_complete());
   };
   if (machines_of(shard, remains).size() < kMachineCopies) return false;
   if (&member == &shard.primary() && find_heir(shard) == nullptr) return false;

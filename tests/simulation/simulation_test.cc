@@ -119,6 +119,10 @@ TEST_F(ClusterSimulation, ThePlannerChoosesAnewAfterAFailedMove) {
   EXPECT_EQ(MachineSimulation({.seed = 4736}).run(), "");
 }
 
+TEST_F(ClusterSimulation, AShardGoesOnIfAMachineIsLostWhileAnotherMemberIsDropped) {
+  EXPECT_EQ(MachineSimulation({.seed = 7227}).run(), "");
+}
+
 TEST(SimulationMix, SeedsDrawEveryFeatureAndEveryTroubleWithoutAFlag) {
   std::string mixes;
   for (uint64_t seed = 1; seed <= 100; ++seed) mixes += draw_mix(seed, {}).text() + " \n";

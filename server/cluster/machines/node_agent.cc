@@ -36,6 +36,18 @@ NodeId machine_of(const Membership& membership, const NodeId& node) {
   return record != nullptr ? machine_fact_of(**record).value_or(MachineFact()).machine : NodeId();
 }
 
+// A member that is dropped votes no more. If another one is lost before that change has ended, the former
+// members never have a majority again. But half of them follow this primary, so it has every commit.
+bool is_stalled_by_removal(const ShardGroup& group) {
+  const Leadership& leadership = group.leadership();
+  const auto follows = [&](const NodeId& node) {
+    return !std::ranges::contains(leadership.missing, node);
+  };
+  const std::vector<NodeId>& former = leadership.config.former;
+  return group.counts_departed() && !former.empty() &&
+         2 * static_cast<size_t>(std::ranges::count_if(former, follows)) == former.size();
+}
+
 }  // namespace
 
 void NodeAgent::tick(const Local& local) {
@@ -73,7 +85,7 @@ void NodeAgent::publish(const Local& local) {
   NodeFact& node = fact.node;
   node.counts = standing && standing->shard == membership.shard() &&
                 standing->vote == ShardStanding::VoteState::kCounts &&
-                standing->config.members.size() > 1;
+                standing->config.members.size() > 1 && !is_stalled_by_removal(membership.group());
   node.holds_slots = holds_slots();
   node.is_archived = local.is_archived;
   node.mode = static_cast<uint8_t>(membership.group().leadership().mode);
@@ -185,6 +197,15 @@ Status NodeAgent::carry_out(const PlacementStep& order) {
 Status NodeAgent::drop(const NodeId& member) {
   Membership& membership = cluster_.membership();
   const Leadership& leadership = membership.group().leadership();
+  const auto is_other_alive = [&](const KnownShard::Node& node) {
+    return node.id != member && !node.silent;
+  };
+  // Without it, the shard begins anew from the nodes that it knows (ShardGroup).
+  if (is_stalled_by_removal(membership.group()) &&
+      std::ranges::contains(leadership.missing, member) &&
+      std::cmp_greater_equal(
+          std::ranges::count_if(membership.group().known().nodes, is_other_alive), kMachineCopies))
+    return membership.forget(member, cluster_.now());
   std::set<NodeId> machines;
   for (const NodeId& node : leadership.config.members) {
     const bool follows = std::ranges::count(leadership.missing, node) == 0 &&

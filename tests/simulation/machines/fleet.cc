@@ -108,6 +108,8 @@ bool Fleet::may_lose_one() const {
            if (!node->up()) return true;
            if (node->membership().group().state().recovering && node->membership().primary())
              return false;
+           // Nor can a replica be elected while it compares its rows.
+           if (node->log().position().owed) return false;
            if (node->membership().epochs().slots.empty()) return true;
            return node->membership().group().state().config.members.size() >= kMachineCopies;
          });
@@ -261,7 +263,7 @@ void Fleet::apply_cut(const SimMachine& from, const SimMachine& to) {
 
 void Fleet::repair() {
   if (away_ != nullptr && !is_lost_) restart_in(0, *std::exchange(away_, nullptr));
-  if (staying_.size() < kMachineCopies) add_machine().start();
+  while (staying_.size() < kMachineCopies) add_machine().start();
 }
 
 }  // namespace syntropy::testing
