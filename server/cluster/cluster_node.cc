@@ -547,6 +547,7 @@ void ClusterNode::limit_formats() {
 }
 
 void ClusterNode::publish() {
+  standing_.note_shard(membership_->shard());  // before the routing names the new primary
   if (routing_due_ || target_shard_ != mover_.target_shard()) limit_formats();
   // Who has given all its slots away is still the writer for a moment.
   keyspace_.set_gives_slots(!membership_->epochs().given.empty() ||
@@ -588,7 +589,8 @@ void ClusterNode::publish_lease(TimeMs at) {
   uint64_t until = membership_->serve_until();
   const ClusterHealth health = membership_->health(at);
   health_log_.note(*membership_, health, gate().routing().get(), at, node_timeout_ms());
-  if (health == ClusterHealth::kCutOff || duplicates_.pending() || !settings_.is_current()) until = 0;
+  if (health == ClusterHealth::kCutOff || duplicates_.pending() || !settings_.is_current())
+    until = 0;
   if (health == ClusterHealth::kCutOff) replication_.postpone_purge(at);
   const LeaseEnd end = lease_end(until);
   gate().set_serve_until(end.lease_ms, end.wall_ms);

@@ -67,6 +67,15 @@ ShardStanding::VoteState StandingWatch::review_vote(const Membership& membership
   return has_joined_ ? VoteState::kCounts : VoteState::kJoining;
 }
 
+// An empty node counts in a shard of its own, which must not make it ready in the next one.
+void StandingWatch::note_shard(const NodeId& shard) {
+  const std::lock_guard lock(mutex_);
+  if (!standing_ || standing_->shard == shard) return;
+  auto joining = std::make_shared<ShardStanding>(*standing_);
+  joining->vote = ShardStanding::VoteState::kJoining;
+  standing_ = std::move(joining);
+}
+
 bool StandingWatch::review(const Membership& membership, const OwnReplication& own,
                            const ReplicationStatus::Link& link, bool relays, TimeMs node_timeout_ms,
                            TimeMs now) {

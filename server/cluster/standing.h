@@ -69,6 +69,8 @@ class StandingWatch {
     const std::lock_guard lock(mutex_);
     return standing_;
   }
+  /// If the node has gone to another shard since the last review, it is joining until the next one.
+  void note_shard(const NodeId& shard);
 
  private:
   ShardStanding::VoteState review_vote(const Membership& membership, const NodeId& old_id);

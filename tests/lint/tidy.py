@@ -23,7 +23,7 @@ import tempfile
 
 from source import blank
 
-LUMP = 320  # files, at most
+LUMP = 230  # files, at most
 MIN_LUMP = 50
 MOST_REMEMBERED = 5000
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
