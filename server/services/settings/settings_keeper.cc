@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 
+#include "server/config/load.h"
 #include "server/services/access/user_files.h"
 #include "server/services/clients/client.h"
 #include "server/system/logger.h"
