@@ -120,10 +120,8 @@ std::string FeedClients::check() const {
   std::map<std::string, bool> may_have_returned;
   for (const FeedItem& entry : entries) {
     copy.apply(entry);
-    // A key that was reported under a clock that was ahead is unknown until an entry has all of it.
-    if (const std::string event = field_of(entry, "event"); event != "expire" && event != "update")
-      may_have_returned[field_of(entry, "key")] =
-          event == "expired" && has_wrong_clocks(world_.mix());
+    may_have_returned[field_of(entry, "key")] =
+        field_of(entry, "event") == "expired" && has_wrong_clocks(world_.mix());
     if (!world_.options().trace || field_of(entry, "key") != world_.options().trace_key) continue;
     std::string line = "entry " + entry.id.text();
     for (const std::string& text : entry.fields) line += " " + text.substr(0, 40);

@@ -108,8 +108,6 @@ bool Fleet::may_lose_one() const {
            if (!node->up()) return true;
            if (node->membership().group().state().recovering && node->membership().primary())
              return false;
-           // Nor can a replica be elected while it compares its rows.
-           if (node->log().position().owed) return false;
            if (node->membership().epochs().slots.empty()) return true;
            return node->membership().group().state().config.members.size() >= kMachineCopies;
          });
