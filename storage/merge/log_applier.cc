@@ -585,6 +585,22 @@ Status LogApplier::arrive(const History& history, uint64_t offset) {
   return move(std::nullopt, [&] { return LogPosition{history, offset, std::nullopt}; });
 }
 
+Status LogApplier::store_copy(std::string_view records, OwnRow own, const History& history,
+                              uint64_t offset) {
+  if (log().writer()) return Status::unavailable("this node is not a replica");
+  LogChange change;
+  change.kind = LogChange::Kind::kMove;
+  change.position = {history, offset, std::nullopt};
+  return commit(std::move(change), [&](Tick& tick) {
+    return for_each_row(tick, records, [&](const LogItem& item) {
+      if (item.kind == LogItem::Kind::kSpoolRecord) return store_spool_record(tick, item);
+      if (item.kind == LogItem::Kind::kRow && own == OwnRow::kReplaced)
+        return RowMerger(tick).replace_row(item.row_key, item.row_value).status();
+      return apply_item(tick, item);
+    });
+  });
+}
+
 Status LogApplier::drop(std::span<const std::string> row_keys, HlcStamp watermark) {
   LogChange change;
   change.kind = LogChange::Kind::kNone;

@@ -13,6 +13,7 @@
 //                append()          the log, record by record
 //                merge()           rows from elsewhere: a copy of what the log no longer reaches
 //                arrive()          when such a copy is complete
+//                store_copy()      a whole copy at once, in place of follow(), merge() and arrive()
 //                drop()            rows that were purged while this node was away
 //                raise_watermark() what was purged, once such a copy is complete
 //                follow_clock()    before it says that it holds what the primary does
@@ -166,6 +167,11 @@ class LogApplier {
   Status merge(std::string_view records, const LogPoint& source);
   /// The store now has all that the primary's log has up to `offset`: its rows and its spools.
   Status arrive(const History& history, uint64_t offset);
+  /// What becomes of a row that a copy brings anew.
+  enum class OwnRow : uint8_t { kMerged, kReplaced };
+  /// Applies whole records, and arrives, in one commit. They hold all in which this store differs from the
+  /// primary's at `offset`: first the flushes, then rows, purges and spool records. Errors as append().
+  Status store_copy(std::string_view records, OwnRow own, const History& history, uint64_t offset);
   /// Before arrive(): what the records that merge() was given purge, and stores their marks of sites.
   Status purge_as_told(std::string_view records);
   /// Appends that to a record, for purge_as_told().

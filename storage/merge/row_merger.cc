@@ -52,7 +52,12 @@ Status check_library_row(std::string_view row_key, const RowView& row) {
 
 Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row_value,
                                   Deletions deletions) {
-  return merge_news(row_key, row_value, deletions, 0);
+  const Ignored ignored = deletions == Deletions::kForgotten ? Ignored::kDeletion : Ignored::kNone;
+  return merge_news(row_key, row_value, ignored, 0);
+}
+
+Result<bool> RowMerger::replace_row(std::string_view row_key, std::string_view row_value) {
+  return merge_news(row_key, row_value, Ignored::kAny, 0);
 }
 
 Status RowMerger::fail_without_base(std::string_view row_key) {
@@ -170,7 +175,7 @@ Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::strin
   const Status checked = check_collection(*row);
   if (!checked.ok()) return checked;
   // What is stored knows what was deleted.
-  if ((*at)->row) return merge_news(row_key, row_value, Deletions::kCount, purged());
+  if ((*at)->row) return merge_news(row_key, row_value, Ignored::kNone, purged());
   std::string news;
   drop_purged(*row, purged(), &news);
   return merge_row(row_key, news);
@@ -178,7 +183,7 @@ Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::strin
 
 // Elements that are as old as `purged` don't become parts where there are none.
 Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view row_value,
-                                   Deletions deletions, HlcStamp purged) {
+                                   Ignored ignored, HlcStamp purged) {
   Result<RowKeyView> key = decode_row_key(row_key);
   if (!key.ok()) return key.status();
   Result<RowView> row = decode_row(row_value);
@@ -193,7 +198,7 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
 
   const RowKind kind = key->subkey.empty() ? row->kind : owner_of(*key).kind;
   const bool was_spread = kind == RowKind::kStream && decides() && spread_own_stream(*key, row_value);
-  const Result<bool> joined = join_stored(*key, row_key, *row, row_value, deletions, purged);
+  const Result<bool> joined = join_stored(*key, row_key, *row, row_value, ignored, purged);
   if (!joined.ok()) return joined;
   if (*joined && kind == RowKind::kStream) store_.note_filled(key->key);
   if (!rows_.ok()) return rows_.outcome();
@@ -203,19 +208,19 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
 // `key` and `row` are `row_key` and `row_value`, decoded and checked. Reads that fail are left in `rows_`.
 Result<bool> RowMerger::join_stored(const RowKeyView& key, std::string_view row_key,
                                     const RowView& row, std::string_view row_value,
-                                    Deletions deletions, HlcStamp purged) {
+                                    Ignored ignored, HlcStamp purged) {
   const Result<RowPlace*> place = store_.locate_given(row_key);
   if (!place.ok()) return place.status();
   RowPlace& at = **place;
   const RowRef stored = at.row;
   std::optional<RowView> present;
-  if (stored) {
+  if (stored && ignored != Ignored::kAny) {
     const Result<RowView> decoded = decode_row(stored->value());
     if (!decoded.ok()) return decoded.status();
     const Status sound =
         is_collection(decoded->kind) ? check_payload(*stored.get(), *decoded) : Status();
     if (!sound.ok()) return sound;
-    const bool forgotten = deletions == Deletions::kForgotten &&
+    const bool forgotten = ignored == Ignored::kDeletion &&
                            decoded->kind == RowKind::kTombstone && row.kind != RowKind::kTombstone;
     // A merge with an older copy may bring back what a change of type has removed at the hub. The edge
     // never sends that result, so it would differ from its hub for good.

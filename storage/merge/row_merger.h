@@ -31,6 +31,8 @@ class RowMerger {
   /// reading it met. A stamp too far ahead of our clock is counted for an alarm, and stored.
   Result<bool> merge_row(std::string_view row_key, std::string_view row_value,
                          Deletions deletions = Deletions::kCount);
+  /// merge_row() as if no row were stored at that key. The other rows of its value stay.
+  Result<bool> replace_row(std::string_view row_key, std::string_view row_value);
   /// These two have the effect of merge_row() with the row that a patch of the log makes of the stored one
   /// (storage/log/log_record.h). Errors as there, or kNotFound: the stored row is not the patch's base.
   Status apply_range_patch(std::string_view row_key, std::string_view patch, uint64_t base);
@@ -60,10 +62,13 @@ class RowMerger {
   Result<bool> merge_flush(uint16_t physical_db, HlcStamp stamp);
 
  private:
-  Result<bool> merge_news(std::string_view row_key, std::string_view row_value, Deletions deletions,
+  /// Which stored row gives way to the incoming one, whatever their versions.
+  enum class Ignored : uint8_t { kNone, kDeletion, kAny };
+
+  Result<bool> merge_news(std::string_view row_key, std::string_view row_value, Ignored ignored,
                           HlcStamp purged);
   Result<bool> join_stored(const RowKeyView& key, std::string_view row_key, const RowView& row,
-                           std::string_view row_value, Deletions deletions, HlcStamp purged);
+                           std::string_view row_value, Ignored ignored, HlcStamp purged);
   /// Whether this node adds what a merge of a stream adds (stream_merge.h).
   bool decides() const { return shared_.has_log() && !rows_.follows_log() && !is_copied_; }
   Status fail_without_base(std::string_view row_key);

@@ -200,6 +200,7 @@ std::string Mix::text() const {
           (sync == SyncPolicy::kAlways ? ", always" : ", everysec") + ", backlog " +
           std::to_string(backlog_bytes) + "; load 1/" + std::to_string(pause_factor) +
           ", values up to " + std::to_string(max_value_bytes);
+  add(strict && staged_bytes, "stages " + std::to_string(staged_bytes.value_or(0)));
   add(row_elements.has_value(), "spread above " + std::to_string(row_elements.value_or(0)));
   add(has_long_writes(), "long writes of " + std::to_string(long_write_elements));
   add(long_rows, "long rows");
@@ -228,6 +229,10 @@ Mix draw_mix(uint64_t seed, const Narrowing& narrowing) {
     mix.nodes = 0;
     mix.node_timeout_ms = std::min<TimeMs>(mix.node_timeout_ms, 750);  // their runs are long
     mix.formats = {kNewestFormatLevel};
+  } else {
+    // As in the server, it is no more than a primary holds back for a replica.
+    mix.staged_bytes =
+        one_of<size_t>(seeds, {0, 1024, 4 * mix.backlog_bytes, 4 * mix.backlog_bytes});
   }
   return mix;
 }

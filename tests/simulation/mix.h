@@ -103,6 +103,7 @@ struct Mix {
   TimeMs replication_timeout_ms = 0;
   SyncPolicy sync = SyncPolicy::kAlways;
   uint64_t backlog_bytes = 0;
+  std::optional<size_t> staged_bytes;  // a larger copy goes in place; unset: the server's limit
   std::optional<size_t>
       row_elements;  // a collection with more is spread; unset: the server's limit
 

@@ -68,6 +68,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   ReplicationSessionOptions session;
   session.stream = {.window_bytes = 8 * 1024, .piece_bytes = 2 * 1024, .retry_ms = 2000};
   session.store_bytes = 4 * 1024;
+  session.staged_bytes = settings_.staged_bytes;
   session.heartbeat_ms = 300;
   session.timeout_ms = settings_.replication_timeout_ms != 0 ? settings_.replication_timeout_ms
                                                              : 4 * settings_.node_timeout;

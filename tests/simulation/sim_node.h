@@ -32,6 +32,7 @@ struct SimSettings {
   TimeMs replication_timeout_ms = 0;  // repl-timeout; 0: four node timeouts
   SyncPolicy sync = SyncPolicy::kEverySecond;
   uint64_t backlog_bytes = 16 * 1024;
+  size_t staged_bytes = ReplicationSessionOptions().staged_bytes;
   size_t min_patch_saving = ReplicationLogOptions().min_patch_saving;
   PartLimits part_limits;
   size_t row_cache_bytes = size_t{64} << 10;

@@ -123,6 +123,10 @@ TEST_F(ClusterSimulation, AShardGoesOnIfAMachineIsLostWhileAnotherMemberIsDroppe
   EXPECT_EQ(MachineSimulation({.seed = 7227}).run(), "");
 }
 
+TEST_F(ClusterSimulation, AShardGoesOnIfAMachineIsLostWhileItsReplicasCompare) {
+  EXPECT_EQ(MachineSimulation({.seed = 7154}).run(), "");
+}
+
 TEST(SimulationMix, SeedsDrawEveryFeatureAndEveryTroubleWithoutAFlag) {
   std::string mixes;
   for (uint64_t seed = 1; seed <= 100; ++seed) mixes += draw_mix(seed, {}).text() + " \n";

@@ -25,6 +25,7 @@ SimSettings settings_for(const Mix& mix, WorldFault fault, MemoryDns& dns) {
   settings.sync = mix.sync;
   settings.strict = mix.strict;
   settings.backlog_bytes = mix.backlog_bytes;
+  if (mix.staged_bytes) settings.staged_bytes = *mix.staged_bytes;
   if (mix.row_elements) settings.part_limits.elements = *mix.row_elements;
   if (mix.long_rows)
     settings.row_cache_bytes = size_t{16} << 20;  // only a cached row changes in place

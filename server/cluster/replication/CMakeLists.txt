@@ -5,13 +5,15 @@ syntropy_library(
           commit_point.cc
           comparison.cc
           copy/spool_copy.cc
+          copy/staged_copy.cc
           copy/unit_copy.cc
           hand_over/bundle_exchange.cc
           hand_over/known_commit.cc
           hand_over/rollback_exchange.cc
           primary_session.cc
           replica_session.cc
+          row_steps.cc
           stream.cc
           tree_sessions.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees)
-syntropy_lump(syntropy_replication 12)
+syntropy_lump(syntropy_replication 14)

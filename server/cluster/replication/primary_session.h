@@ -45,6 +45,7 @@ namespace syntropy {
 struct ReplicationSessionOptions {
   StreamOptions stream;
   size_t store_bytes = size_t{128} << 10;  // merged in one commit at most, but a whole record
+  size_t staged_bytes = size_t{16} << 20;  // of a staged copy at most (copy/staged_copy.h)
   TimeMs heartbeat_ms = 1000;              // repl-ping-replica-period
   TimeMs timeout_ms = 60'000;              // repl-timeout: silence that ends a session
   CompareRate compare_rate;                // anti-entropy-rate, anti-entropy-row-rate

@@ -98,6 +98,7 @@ void ReplicaSession::forget_session() {
   hand_over_.reset();
   begin_.reset();
   follow_asked_ = false;
+  is_discard_due_ = false;
   unit_step_ = UnitStep::kOver;
   units_.clear();
   discards_.clear();
@@ -173,10 +174,12 @@ void ReplicaSession::on(const HandOver& message, TimeMs) {
   if (state_ != State::kAsking) return;
   state_ = State::kHandingOver;
   if (is_strict_) {
+    const DiscardTime time = may_stage() ? DiscardTime::kWithCopy : DiscardTime::kNow;
     // An older primary names no common point, and can't set rows aside.
+    const uint64_t common = message.common.value_or(UINT64_MAX);
     comparison_.emplace(kHandOverRound, ComparisonAsker::Purpose::kDiscard,
-                        rows_.discard_questions(message.common.value_or(UINT64_MAX), slots_),
-                        StoreMarks(), 0, options_.stream);
+                        rows_.discard_questions(common, time, slots_), StoreMarks(), 0,
+                        options_.stream);
   } else if (auto bundles = rows_.bundle_questions(message.common.value_or(0), slots_)) {
     comparison_.emplace(kHandOverRound, ComparisonAsker::Purpose::kHandOver, std::move(bundles),
                         StoreMarks(), 0, options_.stream);
@@ -215,9 +218,39 @@ void ReplicaSession::on(const Begin& message, TimeMs now) {
   const bool has_discarded = message.copy && owed && owed->offset == kAnyRow;
   if (is_strict_ || has_discarded) begin_->owed.reset();
   log_in_.emplace(message.log_offset);
+  backoff_ms_ = options_.backoff_min_ms;
+  // Without a common log, the node has no commit that the shard could need, and discards all its rows.
+  if (message.common) {
+    // The primary holds its log back during a staged copy. If it writes too much for that, the session
+    // ends, and the next one finds this node far behind.
+    const bool is_far_behind = message.log_offset - *message.common > options_.staged_bytes;
+    if (message.copy && may_stage() && !is_far_behind) return begin_staged_copy(message);
+    if (is_discard_due_) return restart_in_place(now);
+  }
   if (message.copy) begin_copy(message);
   state_ = message.copy ? State::kCopying : State::kFollowing;
-  backoff_ms_ = options_.backoff_min_ms;
+}
+
+bool ReplicaSession::may_stage() const {
+  return is_strict_ && !copies_in_place_ && !log_.position().owed;
+}
+
+void ReplicaSession::begin_staged_copy(const Begin& begin) {
+  const LogApplier::OwnRow own =
+      is_discard_due_ ? LogApplier::OwnRow::kReplaced : LogApplier::OwnRow::kMerged;
+  const StagedCopyPlan plan{begin.history, *begin.common, begin.log_offset, own,
+                            options_.staged_bytes};
+  comparison_.emplace(kCopyRound, ComparisonAsker::Purpose::kCopy, rows_.staged_questions(plan),
+                      begin.marks, 0, options_.stream);
+  follow_asked_ = true;  // the log stays where it is until the copy's commit
+  state_ = State::kCopying;
+}
+
+// This session may have put off its discard, which must come before a copy in place.
+void ReplicaSession::restart_in_place(TimeMs now) {
+  copies_in_place_ = true;
+  fail("the copy needs more than one commit", now);
+  connect_at_ = now;
 }
 
 void ReplicaSession::begin_copy(const Begin& begin) {
@@ -281,17 +314,19 @@ void ReplicaSession::stored(const StoreOpResult& result, TimeMs now) {
   }
   has_missed_base_ = result.missed_patch;
   if (!result.status.ok()) return fail(std::string(result.status.message()), now);
+  if (result.step.needs_copy_in_place) return restart_in_place(now);
   if (*kind == StoreOp::Kind::kCompare && comparison_) {
     pulled_rows_ = result.step.pulled;
     holds_log_ = result.step.holds_log;
     comparison_->worked(result.step);
     if (state_ == State::kHandingOver) discards_ = result.step.discards;
+    if (result.step.puts_off_discard) is_discard_due_ = true;
     units_ = result.step.units;
     if (unit_step_ != UnitStep::kOver)
       unit_step_ = static_cast<UnitStep>(static_cast<int>(unit_step_) + 1);
   }
   if (*kind == StoreOp::Kind::kArrive) {
-    begin_->copy = false;
+    begin_->copy = copies_in_place_ = false;
     state_ = State::kFollowing;
   }
 }

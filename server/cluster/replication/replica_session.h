@@ -8,7 +8,8 @@
 // anew after a back-off, from wherever the store stands.
 //
 // In a strict shard it hands nothing over: it discards the rows that differ, and copies them anew. If
-// they were committed, it first has them set aside (hand_over/rollback_exchange.h).
+// they were committed, it first has them set aside (hand_over/rollback_exchange.h). It stays electable
+// meanwhile, as long as the differences fit into one commit (copy/staged_copy.h).
 //
 // The node must have stopped to write when the session starts.
 //
@@ -151,6 +152,9 @@ class ReplicaSession {
   void begin_comparison(uint64_t round, ComparisonAsker::Purpose purpose, RowFlow flow,
                         StoreMarks theirs, uint64_t offset);
   RowFlow flow_of_copy(const Begin& begin) const;
+  bool may_stage() const;
+  void begin_staged_copy(const Begin& begin);
+  void restart_in_place(TimeMs now);
   void begin_copy(const Begin& begin);
   StoreOp follow_op();
   std::optional<StoreOp> next_op();
@@ -182,10 +186,12 @@ class ReplicaSession {
   bool is_strict_ = false;
   bool has_missed_base_ = false;  // the next session says so
   bool lacks_base_ = false;       // this one does. Only one does, because older versions refuse it
+  bool copies_in_place_ = false;  // from a staged copy that has given up, until a copy has ended
 
   // Handing over from the log. By rows: comparison_.
   std::unique_ptr<LogReader> own_log_;
   std::optional<StreamSender> hand_over_;
+  bool is_discard_due_ = false;  // RowStep::puts_off_discard
 
   // Following.
   std::optional<Begin> begin_;

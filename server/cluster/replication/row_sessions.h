@@ -75,6 +75,22 @@ enum class RowFlow : uint8_t {
   kPullAfresh,        // kPull, but it first removes all rows, and forgets its log
 };
 
+/// When a strict replica removes the rows of the end of its log, which its primary lacks.
+enum class DiscardTime : uint8_t {
+  kNow,
+  kWithCopy,  // in the commit of a staged copy, unless the replica owes rows by then
+};
+
+/// What a staged copy (copy/staged_copy.h) is to do.
+struct StagedCopyPlan {
+  History history;      // the primary's
+  uint64_t common = 0;  // up to where both logs are the same
+  uint64_t offset = 0;  // of the primary's frozen rows
+  /// kReplaced if the replica has rows that the primary's log doesn't account for.
+  LogApplier::OwnRow own = LogApplier::OwnRow::kMerged;
+  size_t max_bytes = 0;  // of the differences, as log records
+};
+
 struct RowStep {
   std::vector<std::string> requests;  // to be answered by the other side, in this order
   /// Of this side: for RowAnswers::freeze(). In the first step.
@@ -91,6 +107,10 @@ struct RowStep {
   bool has_unstored_rows = false;
   /// None of the other side's log may be stored before the next step.
   bool holds_log = false;
+  /// In the last step of discard_questions(): the rows that differ are still there (DiscardTime::kWithCopy).
+  bool puts_off_discard = false;
+  /// A staged copy has given up, and has changed no row. No step follows.
+  bool needs_copy_in_place = false;
   uint64_t differences = 0;  // rows, so far
   uint64_t pulled = 0;       // rows that came, the same
   uint64_t pushed = 0;       // rows that went, the same
@@ -125,10 +145,12 @@ class RowSessions {
   }
   /// The questions of RowFlow::kDiscard, which first set committed writes aside (hand_over/rollback_exchange.h).
   /// The other side has this log up to `common`.
-  virtual std::shared_ptr<RowQuestions> discard_questions(uint64_t /*common*/,
+  virtual std::shared_ptr<RowQuestions> discard_questions(uint64_t /*common*/, DiscardTime,
                                                           const SlotRanges& slots) {
     return questions(RowFlow::kDiscard, slots);
   }
+  /// The questions of a staged copy of all slots.
+  virtual std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) = 0;
   /// The questions of a copy that begins with the transactions from `offset` on (unit_copy.h). Null if
   /// the primary may not know them.
   virtual std::shared_ptr<RowQuestions> unit_questions(

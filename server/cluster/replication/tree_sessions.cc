@@ -1,6 +1,7 @@
 #include "server/cluster/replication/tree_sessions.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <unordered_set>
 #include <utility>
@@ -9,8 +10,10 @@
 #include "merkle/responder.h"
 #include "server/cluster/replication/hand_over/bundle_exchange.h"
 #include "server/cluster/replication/copy/spool_copy.h"
+#include "server/cluster/replication/copy/staged_copy.h"
 #include "server/cluster/replication/copy/unit_copy.h"
 #include "server/cluster/replication/hand_over/rollback_exchange.h"
+#include "server/cluster/replication/row_steps.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -48,19 +51,6 @@ bool is_as_old_as(std::string_view row_value, HlcStamp stamp) {
   if (!row.ok()) return false;
   const Result<HlcStamp> newest = newest_stamp_of(*row);
   return newest.ok() && *newest <= stamp;
-}
-
-// `theirs`: as flushes_of() gives it.
-Result<bool> has_later_flush(const RowCoverage& coverage, std::string_view theirs) {
-  auto stamps = coverage.flush_stamps;
-  LogRecordReader reader(theirs);
-  LogItem item;
-  Result<bool> more = reader.next(&item);
-  for (; more.ok() && *more; more = reader.next(&item)) {
-    if (item.db < stamps.size() && stamps[item.db] <= item.stamp) stamps[item.db] = 0;
-  }
-  if (!more.ok()) return more.status();
-  return std::ranges::any_of(stamps, [](HlcStamp stamp) { return stamp != 0; });
 }
 
 }  // namespace
@@ -264,7 +254,6 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
         if (!keyspace.replication_log()->position().history.empty()) break;
         [[fallthrough]];
       case RowFlow::kPullAfterDiscard: {
-        // What a flush has killed may be gone from the disk, so the flush can't be undone.
         const Result<bool> is_flushed = has_later_flush(keyspace.coverage(), theirs.flushes);
         if (!is_flushed.ok()) return is_flushed.status();
         if (*is_flushed) return discard_rows(keyspace);
@@ -299,19 +288,12 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   }
 
   Result<RowStep> next(const LogPoint& source, bool may_defer) {
-    RowStep step;
-    if (!reconciler_->done()) step.requests = reconciler_->take_requests();
-    if (!reconciler_->status().ok()) return reconciler_->status();
-    step.done = reconciler_->done();
-    const ReconcileSummary& summary = reconciler_->summary();
+    Result<RowStep> asked = step_of(*reconciler_);
+    if (!asked.ok()) return asked;
+    RowStep step = *std::move(asked);
     // Copies that a move has left, or that have gone again, on a node which has been a primary meanwhile
     // are no fault of a log.
-    step.differences = summary.differences() - foreign_moved_ - foreign_told_;
-    step.pulled = summary.rows_pulled;
-    step.pushed = summary.rows_pushed;
-    if (step.done && !summary.proven) {
-      return Status::corruption("rows that differ could not all be found");
-    }
+    step.differences -= foreign_moved_ + foreign_told_;
     rows_->rest();
     // The other side answers while this one stores.
     step.has_unstored_rows = may_defer && !step.done && !step.requests.empty() && !merged_.empty();
@@ -382,7 +364,12 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 std::shared_ptr<RowQuestions> TreeSessions::questions(RowFlow flow, const SlotRanges& slots) {
   auto rows = std::make_shared<Questions>(*this, flow, slots);
   if (!rows->is_copy()) return rows;
-  return std::make_shared<SpoolCopyQuestions>(keyspace_.engine(), applier_, std::move(rows));
+  return std::make_shared<SpoolCopyQuestions>(
+      keyspace_.engine(), std::bind_front(&LogApplier::merge, &applier_), std::move(rows));
+}
+
+std::shared_ptr<RowQuestions> TreeSessions::staged_questions(const StagedCopyPlan& plan) {
+  return std::make_shared<StagedCopyQuestions>(keyspace_, trees_, applier_, plan);
 }
 
 std::shared_ptr<RowQuestions> TreeSessions::bundle_questions(uint64_t offset,
@@ -395,10 +382,10 @@ std::shared_ptr<RowQuestions> TreeSessions::bundle_questions(uint64_t offset,
       });
 }
 
-std::shared_ptr<RowQuestions> TreeSessions::discard_questions(uint64_t common,
+std::shared_ptr<RowQuestions> TreeSessions::discard_questions(uint64_t common, DiscardTime time,
                                                               const SlotRanges& slots) {
   return std::make_shared<RollbackQuestions>(
-      keyspace_, applier_, common, [this, slots](RowListing::Listener listener) {
+      keyspace_, applier_, common, time, [this, slots](RowListing::Listener listener) {
         const RowFlow flow = listener ? RowFlow::kList : RowFlow::kDiscard;
         return std::make_shared<Questions>(*this, flow, slots, std::move(listener));
       });

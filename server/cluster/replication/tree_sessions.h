@@ -33,8 +33,9 @@ class TreeSessions final : public RowSessions {
   std::shared_ptr<RowAnswers> answers(const RowSender& sender) override;
   std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override;
   std::shared_ptr<RowQuestions> bundle_questions(uint64_t offset, const SlotRanges& slots) override;
-  std::shared_ptr<RowQuestions> discard_questions(uint64_t common,
+  std::shared_ptr<RowQuestions> discard_questions(uint64_t common, DiscardTime time,
                                                   const SlotRanges& slots) override;
+  std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) override;
   std::shared_ptr<RowQuestions> unit_questions(uint64_t offset, const SlotRanges& slots,
                                                const std::vector<std::string>& discards) override;
   HlcStamp purged_for_sure() const override;

@@ -21,6 +21,7 @@ syntropy_test(
     cluster_node_test.cc
     faulty_disk_test.cc
     long_write_test.cc
+    staged_copy_test.cc
     strict_long_write_test.cc
     strict_removal_test.cc
     majority_test.cc

@@ -63,4 +63,15 @@ class QuorumScene : public ClusterScene {
   const std::string other_key_ = keys_in({{1001, 2000}}, 1).front();
 };
 
+/// A QuorumScene that runs once with staged copies, and once with copies in place.
+class CopyScene : public QuorumScene, public ::testing::WithParamInterface<bool> {
+ public:
+  static std::string name_of(const ::testing::TestParamInfo<bool>& is_staged) {
+    return is_staged.param ? "Staged" : "InPlace";
+  }
+
+ protected:
+  CopyScene() { settings_.staged_bytes = GetParam() ? settings_.staged_bytes : 0; }
+};
+
 }  // namespace syntropy::testing

@@ -376,7 +376,10 @@ TEST_F(SlowLinks, APrimaryDoesNotWaitForACopyThatItsLeaseDoesNotNeed) {
       run_until([&] { return node(1).log().offset() == node(0).log().offset(); }, kFailoverMs));
   run(2 * settings_.node_timeout);
   node(2).start();
-  const auto copies = [&] { return node(2).log().position().owed.has_value(); };
+  const auto copies = [&] {
+    return node(2).cluster().replication().primary.state ==
+           ReplicationStatus::Link::State::kSyncing;
+  };
   ASSERT_TRUE(run_until(copies, kFailoverMs));
   slow_down(0);
   run(3 * settings_.node_timeout);

@@ -17,7 +17,7 @@
 namespace syntropy::testing {
 namespace {
 
-class StrictLongWrite : public QuorumScene {
+class StrictLongWrite : public CopyScene {
  protected:
   static constexpr size_t kMembers = 40;
   static constexpr size_t kLongRecordBytes = size_t{1} << 20;
@@ -144,7 +144,7 @@ class StrictLongWrite : public QuorumScene {
 
 // --- a copy brings the spools ----------------------------------------------------------------------
 
-TEST_F(StrictLongWrite, CopiedMemberFinishesItAfterAHandOver) {
+TEST_P(StrictLongWrite, CopiedMemberFinishesItAfterAHandOver) {
   spool();
   step(0);
   restart_empty(1);
@@ -153,7 +153,7 @@ TEST_F(StrictLongWrite, CopiedMemberFinishesItAfterAHandOver) {
   expect_members(1, kMembers);
 }
 
-TEST_F(StrictLongWrite, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
+TEST_P(StrictLongWrite, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
   spool();
   finish(0);
   node(1).kill();
@@ -170,7 +170,7 @@ TEST_F(StrictLongWrite, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
   expect_members(1, 1);
 }
 
-TEST_F(StrictLongWrite, CopyBringsTheChunksOfAnOpenSpool) {
+TEST_P(StrictLongWrite, CopyBringsTheChunksOfAnOpenSpool) {
   spool(/*removes=*/false, [&] {
     restart_empty(1);
     await_sync(1);
@@ -179,14 +179,19 @@ TEST_F(StrictLongWrite, CopyBringsTheChunksOfAnOpenSpool) {
   expect_members(1, kMembers);
 }
 
-TEST_F(StrictLongWrite, CopyBringsManyPagesWhileThePrimaryErasesThem) {
+TEST_P(StrictLongWrite, CopyBringsManyPagesWhileThePrimaryErasesThem) {
   padding_.assign(20'000, 'x');
   node(1).kill();
   node(2).kill();
   spool();
   network_.set_link(node(0).host(), node(1).host(), 5, 10);
   node(1).start();
-  ASSERT_TRUE(run_until([&] { return pending(1) == 1; }, kFailoverMs));
+  // A staged copy stores no page before its end.
+  const auto has_begun = [&] {
+    const auto link = node(1).cluster().replication().primary.state;
+    return GetParam() ? link == ReplicationStatus::Link::State::kSyncing : pending(1) == 1;
+  };
+  ASSERT_TRUE(run_until(has_begun, kFailoverMs));
   // The last chunk is erased here, as if it were applied, while the first page is all that has come.
   const auto erase_last = [&](Tick& tick) {
     put_spool_record(tick.store_to_write(), *decode_spool_key(spool_records(0).rbegin()->first),
@@ -198,7 +203,7 @@ TEST_F(StrictLongWrite, CopyBringsManyPagesWhileThePrimaryErasesThem) {
   EXPECT_TRUE(spool_records(1) == spool_records(0));
 }
 
-TEST_F(StrictLongWrite, CopyEndsASpoolThatThePrimaryHasFinished) {
+TEST_P(StrictLongWrite, CopyEndsASpoolThatThePrimaryHasFinished) {
   spool();
   await_sync(1);
   node(1).kill();
@@ -209,7 +214,7 @@ TEST_F(StrictLongWrite, CopyEndsASpoolThatThePrimaryHasFinished) {
   EXPECT_TRUE(spool_records(1).empty());
 }
 
-TEST_F(StrictLongWrite, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
+TEST_P(StrictLongWrite, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
   restart_empty(1);
   for (int steps = 0; !is_in_sync(1, 0); ++steps) {
     ASSERT_LT(steps, 2000);
@@ -224,7 +229,7 @@ TEST_F(StrictLongWrite, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
 
 // --- a failover ------------------------------------------------------------------------------------
 
-TEST_F(StrictLongWrite, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
+TEST_P(StrictLongWrite, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
   spool(/*removes=*/false, [&] {
     await_sync(2);
     node(2).kill();
@@ -236,7 +241,7 @@ TEST_F(StrictLongWrite, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
   expect_members(2, kMembers);
 }
 
-TEST_F(StrictLongWrite, MembersLeaveItToTheNextPrimary) {
+TEST_P(StrictLongWrite, MembersLeaveItToTheNextPrimary) {
   spool();
   hand_over(0, 1);
   await_sync(0, 1);
@@ -248,7 +253,7 @@ TEST_F(StrictLongWrite, MembersLeaveItToTheNextPrimary) {
   expect_members(1, kMembers);
 }
 
-TEST_F(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) {
+TEST_P(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) {
   spool();
   await_sync(1);
   await_sync(2);
@@ -262,7 +267,7 @@ TEST_F(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) 
   expect_members(0, kMembers);
 }
 
-TEST_F(StrictLongWrite, StepsWaitForTheSlowestReplicaUntilItStalls) {
+TEST_P(StrictLongWrite, StepsWaitForTheSlowestReplicaUntilItStalls) {
   spool();
   await_sync(2);
   run(100);
@@ -275,7 +280,7 @@ TEST_F(StrictLongWrite, StepsWaitForTheSlowestReplicaUntilItStalls) {
   EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 1000));
 }
 
-TEST_F(StrictLongWrite, ReplicaThatHasMissedAPatchIsNotElected) {
+TEST_P(StrictLongWrite, ReplicaThatHasMissedAPatchIsNotElected) {
   const auto set_field = [&](std::string_view field, std::string_view value) {
     const std::string_view pair[] = {field, value};
     return node(0).write(node(0).generation(),
@@ -293,17 +298,17 @@ TEST_F(StrictLongWrite, ReplicaThatHasMissedAPatchIsNotElected) {
 
 // --- a long record ---------------------------------------------------------------------------------
 
-TEST_F(StrictLongWrite, RequestWaitsWhileReplicasReceiveALongRecord) {
+TEST_P(StrictLongWrite, RequestWaitsWhileReplicasReceiveALongRecord) {
   for (const size_t index : {1, 2}) network_.set_link(node(0).host(), node(index).host(), 30, 40);
   expect_late_commit();
 }
 
-TEST_F(StrictLongWrite, RequestWaitsWhileReplicasStoreALongRecord) {
+TEST_P(StrictLongWrite, RequestWaitsWhileReplicasStoreALongRecord) {
   for (const size_t index : {1, 2}) node(index).work().set_sync_delay(3000);
   expect_late_commit();
 }
 
-TEST_F(StrictLongWrite, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites) {
+TEST_P(StrictLongWrite, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites) {
   for (const size_t index : {1, 2}) node(index).work().set_sync_delay(kFailoverMs);
   const auto result = write_record(1);
   for (TimeMs waited = 0; waited < 2 * SimNode::kWriteAcksTimeoutMs; waited += 50) {
@@ -314,7 +319,7 @@ TEST_F(StrictLongWrite, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites)
   EXPECT_FALSE((*result)->ok());
 }
 
-TEST_F(StrictLongWrite, ARolledBackWriteIsSetAsideFromItsSpool) {
+TEST_P(StrictLongWrite, ARolledBackWriteIsSetAsideFromItsSpool) {
   SimNode* const heir = roll_back([&] { spool(); });
   ASSERT_NE(heir, nullptr);
   ASSERT_TRUE(run_until([&] { return heir->keyspace().set_aside().entries != 0; }, kFailoverMs));
@@ -324,7 +329,7 @@ TEST_F(StrictLongWrite, ARolledBackWriteIsSetAsideFromItsSpool) {
   expect_members(heir->index(), 0);
 }
 
-TEST_F(StrictLongWrite, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
+TEST_P(StrictLongWrite, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
   spool();
   await_sync(1);
   await_sync(2);
@@ -336,6 +341,8 @@ TEST_F(StrictLongWrite, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
   EXPECT_EQ(rows_set_aside(*heir), 1U);
   expect_members(heir->index(), kMembers);
 }
+
+INSTANTIATE_TEST_SUITE_P(, StrictLongWrite, ::testing::Bool(), CopyScene::name_of);
 
 }  // namespace
 }  // namespace syntropy::testing

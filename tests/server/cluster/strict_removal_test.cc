@@ -16,7 +16,7 @@
 namespace syntropy::testing {
 namespace {
 
-class StrictRemoval : public QuorumScene {
+class StrictRemoval : public CopyScene {
  protected:
   static constexpr int kSpread = 20;  // so many members are parts
 
@@ -99,7 +99,7 @@ class StrictRemoval : public QuorumScene {
   }
 };
 
-TEST_F(StrictRemoval, AShortQueueStaysOneRow) {
+TEST_P(StrictRemoval, AShortQueueStaysOneRow) {
   add(0, 10);
   for (int job = 0; job < 1000; ++job) {
     add(job + 10, job + 11);
@@ -112,7 +112,7 @@ TEST_F(StrictRemoval, AShortQueueStaysOneRow) {
   EXPECT_EQ(stored_parts(0), 0U);
 }
 
-TEST_F(StrictRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
+TEST_P(StrictRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
   add(0, kSpread);
   remove(0, 5);
   remove_by_spool(5, 15);
@@ -124,13 +124,13 @@ TEST_F(StrictRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
   for (size_t i = 0; i < 3; ++i) EXPECT_EQ(stored_parts(i), 0U) << i;
 }
 
-TEST_F(StrictRemoval, AReplicaThatComparesDropsTheParts) {
+TEST_P(StrictRemoval, AReplicaThatComparesDropsTheParts) {
   add(0, kSpread);
   miss([&] { remove(0, 5); });
   expect_members(5, kSpread);
 }
 
-TEST_F(StrictRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading) {
+TEST_P(StrictRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading) {
   add(0, 10);
   miss([&] {
     remove(0, 5);
@@ -139,7 +139,7 @@ TEST_F(StrictRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading)
   expect_members(5, 2 * kSpread);
 }
 
-TEST_F(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
+TEST_P(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
   add(0, 10);
   miss([&] {
     add(10, kSpread);
@@ -148,7 +148,7 @@ TEST_F(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
   expect_members(5, kSpread);
 }
 
-TEST_F(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
+TEST_P(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
   add(0, 10);
   miss([&] {
     add(10, kSpread);
@@ -157,7 +157,7 @@ TEST_F(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
   expect_members(5, kSpread);
 }
 
-TEST_F(StrictRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
+TEST_P(StrictRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
   add(0, kSpread);
   miss([] {});
   const auto copies = [&] { return link_of(2) == ReplicationStatus::Link::State::kSyncing; };
@@ -167,7 +167,7 @@ TEST_F(StrictRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
   expect_members(5, kSpread);
 }
 
-TEST_F(StrictRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
+TEST_P(StrictRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
   add(0, kSpread);
   expect_members(0, kSpread);
   cut_off(0);
@@ -182,7 +182,7 @@ TEST_F(StrictRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
 }
 
 // WATCH goes by that stamp when a failover has brought it to another node.
-TEST_F(StrictRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
+TEST_P(StrictRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
   const HlcStamp watched_since = node(0).keyspace().latest_stamp();
   run(1);
   add(0, kSpread);
@@ -194,7 +194,7 @@ TEST_F(StrictRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
   }
 }
 
-TEST_F(StrictRemoval, AShardThatBeginsToMergeKeepsTombstonesAgain) {
+TEST_P(StrictRemoval, AShardThatBeginsToMergeKeepsTombstonesAgain) {
   add(0, kSpread);
   remove(0, 5);
   settings_.strict = false;
@@ -205,6 +205,8 @@ TEST_F(StrictRemoval, AShardThatBeginsToMergeKeepsTombstonesAgain) {
   EXPECT_EQ(stored_parts(0), size_t{kSpread} - 5);
   expect_members(10, kSpread);
 }
+
+INSTANTIATE_TEST_SUITE_P(, StrictRemoval, ::testing::Bool(), CopyScene::name_of);
 
 }  // namespace
 }  // namespace syntropy::testing

@@ -67,7 +67,7 @@ Result<RowStep> SpoolCopyQuestions::go_on(const std::vector<std::string>& replie
 
 Result<RowStep> SpoolCopyQuestions::store_page(std::string_view record, const LogPoint& source) {
   assert(first_step_.has_value());
-  if (const Status merged = applier_.merge(record, source); !merged.ok()) return merged;
+  if (const Status merged = store_(record, source); !merged.ok()) return merged;
   LogRecordReader reader(record);
   std::string last_key;
   LogItem item;
@@ -84,7 +84,7 @@ Result<RowStep> SpoolCopyQuestions::erase_stale_if_done(Result<RowStep> step,
   LogRecordBuilder erasures;
   for (const std::string& key : std::exchange(stale_keys_, {})) erasures.add_spool_record(key, {});
   const Result<std::string> record = erasures.take();
-  const Status erased = record.ok() ? applier_.merge(*record, source) : record.status();
+  const Status erased = record.ok() ? store_(*record, source) : record.status();
   if (!erased.ok()) return erased;
   return step;
 }

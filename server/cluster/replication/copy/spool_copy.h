@@ -20,6 +20,7 @@
 // Thread safety: one thread at a time, which may wait for the disk.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -30,15 +31,17 @@
 
 #include "server/cluster/replication/row_sessions.h"
 #include "storage/engine/engine.h"
-#include "storage/merge/log_applier.h"
 
 namespace syntropy {
 
 class SpoolCopyQuestions final : public RowQuestions {
  public:
-  /// `rows` are the questions of step 3. `engine` and `applier` are the replica's, and outlive this.
-  SpoolCopyQuestions(Engine& engine, LogApplier& applier, std::shared_ptr<RowQuestions> rows)
-      : engine_(engine), applier_(applier), rows_(std::move(rows)) {}
+  /// Takes a log record of spool records, as LogApplier::merge() does.
+  using Store = std::function<Status(std::string_view record, const LogPoint& source)>;
+
+  /// `rows` are the questions of step 3. `engine` is the replica's, and outlives this.
+  SpoolCopyQuestions(Engine& engine, Store store, std::shared_ptr<RowQuestions> rows)
+      : engine_(engine), store_(std::move(store)), rows_(std::move(rows)) {}
 
   Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override;
   Result<RowStep> go_on(const std::vector<std::string>& replies, const LogPoint& source) override;
@@ -49,7 +52,7 @@ class SpoolCopyQuestions final : public RowQuestions {
   Result<RowStep> erase_stale_if_done(Result<RowStep> step, const LogPoint& source);
 
   Engine& engine_;
-  LogApplier& applier_;
+  const Store store_;
   const std::shared_ptr<RowQuestions> rows_;
   std::optional<RowStep> first_step_;  // of `rows_`; set during step 2
   std::set<std::string> stale_keys_;   // of the replica's records that no page has brought

@@ -264,6 +264,11 @@ Result<RowStep> RollbackQuestions::after_batch(const LogPoint& source) {
 Result<RowStep> RollbackQuestions::begin_discard(const LogPoint& source) {
   assert(removed_ == row_keys_.size());
   phase_ = Phase::kDiscard;
+  if (time_ == DiscardTime::kWithCopy && !keyspace_.replication_log()->position().owed) {
+    RowStep step;
+    step.done = step.puts_off_discard = true;
+    return step;
+  }
   discarding_ = make_(nullptr);
   return discarding_->begin({}, source);
 }

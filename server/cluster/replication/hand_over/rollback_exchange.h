@@ -6,7 +6,7 @@
 //   2. spools     send the rows that pending spools would write. To apply them first would take far longer,
 //                 and the shard may need this node for its majority
 //   3. set aside  send the rows of phase 1
-//   4. discard    remove all rows that still differ
+//   4. discard    remove all rows that still differ, or leave that to a staged copy (DiscardTime)
 //
 // Rows go in batches. The primary syncs each as an entry (storage/merge/set_aside.h), and only then does the
 // replica remove that batch. The primary leaves out the rows that it has, or that its own spools will write.
@@ -44,9 +44,13 @@ class RollbackQuestions final : public RowQuestions {
  public:
   /// The primary has this node's log up to `common`. `make` gives the questions of phase 1 or, without a
   /// listener, those of phase 4. The keyspace and the applier outlive this.
-  RollbackQuestions(Keyspace& keyspace, LogApplier& applier, uint64_t common,
+  RollbackQuestions(Keyspace& keyspace, LogApplier& applier, uint64_t common, DiscardTime time,
                     RowListing::MakeQuestions make)
-      : keyspace_(keyspace), applier_(applier), common_(common), make_(std::move(make)) {}
+      : keyspace_(keyspace),
+        applier_(applier),
+        common_(common),
+        time_(time),
+        make_(std::move(make)) {}
 
   Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override;
   /// kUnavailable: the primary can't set the rows aside now. This node then keeps them.
@@ -68,6 +72,7 @@ class RollbackQuestions final : public RowQuestions {
   Keyspace& keyspace_;
   LogApplier& applier_;
   const uint64_t common_;
+  const DiscardTime time_;
   const RowListing::MakeQuestions make_;
   Phase phase_ = Phase::kList;
   std::optional<HlcStamp> doubt_stamp_;  // read_doubt_stamp(); unset in a rollback

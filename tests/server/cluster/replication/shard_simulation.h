@@ -75,6 +75,9 @@ class ShardSimulation {
     std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override {
       return fresh_.questions(flow, slots);
     }
+    std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) override {
+      return fresh_.staged_questions(plan);
+    }
     HlcStamp purged_for_sure() const override { return fresh_.purged_for_sure(); }
     HlcStamp latest_stamp() const override { return fresh_.latest_stamp(); }
     bool allows(FormatLevel level) const override { return fresh_.allows(level); }

@@ -40,6 +40,10 @@ class CountedRows final : public RowSessions {
     }
     return std::make_shared<Questions>(rows, requests);
   }
+  std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan&) override {
+    ADD_FAILURE() << "a move stages no copy";
+    return nullptr;
+  }
   HlcStamp purged_for_sure() const override { return 0; }
   HlcStamp latest_stamp() const override { return 0; }
   bool allows(FormatLevel) const override { return true; }
