@@ -74,7 +74,9 @@ class Recording {
   void run() {
     bool reports_expiry = false;
     for (const NotedKey& key : keys_of(notes_)) {
-      if (by_command_ || table_.slots.contains(key.slot)) compare(key);
+      // A command such as DBSIZE drains the expired keys of all slots, also of one that is still arriving.
+      const bool is_written = key.first_row != nullptr || !key.parts.empty();
+      if ((by_command_ && is_written) || table_.slots.contains(key.slot)) compare(key);
       reports_expiry = reports_expiry || needs_expiry_report(store_, key);
     }
     if (reports_expiry) report_drained_expiries(tick_);

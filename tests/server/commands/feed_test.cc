@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/base/slot.h"
 #include "storage/feed/feed_listing.h"
 #include "storage/feed/key_change.h"
 #include "storage/upkeep/active_expiry.h"
@@ -146,6 +147,25 @@ TEST_F(FeedTest, AnExpiryIsReportedOnceAlsoIfAWriteComesFirst) {
   expire_keys();
   EXPECT_THAT(news(), ElementsAre("expired k2 more=1", "update kh hash cause=expiry -a="));
   EXPECT_THAT(news_of("SET k2 b"), ElementsAre("set k2 string value=b"));
+}
+
+TEST_F(FeedTest, ACommandThatDrainsReportsNoKeyOfAnotherShard) {
+  create();
+  run("SET k1 a PX 10");
+  run("SET k2 a PX 10");
+  news();
+  keyspace().feeds().set_claim({{slot_of("k2"), slot_of("k2")}}, 1);
+  advance_ms(10);
+  {
+    // As DBSIZE does in a transaction.
+    Tick tick(keyspace());
+    tick.begin_command(now_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    ASSERT_EQ(tick.drain_expired(10), 2U);
+    tick.end_command();
+    ASSERT_TRUE(tick.commit().ok());
+  }
+  EXPECT_THAT(news(), ElementsAre("expired k2"));
 }
 
 TEST_F(FeedTest, AFlushIsAnEntryAndLeavesTheFeedWithItsGroups) {
