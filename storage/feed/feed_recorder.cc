@@ -79,7 +79,7 @@ class Recording {
       if ((by_command_ && is_written) || table_.slots.contains(key.slot)) compare(key);
       reports_expiry = reports_expiry || needs_expiry_report(store_, key);
     }
-    if (reports_expiry) report_drained_expiries(tick_);
+    if (reports_expiry) report_drained_expiries(tick_.store_to_write());
     if (changes_.empty() && std::ranges::none_of(notes_, is_about_database)) return;
     const std::string version = next_feed_version(tick_);
     for (const FeedTable::Entry& feed : table_.entries) add_entries(feed, version);
@@ -215,12 +215,6 @@ std::string next_feed_version(Tick& tick) {
   write_hex(store.stamp_above(store.shared().versions.reign_floor()),
             std::span(version).last(kDigits));
   return version;
-}
-
-void report_drained_expiries(Tick& tick) {
-  TickStore& store = tick.store_to_write();
-  if (!store.shared().has_log()) return;
-  write_feed_row(store, reported_expiry_key(), encode_watermark(store.expiry().watermark()));
 }
 
 }  // namespace syntropy

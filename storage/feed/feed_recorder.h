@@ -46,7 +46,4 @@ class FeedTransaction {
 /// The shard's epoch and a new stamp. Versions sort as texts.
 std::string next_feed_version(Tick& tick);
 
-/// Stores that feeds have been told of all expiries that the tick's store has drained.
-void report_drained_expiries(Tick& tick);
-
 }  // namespace syntropy

@@ -201,6 +201,9 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   const Result<bool> joined = join_stored(*key, row_key, *row, row_value, ignored, purged);
   if (!joined.ok()) return joined;
   if (*joined && kind == RowKind::kStream) store_.note_filled(key->key);
+  // Replicas would wait for the report of keys that have expired here before the feed came.
+  if (*joined && decides() && feed_row_of(row_key) == FeedRow::kDefinition)
+    report_drained_expiries(store_);
   if (!rows_.ok()) return rows_.outcome();
   return was_spread || *joined;
 }

@@ -28,6 +28,11 @@ void write_feed_row(TickStore& store, std::string_view key,
   store.write_row(at, {kind, store.next_version(at), 0, payload.value_or("")});
 }
 
+void report_drained_expiries(TickStore& store) {
+  if (!store.shared().has_log()) return;
+  write_feed_row(store, reported_expiry_key(), encode_watermark(store.expiry().watermark()));
+}
+
 std::optional<RowView> read_feed_row(TickRows& rows, std::string_view key) {
   const RowPlace at = find_feed_row(rows, key);
   if (!at.row) return std::nullopt;

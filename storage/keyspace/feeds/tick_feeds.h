@@ -154,7 +154,9 @@ inline Status feed_is_protected() {
 /// Writes a string, or a tombstone if there is no `payload`, at a key of feed_rows.h. Errors go to the tick.
 void write_feed_row(TickStore& store, std::string_view key,
                     std::optional<std::string_view> payload);
-/// The string at such a key, valid until the command ends. Unset: there is none.
+/// Stores that feeds have been told of all expiries that the store has drained.
+void report_drained_expiries(TickStore& store);
+/// The string at a key of feed_rows.h, valid until the command ends. Unset: there is none.
 std::optional<RowView> read_feed_row(TickRows& rows, std::string_view key);
 
 }  // namespace syntropy
