@@ -170,7 +170,7 @@ class LogApplier {
   /// What becomes of a row that a copy brings anew.
   enum class OwnRow : uint8_t { kMerged, kReplaced };
   /// Applies whole records, and arrives, in one commit. They hold all in which this store differs from the
-  /// primary's at `offset`: first the flushes, then rows, purges and spool records. Errors as append().
+  /// primary's at `offset`: rows, purges and spool records, but no flush. Errors as append().
   Status store_copy(std::string_view records, OwnRow own, const History& history, uint64_t offset);
   /// Before arrive(): what the records that merge() was given purge, and stores their marks of sites.
   Status purge_as_told(std::string_view records);

@@ -1,7 +1,5 @@
 #include "server/cluster/replication/row_steps.h"
 
-#include <algorithm>
-
 #include "storage/log/log_record.h"
 
 namespace syntropy {
@@ -20,16 +18,14 @@ Result<RowStep> step_of(Reconciler& reconciler) {
   return step;
 }
 
-Result<bool> has_later_flush(const RowCoverage& coverage, std::string_view theirs) {
-  auto stamps = coverage.flush_stamps;
-  LogRecordReader reader(theirs);
-  LogItem item;
-  Result<bool> more = reader.next(&item);
-  for (; more.ok() && *more; more = reader.next(&item)) {
-    if (item.db < stamps.size() && stamps[item.db] <= item.stamp) stamps[item.db] = 0;
+Result<std::string> flushes_of(const RowCoverage& coverage) {
+  LogRecordBuilder record;
+  for (size_t db = 0; db < coverage.flush_stamps.size(); ++db) {
+    const HlcStamp stamp = coverage.flush_stamps[db];
+    if (stamp != 0) record.add_flush(static_cast<uint16_t>(db), stamp);
   }
-  if (!more.ok()) return more.status();
-  return std::ranges::any_of(stamps, [](HlcStamp stamp) { return stamp != 0; });
+  if (record.empty()) return std::string();
+  return record.take();
 }
 
 }  // namespace syntropy

@@ -3,7 +3,7 @@
 // Thread safety: as the arguments.
 #pragma once
 
-#include <string_view>
+#include <string>
 
 #include "merkle/reconciler.h"
 #include "server/cluster/replication/row_sessions.h"
@@ -16,8 +16,8 @@ namespace syntropy {
 /// kCorruption if it has ended without a proof.
 Result<RowStep> step_of(Reconciler& reconciler);
 
-/// Whether this store has a flush that `theirs` (StoreMarks::flushes) lacks. What a flush has killed may be
-/// gone from the disk, so a flush can't be undone. kCorruption: `theirs` is no log record.
-Result<bool> has_later_flush(const RowCoverage& coverage, std::string_view theirs);
+/// A log record of the flush stamps, as StoreMarks::flushes; empty when there are none. Errors as
+/// LogRecordBuilder::take().
+Result<std::string> flushes_of(const RowCoverage& coverage);
 
 }  // namespace syntropy

@@ -35,22 +35,24 @@ constexpr size_t kPulledBytesPerCommit = size_t{64} << 10;
 constexpr size_t kPushBytes = size_t{32} << 10;
 constexpr size_t kPushesOutstanding = 2;
 
-// A record of the flush stamps; empty when there are none.
-Result<std::string> flushes_of(const RowCoverage& coverage) {
-  LogRecordBuilder record;
-  for (size_t db = 0; db < coverage.flush_stamps.size(); ++db) {
-    const HlcStamp stamp = coverage.flush_stamps[db];
-    if (stamp != 0) record.add_flush(static_cast<uint16_t>(db), stamp);
-  }
-  if (record.empty()) return std::string();
-  return record.take();
-}
-
 bool is_as_old_as(std::string_view row_value, HlcStamp stamp) {
   const Result<RowView> row = decode_row(row_value);
   if (!row.ok()) return false;
   const Result<HlcStamp> newest = newest_stamp_of(*row);
   return newest.ok() && *newest <= stamp;
+}
+
+// `theirs`: as flushes_of() gives it.
+Result<bool> has_later_flush(const RowCoverage& coverage, std::string_view theirs) {
+  auto stamps = coverage.flush_stamps;
+  LogRecordReader reader(theirs);
+  LogItem item;
+  Result<bool> more = reader.next(&item);
+  for (; more.ok() && *more; more = reader.next(&item)) {
+    if (item.db < stamps.size() && stamps[item.db] <= item.stamp) stamps[item.db] = 0;
+  }
+  if (!more.ok()) return more.status();
+  return std::ranges::any_of(stamps, [](HlcStamp stamp) { return stamp != 0; });
 }
 
 }  // namespace
@@ -254,6 +256,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
         if (!keyspace.replication_log()->position().history.empty()) break;
         [[fallthrough]];
       case RowFlow::kPullAfterDiscard: {
+        // What a flush has killed may be gone from the disk, so the flush can't be undone.
         const Result<bool> is_flushed = has_later_flush(keyspace.coverage(), theirs.flushes);
         if (!is_flushed.ok()) return is_flushed.status();
         if (*is_flushed) return discard_rows(keyspace);

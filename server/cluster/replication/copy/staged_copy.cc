@@ -97,13 +97,13 @@ StagedCopyQuestions::StagedCopyQuestions(Keyspace& keyspace, RowTrees& trees, Lo
 }
 
 Result<RowStep> StagedCopyQuestions::begin(const StoreMarks& theirs, const LogPoint& source) {
-  const Result<bool> has_own_flush = has_later_flush(keyspace_.coverage(), theirs.flushes);
-  if (!has_own_flush.ok()) return has_own_flush.status();
+  const Result<std::string> flushes = flushes_of(keyspace_.coverage());
+  if (!flushes.ok()) return flushes.status();
+  // Any number of rows differ after a flush. A copy in place takes the flush first, and compares the rest.
+  if (*flushes != theirs.flushes) return give_up_staging();
   // Only a move back to the common point cuts off the transactions that the node has logged since.
-  const bool has_own_units = keyspace_.units().end() > plan_.common;
-  if (*has_own_flush || has_own_units) return give_up_staging();
+  if (keyspace_.units().end() > plan_.common) return give_up_staging();
   theirs_ = theirs;
-  staged_ = theirs.flushes;
   return after_step(collecting_->begin(theirs, source));
 }
 

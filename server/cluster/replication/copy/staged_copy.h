@@ -4,12 +4,12 @@
 // After a restart of the primary, all replicas may copy at once. If the primary were lost then, no member
 // could lead. A staged copy leaves the replica with its own log or with its primary's, at every moment.
 //
-//   1. The replica compares, and collects the primary's flushes, spools and rows. It takes none of the log.
+//   1. The replica compares, and collects the primary's spools and rows. It takes none of the log.
 //   2. One commit stores them, removes the rows that the primary lacks, and moves the log.
 //
 // The replica with all committed writes differs from its primary only in uncommitted ones, which are few.
-// The copy gives up if more than StagedCopyPlan::max_bytes differ, or if no commit can undo the end of the
-// replica's log. The replica then copies in place.
+// The copy gives up if more than StagedCopyPlan::max_bytes differ, or if only one side has a flush.
+// The replica then copies in place.
 //
 // Invariant: no row, spool or position changes before the last step.
 //
