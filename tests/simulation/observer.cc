@@ -84,6 +84,8 @@ void Observer::look_at_routing(SimNode& node) {
   const std::shared_ptr<const Routing> routing = node.cluster().gate().routing();
   std::shared_ptr<const Routing>& complete = complete_[node.index()];
   if (routing == complete || routing == nullptr) return;
+  // A front that takes a new id starts from nothing. It may show its former routing for another moment.
+  if (complete != nullptr && complete->self != routing->self) complete = nullptr;
   if (complete != nullptr && routing->owner == complete->owner) {  // faster than the search
     complete = routing;
     return;
