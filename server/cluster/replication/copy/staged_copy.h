@@ -8,8 +8,8 @@
 //   2. One commit stores them, removes the rows that the primary lacks, and moves the log.
 //
 // The replica with all committed writes differs from its primary only in uncommitted ones, which are few.
-// The copy gives up if more than StagedCopyPlan::max_bytes differ, or if only one side has a flush.
-// The replica then copies in place.
+// The copy gives up if more than StagedCopyPlan::max_bytes differ, if only one side has a flush, or if the
+// replica has logged transactions that the primary lacks. The replica then copies in place.
 //
 // Invariant: no row, spool or position changes before the last step.
 //
