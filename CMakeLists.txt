@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 4.4)
 project(
   syntropy
-  VERSION 1.1.0
+  VERSION 2.0.0
   DESCRIPTION "A durable key-value store that speaks the Redis protocol"
   LANGUAGES CXX)
 
