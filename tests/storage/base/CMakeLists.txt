@@ -6,6 +6,7 @@ syntropy_test(
           job_threads_test.cc
           random_test.cc
           sectioned_search_test.cc
+          shell_quote_test.cc
           slot_ranges_test.cc
           slot_stamps_test.cc
           slot_test.cc
