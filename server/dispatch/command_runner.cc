@@ -18,6 +18,7 @@
 #include "server/services/stats/redaction.h"
 #include "server/services/stats/traffic.h"
 #include "storage/base/clock.h"
+#include "storage/base/request_budget.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/types/stored_value.h"
 
@@ -116,9 +117,15 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
                         request.is_exec() ? std::nullopt : request.keys.only_slot()};
   const RunTerms terms{turn.now_ms, lock_of(request), tier, may_spool};
   UnitScope unit(client, request, turn);
+  RequestBudget budget({});
   const RunOutcome outcome = run_command(turn.tick, terms, [&] {
-    if (request.is_exec()) return call_transaction(client, request, tier, output, turn);
-    call(client, command, reply, turn);
+    const RequestBudget::Scope scope(&budget);
+    if (request.is_exec()) {
+      call_transaction(client, request, tier, output, turn);
+    } else {
+      call(client, command, reply, turn);
+    }
+    if (budget.is_exceeded()) turn.tick.fail(budget.status());
   });
   if (outcome == RunOutcome::kDone) {
     unit.finish(std::string_view(*output).substr(mark));
@@ -161,6 +168,15 @@ void CommandRunner::call(Client& client, const Command& command, ReplyWriter& re
   (void)turn.tick.take_changes();  // of a first try that was rolled back
   if (turn.unit != nullptr) turn.unit->note_command(client.db, command.spec, command.args);
   Call call{command.args, command.spec, client, turn.tick, reply, server_, turn.now_ms};
+  RequestBudget& budget = RequestBudget::current();
+  // A script makes its commands' arguments itself, so they are no input.
+  if (client.attempt != nullptr && client.attempt->in_script) {
+    budget.renew_steps();
+  } else {
+    for (const std::string_view arg : command.args)
+      budget.add_input(RequestBudget::kInputBytesPerItem + arg.size());
+  }
+  const RequestBudget::Frame frame(budget);
   call_handler(call);
 }
 

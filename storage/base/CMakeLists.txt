@@ -5,6 +5,7 @@ syntropy_library(
           hlc.cc
           lineage_id.cc
           random.cc
+          request_budget.cc
           row_digest.cc
           slot.cc
           slot_ranges.cc
@@ -13,7 +14,7 @@ syntropy_library(
           splice.cc
           threads/job_threads.cc
   LINK syntropy::xxhash Threads::Threads)
-syntropy_lump(syntropy_storage_base 12)
+syntropy_lump(syntropy_storage_base 13)
 syntropy_lump_apart(row_digest.cc)
 
 # Not every system builds xxHash with it.
