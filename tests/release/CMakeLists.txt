@@ -1,6 +1,7 @@
 # What the release stored opens whole, and what was written against it goes on working.
 if(COMMAND syntropy_e2e_test)
   syntropy_e2e_test(released_store)
+  syntropy_e2e_test(released_types)
 endif()
 
 # More of it, if the checks that lie outside of the project are there: see check.py.
@@ -16,6 +17,7 @@ function(syntropy_release_check name file)
     release.${name}
     PROPERTIES LABELS release
                TIMEOUT 600
+               COST 600
                SKIP_RETURN_CODE 77
                RESOURCE_LOCK release
                ENVIRONMENT
@@ -26,8 +28,6 @@ endfunction()
 set(allowed ${CMAKE_CURRENT_SOURCE_DIR}/allowed.txt)
 syntropy_release_check(data check-data.py --allow ${allowed})
 syntropy_release_check(surface check-surface --allow ${allowed})
-syntropy_release_check(surface_c26971a check-surface @surface-c26971a.json --allow ${allowed})
-syntropy_release_check(surface_0ee27506 check-surface @surface-0ee27506.json --allow ${allowed})
 syntropy_release_check(types check-types)
 syntropy_release_check(replicated check-replicated)
-syntropy_release_check(embedding check-embedding)
+syntropy_release_check(1.1 check-1.1)

@@ -4,9 +4,7 @@ The checks, and stores that the release wrote, are not part of the project. They
 that SYNTROPY_RELEASE names, or in shared/release beside the project. Exits with 77 (skipped, for
 ctest) if there is no such folder.
 
-An option that begins with @ names a file of that folder.
-
-allowed.txt excuses changes that break nobody, by lines of `beginning of the message # reason`.
+allowed.txt excuses changed defaults and removed names, by lines of `beginning of the message # reason`.
 """
 
 import fcntl
@@ -25,9 +23,8 @@ def main():
     name, *options = sys.argv[1:]
     folder = os.environ.get("SYNTROPY_RELEASE") or BESIDE
     check = os.path.join(folder, name)
-    options = [os.path.join(folder, word[1:]) if word[0] == "@" else word for word in options]
-    if not os.path.exists(check):
-        print(f"skipped: there is no {check}; SYNTROPY_RELEASE names the folder of these checks")
+    if not os.path.isdir(folder):
+        print(f"skipped: there is no {folder}; SYNTROPY_RELEASE names the folder of these checks")
         sys.exit(SKIPPED)
     # They use fixed addresses, so one runs at a time, from whatever checkout.
     with open(os.path.join(tempfile.gettempdir(), "syntropy-release-check.lock"), "w",
