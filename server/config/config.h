@@ -185,7 +185,7 @@ struct StoreMemory {
 
 struct StorageConfig {
   std::string dir = "./data";  // created when missing
-  FsyncPolicy append_fsync = FsyncPolicy::kEverySecond;
+  FsyncPolicy append_fsync = FsyncPolicy::kAlways;
   WalRecovery wal_recovery = WalRecovery::kStrict;
   bool merkle_trees = true;
   /// Memory that this process may use, by which auto goes. No option: the server sets it.
@@ -300,6 +300,7 @@ struct ClusterConfig {
   int announce_bus_port = 0;
   ClusterRouting routing = ClusterRouting::kRedirect;  // of clients on `port`
   int proxy_port = 0;                                  // whose clients are always kProxy; 0 = none
+  bool proxy_splits = false;                           // requests with keys of several slots
   bool require_full_coverage = true;
   bool allow_reads_when_down = false;
   bool slot_stats = false;
@@ -322,6 +323,7 @@ struct ClusterConfig {
 
   std::string replica_set;  // its name; empty = none. In a cluster, the set that it has grown from
   bool is_witness = false;
+  bool leaves_set = false;  // a member's store becomes that of a single node
   int set_port = 0;  // on which a replica set is one primary; 0 = none
   std::string seeds;  // as server/config/seeds.h reads them
   int shards = 0;     // 0 = the cluster is made by hand

@@ -47,6 +47,9 @@ void add_of_formation(const Config& config, std::vector<std::string>* found) {
   refuse_if(cluster.is_witness && cluster.enabled,
             "a cluster has no witness: start this member with an empty 'dir', and without "
             "'replica-set-witness'");
+  refuse_if(cluster.leaves_set && cluster.has_peers(),
+            "'leave-set' makes a single node: leave out either that option, or those of the set or "
+            "the cluster");
   refuse_if(cluster.databases > config.general.databases,
             "'cluster-databases' is above 'databases': raise that too");
 }

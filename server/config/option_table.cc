@@ -227,7 +227,8 @@ void add_durability(TableBuilder& table) {
             string_option(SYNTROPY_FIELD(std::string, storage.dir), "<path>"));
   table.add("appendfsync", kChangeable | kOfSet,
             "When writes are synced to disk: before the reply, once a second, or when the system "
-            "decides.",
+            "decides. Only with always does a single node keep all acknowledged writes in a power "
+            "cut.",
             enum_option(SYNTROPY_FIELD(int, storage.append_fsync),
                         {{"everysec", number(FsyncPolicy::kEverySecond)},
                          {"always", number(FsyncPolicy::kAlways)},

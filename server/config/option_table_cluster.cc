@@ -136,6 +136,10 @@ void add_formation(TableBuilder& table) {
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.set_port), "port", 0, 65535));
   table.add("replica-set-witness", kAtStart, "This member votes, and keeps no data.",
             bool_option(SYNTROPY_FIELD(bool, cluster.is_witness)));
+  table.add("leave-set", kAtStart,
+            "Start a member of a replica set or a cluster as a single node, with the keys that it "
+            "has. It forgets the other members, and can return only with an empty dir.",
+            bool_option(SYNTROPY_FIELD(bool, cluster.leaves_set)));
   table.add("seeds", kChangeable,
             "The nodes by which a replica set or a cluster forms and heals, the same on all nodes. "
             "The port is the client port. With a secret, the default of bind is all addresses.",
@@ -228,6 +232,10 @@ void add_bus(TableBuilder& table) {
   table.add("proxy-port", kAtStart,
             "Additional client port that always forwards requests; 0 disables it.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.proxy_port), "port", 0, 65535));
+  table.add("proxy-split-requests", kChangeable | kOfSet,
+            "A node that forwards requests splits MGET, MSET, DEL and the like by slot, instead of "
+            "answering CROSSSLOT. Such a request is not atomic.",
+            bool_option(SYNTROPY_FIELD(bool, cluster.proxy_splits)));
   table.add("sentinel-master-name", kChangeable | kOfSet,
             "Name under which Sentinel clients find the primary of the lowest slot. If set, a "
             "replaced primary closes its client connections, so that clients look it up again.",

@@ -83,6 +83,14 @@ class Crash(E2ETest):
                   self.verify(server, "--round", str(round_number)), flush=True)
         print("all rounds:", self.verify(server), flush=True)
 
+    def test_the_default_loses_nothing_without_power(self):
+        server = self.start_server(appendfsync=None, environment=[power_can_fail()])
+        client = self.connect(server)
+        for number in range(20):
+            client.text("SET", number, "v")
+        server.cut_power()
+        self.assertEqual(self.connect(server.start()).integer("DBSIZE"), 20)
+
     @heavy
     def test_everysec_loses_at_most_two_seconds(self):
         for round_number in range(max(2, ROUNDS // 5)):

@@ -110,7 +110,8 @@ class Server:
     def command_line(self):
         line = self.wrapper + (["env", *self.environment] if self.environment else [])
         line += [self.binary, "--port", str(self.port), "--dir", self.directory]
-        line += ["--appendfsync", self.appendfsync, "--enable-debug-command", "yes"]
+        line += ["--appendfsync", self.appendfsync] if self.appendfsync else []
+        line += ["--enable-debug-command", "yes"]
         if self.is_redis:
             line += ["--appendonly", "yes", "--save", "",
                      "--auto-aof-rewrite-percentage", "0"]
@@ -139,6 +140,13 @@ class Server:
                 break
             self.port = None
         raise ServerFailure(f"{self.binary} did not start:\n{self.log_tail()}")
+
+    def refused_start(self):
+        """Starts a process that must refuse to serve; what it has printed as its error."""
+        ended = subprocess.run(self.command_line(), cwd=self.home, capture_output=True, text=True,
+                               stdin=subprocess.DEVNULL, timeout=START_TIMEOUT_S, check=False)
+        assert ended.returncode == 1, ended
+        return ended.stderr
 
     def _wait_answering(self, timeout_s):
         deadline = time.monotonic() + timeout_s

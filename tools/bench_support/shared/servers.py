@@ -1,9 +1,11 @@
 """A server under measurement, and what it costs in processor time, memory and disk."""
 
 import contextlib
+import functools
 import os
 import shutil
 import signal
+import sys
 import tempfile
 import time
 from typing import Any, Iterable, Iterator, Optional
@@ -26,6 +28,12 @@ def cpu_seconds_in(info: dict[str, str]) -> float:
     return float(info["used_cpu_sys"]) + float(info["used_cpu_user"])
 
 
+@functools.cache
+def name_policy(server: str, option: str, value: str) -> None:
+    """Says once when the server syncs its log, because no rate of writes means much without that."""
+    print(f"{server} runs with {option.removeprefix('--')} {value}", file=sys.stderr)
+
+
 class Server(harness.server.Server):
     """One process on 127.0.0.1. As a context it starts, and in the end is killed and loses its
     data. The data lies below `parent`, or in the system's temporary folder. Not thread-safe."""
@@ -44,6 +52,7 @@ class Server(harness.server.Server):
         policy = ["--appendfsync", self.appendfsync]
         if self.name == "kvrocks":  # it syncs each write, or leaves all syncing to the system
             policy = ["--rocksdb.write_options.sync", "yes" if "always" in policy else "no"]
+        name_policy(self.name, *policy)
         return [*self.launcher, self.binary, "--port", str(self.port), "--dir", self.directory,
                 *policy, *self.args]
 

@@ -20,7 +20,7 @@ class Form(NamedTuple):
     """How a contender is deployed."""
     text: str
     consistency: str  # of a replica set; empty: one standalone node
-    peer_policy: str  # appendfsync
+    policy: str  # appendfsync, of each side
 
     @property
     def nodes(self) -> int:
@@ -28,10 +28,12 @@ class Form(NamedTuple):
 
 
 FORMS = {
-    "strict": Form("a strict replica set; peers have two replicas and sync each write",
+    "strict": Form("a strict replica set; peers have two replicas; all have appendfsync always",
                    "strict", "always"),
-    "merge": Form("a replica set that merges; peers have two replicas", "merge", "everysec"),
-    "node": Form("one standalone node of each", "", "everysec"),
+    "merge": Form("a replica set that merges; peers have two replicas; all have appendfsync everysec",
+                  "merge", "everysec"),
+    "node": Form("one standalone node of each; all have appendfsync everysec", "", "everysec"),
+    "synced-node": Form("one standalone node of each; all have appendfsync always", "", "always"),
 }
 
 
@@ -68,8 +70,7 @@ class Team:
                 options += ("--rocksdb.block_cache_size", limit_mib // 3)
             group = f"{self.name}-{len(self.nodes)}"
             launcher = limited_launcher(stack, group, limit_mib) if limit_mib else []
-            node = contender.server(folder, *options,
-                                    policy="everysec" if self.name in BUILDS else form.peer_policy)
+            node = contender.server(folder, *options, policy=form.policy)
             stack.callback(node.close)
             node.launcher = launcher
             self.nodes.append(node)
