@@ -38,7 +38,8 @@ ProxyPlan plan_request(const ServerContext& server, const Client& client, const 
   }
   const Routing& routing = *turn.routing(*server.cluster);
   if (request.is_exec()) return plan_exec(server, client, routing);
-  plan = plan_proxy(routing, *request.spec, request.args, even_here);
+  plan = plan_proxy(routing, *request.spec, request.args,
+                    {.always_forward = even_here, .may_split = turn.config.cluster.proxy_splits});
   plan.waits = (request.flags & kBlocking) != 0;
   // A replica's old value could come after the owner's report of the change.
   const bool may_lag = client.shared.readonly && client.shared.tracking == TrackingMode::kOff;

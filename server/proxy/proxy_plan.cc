@@ -278,7 +278,7 @@ ProxyPart enclosed(ProxyPart part, const std::vector<std::string_view>& before,
 }
 
 ProxyPlan plan_request(const Routing& routing, const CommandSpec& spec,
-                       std::span<const std::string_view> args, bool always_forward) {
+                       std::span<const std::string_view> args, ProxyTerms terms) {
   if (spec.name != "watch" && !leaves_connection_unchanged(spec)) return local();
   if (spec.join == Join::kScan) return scan(routing, args);
   const bool has_keys = spec.keys.first != 0;
@@ -293,14 +293,16 @@ ProxyPlan plan_request(const Routing& routing, const CommandSpec& spec,
   if (keys.empty()) return local();
   if (spec.name == "watch") return watch(routing, keys, args);
   if (!keys.crosses_slots()) {
-    if (always_forward || !is_here(routing, keys.slot())) {
+    if (terms.always_forward || !is_here(routing, keys.slot())) {
       return to_slot(routing, keys.slot(), request_of(args), is_read(spec));
     }
     ProxyPlan plan = local();
     plan.one_slot = true;
     return plan;
   }
-  if (spec.join == Join::kOne) return refused(kCrossSlot);
+  // The parts of two requests can run in another order at each owner. Writes then leave a mixture
+  // for good, and reads show a state that never was.
+  if (spec.join == Join::kOne || !terms.may_split) return refused(kCrossSlot);
   // MSET with a value too few is for the owner of the first key to refuse.
   if ((args.size() - 1) % static_cast<size_t>(spec.keys.step) != 0) return local();
   return split_by_slot(routing, spec, args);
@@ -363,8 +365,8 @@ std::string encode_request(std::initializer_list<std::string_view> words) {
 }
 
 ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
-                     std::span<const std::string_view> args, bool always_forward) {
-  ProxyPlan plan = plan_request(routing, spec, args, always_forward);
+                     std::span<const std::string_view> args, ProxyTerms terms) {
+  ProxyPlan plan = plan_request(routing, spec, args, terms);
   for (ProxyPart& part : plan.parts) part.kind = kind_of(spec);
   return plan;
 }

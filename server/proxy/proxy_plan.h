@@ -2,7 +2,8 @@
 // the one reply is made of theirs. Pure functions of the routing and the request.
 //
 //   keys of one slot            to its owner, as it is
-//   MGET MSET DEL UNLINK        a part for each slot, joined; not atomic across slots
+//   keys of several slots       nowhere: CROSSSLOT
+//   MGET MSET DEL UNLINK        if the terms allow that, a part for each slot, joined; not atomic
 //   EXISTS TOUCH
 //   DBSIZE KEYS RANDOMKEY       to every primary, joined
 //   FLUSHALL FLUSHDB
@@ -113,9 +114,14 @@ const Routing::Node* redirected_to(const Routing& routing, std::string_view erro
 /// The words as a client sends them.
 std::string encode_request(std::initializer_list<std::string_view> words);
 
-/// `spec` must allow the arguments. `always_forward`: not even to this node's own slots is it local.
+struct ProxyTerms {
+  bool always_forward = false;  // not even a request for this node's own slots is local
+  bool may_split = false;       // proxy-split-requests
+};
+
+/// `spec` must allow the arguments.
 ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
-                     std::span<const std::string_view> args, bool always_forward);
+                     std::span<const std::string_view> args, ProxyTerms terms);
 /// EXEC of what the client queued, if what it watches is still the same: that is told again where
 /// the keys are, for the connections to other nodes are shared.
 ProxyPlan plan_transaction(const Routing& routing, const Client& client);

@@ -220,7 +220,8 @@ class AroundTheCommands(CompareCase):
                 self.assertEqual(client.call("EXEC")[1] is None, breaks, (key, name))
 
     def test_the_proxy_splits_mget(self):
-        cluster = Cluster(self, 3, options=("--cluster-routing", "proxy"))
+        cluster = Cluster(self, 3, options=("--cluster-routing", "proxy",
+                                            "--proxy-split-requests", "yes"))
         cluster.create(3)
         ask = plain_client(cluster[0].port)
         for number in range(9):

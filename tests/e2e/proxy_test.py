@@ -28,7 +28,8 @@ class SixNodes(E2ETest):
     def add_node(self):
         proxy_port, bus_port = free_port(), free_port()
         server = self.start_server("--cluster-enabled", "yes", "--cluster-port", bus_port,
-                                   "--cluster-node-timeout", 1000, "--proxy-port", proxy_port)
+                                   "--cluster-node-timeout", 1000, "--proxy-port", proxy_port,
+                                   "--proxy-split-requests", "yes")
         node = self.cluster.adopt(server, bus_port)
         self.addCleanup(node.disconnect)
         self.proxy_ports.append(proxy_port)
@@ -38,6 +39,18 @@ class SixNodes(E2ETest):
                              **options)
         self.addCleanup(client.close)
         return client
+
+
+class Defaults(E2ETest):
+    def test_an_mset_of_several_slots_is_refused_and_writes_nothing(self):
+        cluster = Cluster(self, 2, options=("--cluster-routing", "proxy"))
+        cluster.create(2)
+        client = self.connect(cluster[0].server)
+        self.assertRegex(client.call("MSET", "a", "x", "b", "x")[1], b"^CROSSSLOT ")
+        self.assertEqual(client.integer("DBSIZE"), 0)
+        self.assertEqual(client.text("MSET", "{a}1", "x", "{a}2", "x"), "OK")
+        client.text("CONFIG", "SET", "proxy-split-requests", "yes")
+        self.assertEqual(client.text("MSET", "a", "x", "b", "x"), "OK")
 
 
 class Proxy(SixNodes):

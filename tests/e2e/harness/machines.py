@@ -241,8 +241,10 @@ class Writer(threading.Thread):
         with redis.Redis(host=machine.host, port=PORT, socket_timeout=60) as client:
             for first in range(0, len(numbers), 500):
                 part = numbers[first:first + 500]
-                test.assertEqual(client.mget(f"{self.prefix}:{number}" for number in part),
-                                 [b"%d" % number for number in part])
+                reads = client.pipeline(transaction=False)
+                for number in part:
+                    reads.get(f"{self.prefix}:{number}")
+                test.assertEqual(reads.execute(), [b"%d" % number for number in part])
             for number, count in enumerate(transfers):
                 taken, given = (int(value or 0) for value in client.mget(self.bank(number)))
                 test.assertEqual(taken + given, 0)

@@ -33,7 +33,7 @@ Routing routing() {
 ProxyPlan plan(const Args& args, bool always = false) {
   const CommandSpec* spec = find_command(args[0]);
   if (!spec->subcommands.empty() && args.size() > 1) spec = find_subcommand(*spec, args[1]);
-  return plan_proxy(routing(), *spec, args, always);
+  return plan_proxy(routing(), *spec, args, {.always_forward = always, .may_split = true});
 }
 
 std::vector<std::string> where(const ProxyPlan& plan) {
@@ -75,6 +75,16 @@ TEST(ProxyPlan, WhatHasNoKeysStays) {
   for (const Args& args :
        {Args{"PING"}, Args{"CLUSTER", "INFO"}, Args{"SUBSCRIBE", "x"}, Args{"INFO"}}) {
     EXPECT_TRUE(plan(args).local) << args[0];
+  }
+}
+
+TEST(ProxyPlan, KeysOfSeveralSlotsAreRefusedUnlessSplittingIsAskedFor) {
+  for (const Args& args : {Args{"MSET", "a", "1", "b", "2"}, Args{"MGET", "a", "b"},
+                           Args{"DEL", "a", "b"}, Args{"UNLINK", "a", "b"}, Args{"EXISTS", "a", "b"},
+                           Args{"TOUCH", "a", "b"}, Args{"JSON.MGET", "a", "b", "$"}}) {
+    EXPECT_THAT(plan_proxy(routing(), *find_command(args[0]), args, {}).error,
+                StartsWith("-CROSSSLOT "))
+        << args[0];
   }
 }
 
@@ -253,10 +263,10 @@ TEST(ProxyPlan, ASlotThatNobodyHasIsAnError) {
   Routing holes = routing();
   holes.owner[15495] = Routing::kNobody;
   const Args args = {"GET", "a"};
-  EXPECT_THAT(plan_proxy(holes, *find_command("get"), args, false).error,
+  EXPECT_THAT(plan_proxy(holes, *find_command("get"), args, {}).error,
               StartsWith("-CLUSTERDOWN Hash slot not served"));
   const Args all = {"DBSIZE"};
-  EXPECT_THAT(plan_proxy(holes, *find_command("dbsize"), all, false).error,
+  EXPECT_THAT(plan_proxy(holes, *find_command("dbsize"), all, {}).error,
               StartsWith("-CLUSTERDOWN "));
 }
 
