@@ -155,7 +155,7 @@ void LayoutWatch::add_nodes(const Membership& membership, TimeMs now, MachineLay
          .address = client_address(view->address),
          .state = std::max(machine->state, state_of(silent_since, *layout, now)),
          .silent_since = silent_since,
-         .may_lead = !view->role.no_failover,
+         .may_lead = !view->role.no_failover && !membership.is_disk_full(record->id),
          .fact = fact->node});
     // A new replica tells its role before it tells the rest.
     if (!view->replication.complete) shard.members.back().fact.counts = false;

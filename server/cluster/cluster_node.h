@@ -211,7 +211,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   StandingWatch standing_;
   Seeding seeding_{transport_, keyspace_, random_};
   Succession succession_{transport_};
-  DiskWatch disk_watch_{replication_};
+  DiskWatch disk_watch_{replication_, succession_};
   RelayLinks relay_{transport_, options_.relay, [this] { obey_membership(); }};
   SettingsDriver settings_{transport_, options_.settings};
   SetAsideWatch set_aside_{keyspace_, work_};

@@ -11,14 +11,17 @@ import contextlib
 import itertools
 import os
 import random
+import shutil
 import subprocess
 import tempfile
+import urllib.error
+import urllib.request
 
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli
 from harness.quick import heavy
 from harness.replica_set import ReplicaSet
-from harness.server import find_redis_server
+from harness.server import find_redis_server, free_port
 from harness.sites import Site, await_links
 
 MIB = 1 << 20
@@ -386,13 +389,32 @@ class Reserve(E2ETest):
     def test_a_strict_cluster_with_equal_volumes(self):
         self.fill_together(self.start_members(*[48 * MIB] * 3, shards=1))
 
-    def test_replicas_with_less_room_than_their_primary(self):
-        members = self.start_members(512 * MIB, 96 * MIB, 96 * MIB)
-        primary = members.nodes[0]
-        if not primary.is_primary():
-            members.primary().text("FAILOVER", "TO", "127.0.0.1", primary.port)
-            wait_until(primary.is_primary, RESUME_TIMEOUT_S, "the largest member leads")
+    def start_with_first_as_primary(self, sizes, *options_of_first):
+        members = ReplicaSet(self.on_disks(*sizes))
+        self.addCleanup(members.disconnect)
+        first = members.nodes[0]
+        first.server.args += map(str, options_of_first)
+        members.start()
+        if not first.is_primary():
+            members.primary().text("FAILOVER", "TO", "127.0.0.1", first.port)
+            wait_until(first.is_primary, RESUME_TIMEOUT_S, "the first member leads")
             members.start()
+        return members.nodes
+
+    def test_a_primary_with_less_room_than_its_replicas(self):
+        probe_port = free_port()
+        full, *others = self.start_with_first_as_primary([96 * MIB] * 3, "--probe-port", probe_port)
+        directory = full.server.directory
+        with open(os.path.join(directory, "other-program"), "wb") as other:
+            other.write(bytes(shutil.disk_usage(directory).free - 8 * MIB))
+        wait_until(lambda: any(node.is_primary() for node in others), RESUME_TIMEOUT_S,
+                   "a replica with room leads")
+        self.await_room(full)
+        with self.assertRaisesRegex(urllib.error.HTTPError, "503"):
+            urllib.request.urlopen(f"http://127.0.0.1:{probe_port}/readyz")
+
+    def test_replicas_with_less_room_than_their_primary(self):
+        primary, *_ = self.start_with_first_as_primary([512 * MIB, 96 * MIB, 96 * MIB])
         self.fill(primary)
         self.assertEqual(info(primary, "storage")["storage_disk_full"], "0")
         self.assert_readable(primary)

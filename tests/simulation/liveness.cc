@@ -25,11 +25,12 @@ void LivenessCheck::add_slots(std::set<uint16_t>* slots) {
 
 void LivenessCheck::begin() {
   for (const char* const tag : kProbeTags) {
-    probes_.push_back({tag, world_.now()});
+    probes_.push_back({tag, world_.now(), world_.now()});
     if (world_.mix().primaries == 1 || world_.mix().quiet_shards) break;
   }
   const size_t count = world_.nodes().size();
   faulty_at_.assign(count, std::vector<TimeMs>(count, world_.now()));
+  at_reserve_at_.assign(count, 0);
   look();
   write_all();
 }
@@ -40,14 +41,17 @@ void LivenessCheck::look() {
   note_faults();
   note_roles();
   for (const Probe& probe : probes_) {
-    if (world_.now() <= probe.committed_at + limit_ms()) continue;
-    const NodeBits majority = sound_majority_since(world_.now() - limit_ms());
-    if (majority == 0) return;
+    if (world_.now() <= probe.added_at + limit_ms()) continue;
+    const bool has_deleted = world_.now() <= probe.committed_at + limit_ms();
+    const NodeBits majority = sound_majority_since(world_.now() - limit_ms(),
+                                                   has_deleted ? Writes::kAdding : Writes::kAny);
+    if (majority == 0) continue;
     std::string names;
     for (size_t i = 0; i < world_.nodes().size(); ++i) {
       if (has_node(majority, i)) names += " " + std::to_string(i);
     }
-    return world_.fail("no write of slot " + std::to_string(slot_of(probe.tag)) +
+    return world_.fail(std::string(has_deleted ? "no write that adds data" : "no write") +
+                       " of slot " + std::to_string(slot_of(probe.tag)) +
                        " has committed for five node timeouts, though these nodes were sound and "
                        "connected:" +
                        names);
@@ -59,7 +63,9 @@ void LivenessCheck::look() {
 void LivenessCheck::note_faults() {
   bool is_faultless = true;
   for (const auto& from : world_.nodes()) {
-    if (from->is_at_reserve()) at_reserve_at_ = world_.now();
+    if (from->is_at_reserve() &&
+        std::exchange(at_reserve_at_[from->index()], world_.now()) < looked_at_)
+      reserve_reached_at_ = world_.now();
     for (const auto& to : world_.nodes()) {
       if (from == to ? is_sound(*from) : is_connected(*from, *to)) continue;
       const bool is_new =
@@ -153,13 +159,16 @@ bool LivenessCheck::can_commit_with_witness(SimNode& data_node) {
          (mark.history.empty() || position.contains({mark.history.back().id, mark.offset}));
 }
 
-LivenessCheck::NodeBits LivenessCheck::sound_majority_since(TimeMs since) {
+LivenessCheck::NodeBits LivenessCheck::sound_majority_since(TimeMs since, Writes writes) {
   note_faults();  // a node may have gone down since the last look
   if (std::max(primary_hit_at_, serves_alone_at_) >= since) return 0;
+  const bool needs_room = writes == Writes::kAdding;
+  if (needs_room && reserve_reached_at_ >= since) return 0;
   const size_t count = world_.nodes().size();
   std::vector<NodeBits> cliques = {0};  // each is sound and connected
   for (size_t added = 0; added < count; ++added) {
-    if (faulty_at_[added][added] >= since) continue;
+    if (faulty_at_[added][added] >= since || (needs_room && at_reserve_at_[added] >= since))
+      continue;
     NodeBits apart = 0;
     for (size_t other = 0; other < added; ++other) {
       if (std::max(faulty_at_[added][other], faulty_at_[other][added]) >= since)
@@ -189,7 +198,7 @@ void LivenessCheck::write_all() {
       const std::optional<Admitted> request = admit_at(*node, probe.tag, {WriteAcks::kMajority});
       if (request) {
         write(probe, *request, /*deletes=*/false);
-      } else if (world_.now() < at_reserve_at_ + limit_ms()) {
+      } else if (world_.now() < std::ranges::max(at_reserve_at_) + limit_ms()) {
         const auto deletion =
             admit_at(*node, probe.tag, {.acks = WriteAcks::kMajority, .only_deletes = true});
         if (deletion) write(probe, *deletion, /*deletes=*/true);
@@ -225,15 +234,16 @@ void LivenessCheck::write(Probe& probe, const Admitted& request, bool deletes) {
   const auto reply = [this, &probe, &node, number, deletes, sent_at = world_.now()] {
     if (number) world_.ledger().acknowledge(*number, world_.now());
     if (deletes) world_.reach(RareState::kDeletionAtReserve);
-    note_commit(probe, node, sent_at);
+    note_commit(probe, node, deletes, sent_at);
   };
   when_released(node, wrote, request.guarantee, reply, limit_ms());
 }
 
-void LivenessCheck::note_commit(Probe& probe, SimNode& node, TimeMs sent_at) {
+void LivenessCheck::note_commit(Probe& probe, SimNode& node, bool deletes, TimeMs sent_at) {
   const TimeMs now = world_.now();
   if (node.sync_delay_ms() >= kSlowSyncMs && node.syncs_writes()) return;
   probe.committed_at = now;
+  if (!deletes) probe.added_at = now;
   if (sent_at > faultless_at_ + limit_ms() && faultless_at_ != 0)
     world_.reach(RareState::kCommitWithStandingFault);
   if (world_.mix().witness && node.membership().group().is_strict() &&

@@ -18,7 +18,8 @@
 //
 // The check sends its own writes, which ask for a majority. A commit that needs a sync of a slow disk
 // doesn't count: a primary with such a disk must hand over. Each write has a key of its own, so no later
-// write hides its loss from the ledger. While disks are down to their reserve, deletions must commit.
+// write hides its loss from the ledger. While disks are down to their reserve, deletions must commit. Writes
+// that add data must too, if the sound majority has room. Their time begins anew when a disk reaches it.
 //
 // Thread safety: none.
 #pragma once
@@ -49,13 +50,15 @@ class LivenessCheck {
   void begin();
 
   using NodeBits = uint32_t;  // bit i: node i
-  /// After begin(), while the world is troubled. 0: there is none.
-  NodeBits sound_majority_since(TimeMs since);
+  enum class Writes : uint8_t { kAny, kAdding };
+  /// The nodes that had to commit such writes. After begin(), while the world is troubled. 0: there are none.
+  NodeBits sound_majority_since(TimeMs since, Writes writes = Writes::kAny);
 
  private:
   struct Probe {
     std::string tag;  // of its keys
     TimeMs committed_at = 0;
+    TimeMs added_at = 0;                 // when the last write committed that was no deletion
     std::vector<std::string> keys = {};  // that it has written, and not deleted
   };
 
@@ -69,7 +72,7 @@ class LivenessCheck {
   bool can_commit_with_witness(SimNode& data_node);
   void write_all();
   void write(Probe& probe, const Admitted& request, bool deletes);
-  void note_commit(Probe& probe, SimNode& node, TimeMs sent_at);
+  void note_commit(Probe& probe, SimNode& node, bool deletes, TimeMs sent_at);
   TimeMs limit_ms() const { return kNodeTimeouts * world_.mix().node_timeout_ms; }
 
   World& world_;
@@ -84,9 +87,10 @@ class LivenessCheck {
   TimeMs switching_at_ = 0;     // when a shard was last seen on its way to strict mode
   TimeMs former_id_at_ = 0;     // when a primary last counted one of Past::former_ids
   std::array<TimeMs, 2>
-      lacking_at_{};          // by data node: when it could not go on with only the witness
-  TimeMs at_reserve_at_ = 0;  // when a disk was last down to its reserve
-  TimeMs faultless_at_ = 0;   // when all nodes were last sound and connected
+      lacking_at_{};  // by data node: when it could not go on with only the witness
+  std::vector<TimeMs> at_reserve_at_;  // by node: when its disk was last down to its reserve
+  TimeMs reserve_reached_at_ = 0;      // when a disk last came down to it
+  TimeMs faultless_at_ = 0;            // when all nodes were last sound and connected
 };
 
 }  // namespace syntropy::testing

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/cluster/sets/succession.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -58,7 +58,32 @@ size_t replicas_to_probe(const Membership& membership, const ReplicationStatus& 
   return majority - std::min(unprobed, majority - 1);
 }
 
+// Whether the members would take writes that add data under `successor`. A witness keeps no rows.
+bool has_room_under(const Membership& membership, const NodeId& successor) {
+  if (!successor || membership.is_disk_full(successor)) return false;
+  const auto has_room = [&](const NodeId& node) {
+    return membership.liveness(node) == Liveness::kAlive &&
+           (!membership.is_disk_full(node) || membership.place_of(node).is_witness);
+  };
+  return !membership.group().is_strict() ||
+         membership.group().state().config.has_majority(has_room);
+}
+
 }  // namespace
+
+void DiskWatch::hand_over_if_full(const Membership& membership, TimeMs node_timeout_ms,
+                                  TimeMs now) {
+  const bool is_full = !membership.primary() && membership.is_disk_full(membership.self());
+  const bool is_counting = is_full && !succession_.is_under_way();
+  full_since_ = is_counting ? std::optional(full_since_.value_or(now)) : std::nullopt;
+  // Equal volumes fill together, and the replicas need a moment to tell that.
+  if (!full_since_ || now < *full_since_ + node_timeout_ms) return;
+  const LogProgress progress = replication_.progress();
+  const NodeId successor = best_successor(membership, progress);
+  if (!has_room_under(membership, successor)) return;
+  logger().warn("cluster: the disk of this primary is nearly full, and a replica has room");
+  (void)succession_.begin(membership, progress, {.to = successor, .timeout_ms = node_timeout_ms});
+}
 
 void DiskWatch::measure(const DiskActivity& disk, TimeMs now) {
   const bool has_synced = std::exchange(syncs_, disk.syncs) != disk.syncs;
@@ -106,6 +131,7 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
     if (!is_hung && now >= *unfit_at_ + 2 * node_timeout_ms) membership.set_unfit(false, now);
     return;
   }
+  hand_over_if_full(membership, node_timeout_ms, now);
   const bool is_held = is_held_down(slow_at_, node_timeout_ms, now);
   const bool has_failed =
       failing_since_ && now >= *failing_since_ + std::min(kFailingDiskWaitMs, 2 * node_timeout_ms);

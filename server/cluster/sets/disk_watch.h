@@ -11,6 +11,9 @@
 //
 // To compare, the primary asks its replicas for a sync again and again, while it waits for a slow disk.
 //
+// A primary whose disk has been down to its reserve for a node timeout can still take part in a manual
+// failover. So it hands over in that way, if its successor could take writes that add data.
+//
 // A primary is unfit too when it lacks a working majority (quorum_check.h).
 //
 // Invariants
@@ -26,6 +29,7 @@
 #include "membership/membership.h"
 #include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/sets/quorum_check.h"
+#include "server/cluster/sets/succession.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 
@@ -37,9 +41,9 @@ class DiskWatch {
   static constexpr TimeMs kSlowMs = 250;
   static constexpr TimeMs kQuickerFactor = 4;
 
-  /// `replication` is stopped before this goes.
-  explicit DiskWatch(ReplicationDriver& replication)
-      : replication_(replication), quorum_check_(replication) {}
+  /// `replication` is stopped before this goes. `succession` outlives this.
+  DiskWatch(ReplicationDriver& replication, Succession& succession)
+      : replication_(replication), succession_(succession), quorum_check_(replication) {}
 
   struct Duties {
     bool hands_over = false;  // in a manual failover, for which the primary has given up its lease
@@ -62,8 +66,10 @@ class DiskWatch {
   void measure(const DiskActivity& disk, TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
                    TimeMs now);
+  void hand_over_if_full(const Membership& membership, TimeMs node_timeout_ms, TimeMs now);
 
   ReplicationDriver& replication_;
+  Succession& succession_;
   QuorumCheck quorum_check_;
   TimeMs look_at_ = UINT64_MAX;
   uint64_t syncs_ = 0;        // DiskActivity::syncs at the last tick
@@ -71,8 +77,9 @@ class DiskWatch {
   TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
   std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
-  std::optional<TimeMs> unfit_at_;  // when the node became unfit last
-  std::optional<TimeMs> slow_at_;   // when it became unfit last for a disk that was merely slow
+  std::optional<TimeMs> full_since_;  // as a primary, and since its last attempt to hand over
+  std::optional<TimeMs> unfit_at_;    // when the node became unfit last
+  std::optional<TimeMs> slow_at_;     // when it became unfit last for a disk that was merely slow
 };
 
 }  // namespace syntropy

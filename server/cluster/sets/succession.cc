@@ -17,7 +17,7 @@ constexpr TimeMs kSuccessionRepeatMs = 1000;  // a message may be lost
 
 NodeId best_successor(const Membership& membership, const LogProgress& progress,
                       const NodeId& wanted) {
-  std::optional<std::tuple<uint32_t, uint64_t, NodeId>> best;
+  std::optional<std::tuple<bool, uint32_t, uint64_t, NodeId>> best;
   for (const FollowerProgress& follower : progress.followers) {
     const std::optional<MemberView> view = membership.member(follower.id);
     if (!view || !follower.caught_up || view->liveness != Liveness::kAlive ||
@@ -25,7 +25,8 @@ NodeId best_successor(const Membership& membership, const LogProgress& progress,
         formats_read_by(**membership.members().find(follower.id)) < FormatLevel::kTerms) {
       continue;
     }
-    const std::tuple rank(view->place.priority, progress.offset - follower.offset, follower.id);
+    const std::tuple rank(membership.is_disk_full(follower.id), view->place.priority,
+                          progress.offset - follower.offset, follower.id);
     if (!best || rank < *best) best = rank;
   }
   return best && !membership.epochs().slots.empty() ? std::get<NodeId>(*best) : NodeId();

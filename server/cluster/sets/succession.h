@@ -1,5 +1,5 @@
 // Succession: a primary asks one of its replicas for a manual failover (membership/election/election.h).
-// It does so for FAILOVER, and before it stops.
+// It does so for FAILOVER, before it stops, and when its disk is full (disk_watch.h).
 //
 //   message := what:u8         0 begin; 1 begin, and don't wait for the primary; 2 give up
 //
@@ -21,8 +21,8 @@ struct HandOverRequest {
   bool forces = false;       // after the timeout, the replica goes on without the primary
 };
 
-/// The replica that is in sync and should be promoted first, or `wanted` if that is in sync. No node:
-/// there is none.
+/// The replica that is in sync and should be promoted first, or `wanted` if that is in sync. One whose
+/// disk is down to its reserve comes last. No node: there is none.
 NodeId best_successor(const Membership& membership, const LogProgress& progress,
                       const NodeId& wanted = {});
 

@@ -193,6 +193,8 @@ void add_shard_facts(const ServerContext& server, const Routing& routing,
   }
   if (!routing.primary) return add_set_aside_facts(server, facts);
   facts->lacks_replicas = false;
+  const auto leader = std::ranges::find(routing.nodes, routing.primary, &Routing::Node::id);
+  facts->primary_has_room = leader != routing.nodes.end() && !leader->is_disk_full;
   if (replication.primary.state == ReplicationStatus::Link::State::kConnected) return;
   facts->lost_primary = primary;
   facts->primary_refusal = replication.primary.refusal;

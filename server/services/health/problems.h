@@ -59,6 +59,7 @@ struct HealthFacts {
   uint64_t disk_wait_ms = 0;        // DiskActivity::waiting_ms
   bool has_damaged_log = false;     // this start has dropped commits that may have been synced
   bool disk_full = false;           // its reserve is reached (disk_reserve.h)
+  bool primary_has_room = false;    // this node is a replica, and its primary's disk is not full
   bool replica_disks_full = false;  // too few of its replicas have room for a write that adds data
   bool has_lost_deletions = false;  // of a site, under an older version
   bool sync_failed = false;
@@ -126,7 +127,9 @@ struct HealthFacts {
     const bool commits = serving() && disk_error.empty() && !disk_hangs() &&
                          unreached_primary.empty() && missing_quorum.empty() &&
                          strict_obstacle.empty();
-    return commits && !copying && uncounted.empty() && old_id.empty();
+    // A majority needs the room of the others. If the primary is full too, deletions must reach it.
+    const bool lacks_room = disk_full && primary_has_room;
+    return commits && !copying && !lacks_room && uncounted.empty() && old_id.empty();
   }
 };
 

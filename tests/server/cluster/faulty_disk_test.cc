@@ -372,6 +372,42 @@ TEST_F(FaultyDisk, ASlowPrimaryHandsOverThoughItHasJustSteppedAsideForAnotherCau
   EXPECT_GT(write_for(1000), 10U);
 }
 
+TEST_F(FaultyDisk, APrimaryAtItsReserveHandsOver) {
+  form_set();
+  acknowledge_keys();
+  node(0).set_at_reserve(true);
+  run(2 * settings_.node_timeout);
+  EXPECT_EQ(primary(), &node(1));
+  EXPECT_GT(write_for(1000), 10U);
+  expect_keys(keys_.size());
+}
+
+TEST_F(FaultyDisk, APrimaryAtItsReserveHandsOverBesideAWitness) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  for (const size_t full : {0, 2}) node(full).set_at_reserve(true);
+  run(2 * settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
+}
+
+TEST_F(FaultyDisk, APrimaryAtItsReservePassesOverAReplicaThatIsThereToo) {
+  form_set(nullptr, 5);
+  for (const size_t full : {0, 1}) node(full).set_at_reserve(true);
+  run(2 * settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
+}
+
+TEST_F(FaultyDisk, APrimaryAtItsReserveStaysUntilAMajorityHasRoom) {
+  form_set();
+  const Term term = node(0).membership().group().state().promised;
+  for (const size_t full : {0, 1}) node(full).set_at_reserve(true);
+  run(kFailoverMs);
+  EXPECT_EQ(node(0).membership().group().state().promised, term);
+  node(1).set_at_reserve(false);
+  run(settings_.node_timeout);
+  EXPECT_GT(write_for(1000), 10U);
+}
+
 TEST_F(FaultyDisk, ThePrimaryStaysIfAllDisksAreSlow) {
   form_set();
   const Term term = node(0).membership().group().state().promised;

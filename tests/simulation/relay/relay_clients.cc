@@ -194,7 +194,6 @@ void RelayClients::probe_members() {
   world_.in(world_.settings().node_timeout / kProbesPerTimeout, [this] { probe_members(); });
   for (const auto& server : servers_) {
     SimNode& member = server->node();
-    if (member.is_at_reserve()) at_reserve_at_ = world_.now();
     if (!member.running() || !member.membership().primary()) continue;
     const ConnectionPtr connection = connect(*server);
     if (connection == nullptr) continue;
@@ -207,9 +206,8 @@ void RelayClients::probe_members() {
 
 void RelayClients::check_liveness() {
   const TimeMs since = world_.now() - LivenessCheck::kNodeTimeouts * world_.settings().node_timeout;
-  // At the reserve, a primary rightly refuses the probes.
-  if (at_reserve_at_ >= since) return;
-  const LivenessCheck::NodeBits majority = liveness_.sound_majority_since(since);
+  const LivenessCheck::NodeBits majority =
+      liveness_.sound_majority_since(since, LivenessCheck::Writes::kAdding);
   std::string names;
   for (size_t i = 0; i < servers_.size(); ++i) {
     if ((majority >> i & 1) == 0) continue;

@@ -70,8 +70,7 @@ class RelayClients {
   std::vector<uint64_t>
       flushes_before_;  // by round: the flushes of the run before its first request
   std::vector<TimeMs>
-      relayed_at_;            // by node: when a probe that it has passed on was last acknowledged
-  TimeMs at_reserve_at_ = 0;  // when a disk was last down to its reserve
+      relayed_at_;  // by node: when a probe that it has passed on was last acknowledged
 };
 
 }  // namespace syntropy::testing
