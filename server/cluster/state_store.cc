@@ -159,4 +159,13 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
   return written.ok() ? engine_.sync() : written;
 }
 
+Status StateStore::erase() {
+  const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
+  for (const std::string& key :
+       {state_record_key(), joining_record_key(), lost_clock_record_key(), shard_record_key()})
+    batch->erase(key);
+  const Status written = engine_.write(*batch);
+  return written.ok() ? engine_.sync() : written;
+}
+
 }  // namespace syntropy

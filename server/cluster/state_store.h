@@ -45,6 +45,8 @@ class StateStore {
   Result<std::optional<NodeId>> lose_rows(Random& random);
   /// Ok: it is durable.
   Status save(const MembershipState& membership, Keep joining);
+  /// Removes the node's identity, and all that it knows of other nodes. Ok: that is durable.
+  Status erase();
 
  private:
   Engine& engine_;

@@ -178,18 +178,12 @@ Status Server::open_store() {
   options.log.backlog_bytes = config->backlog_bytes();
   SeededRandom random(system_seed());
   Result<std::unique_ptr<Keyspace>> keyspace =
-      syntropy::open_store(open_engine, clock_, purge_, options, random);
+      syntropy::open_store(open_engine, clock_, purge_, options, random, if_member(*config));
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
   sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
   cache_sweeper_ = std::make_unique<CacheSweeper>(*keyspace_);
   warmer_ = std::make_unique<CacheWarmer>(*keyspace_);
-  if (const Result<bool> was_member = knows_other_members(*engine_);
-      !options.replicated && was_member.ok() && *was_member) {
-    logger().warn(
-        "this store belongs to a cluster or a replica set, but neither 'cluster-enabled' nor "
-        "'replica-set' is set: the node serves alone");
-  }
   logger().info("opened the store in {}{}", config->storage.dir,
                 options.replicated ? "; deleted keys are kept until all replicas have them" : "");
   return open_trees();

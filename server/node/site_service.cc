@@ -7,7 +7,6 @@
 
 #include "rpc/crypto.h"
 #include "server/cluster/cluster.h"
-#include "server/cluster/open_store.h"
 #include "server/cluster/primary_watch.h"
 #include "server/config/config_store.h"
 #include "server/services/clients/pubsub.h"
@@ -168,13 +167,6 @@ void SiteService::tend() {
 Status SiteService::check_store() const {
   if (server_.trees == nullptr)
     return Status::invalid_argument("a site needs its trees to catch up: set 'merkle-trees yes'");
-  // A member that speaks for its whole site would let the peers purge what the other members lack.
-  if (const Result<bool> is_member = knows_other_members(server_.engine);
-      server_.cluster == nullptr && (!is_member.ok() || *is_member)) {
-    return Status::invalid_argument(
-        "this store belongs to a cluster or a replica set, and can't speak for its site alone: "
-        "start it with its options");
-  }
   return {};
 }
 

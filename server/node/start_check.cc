@@ -24,6 +24,7 @@
 #include "server/machine/node_folders.h"
 #include "server/node/certificates.h"
 #include "server/node/cluster_service.h"
+#include "server/node/store_options.h"
 #include "server/services/access/user_files.h"
 #include "server/services/settings/settings_file.h"
 #include "server/system/descriptor.h"
@@ -115,7 +116,8 @@ Status check_store(const Config& config, RocksInspection& store) {
   options.row_cache_bytes = 0;
   options.new_writer_id = 1;
   const Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine, clock, purge, options);
-  if (!keyspace.ok() || !config.cluster.has_peers()) return keyspace.status();
+  if (!keyspace.ok()) return keyspace.status();
+  if (!config.cluster.has_peers()) return check_lone_store(**keyspace, if_member(config));
   const Status fits = ClusterService::check_databases(config, **keyspace);
   return fits.ok() ? StateStore(engine).load().status() : fits;
 }

@@ -3,6 +3,7 @@
 // Thread safety: no shared state.
 #pragma once
 
+#include "server/cluster/lone_store.h"
 #include "server/config/config.h"
 #include "storage/engine/durability.h"
 #include "storage/engine/rocks/rocks_engine.h"
@@ -11,6 +12,9 @@ namespace syntropy {
 
 SyncPolicy sync_policy(FsyncPolicy policy);
 RocksOptions rocks_options(const StorageConfig& storage);
+inline IfMember if_member(const Config& config) {
+  return config.cluster.leaves_set ? IfMember::kLeave : IfMember::kRefuse;
+}
 
 /// Logs which option a store of c26971a may need. Call it before forget_writer_of_copy().
 void warn_of_old_fractions(Engine& engine, const Config& config);

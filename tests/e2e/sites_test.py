@@ -518,14 +518,13 @@ class Restarts(SitesCase):
             self.assertEqual((ask("count"), hub.nodes[0].keys(), ask("state")),
                              ("0", 0, "following"), f"restart {number}")
 
-    def test_a_member_without_its_options_runs_no_links(self):
+    def test_a_member_of_a_site_cannot_serve_alone(self):
         eu = self.site("eu", nodes=3).create()
         node = eu.members.primary()
         for member in eu.nodes:
             member.kill()
-        node.server.args = ["--site-port", str(node.port)]  # taken, as the default port may be
-        node.start()
-        self.eventually(lambda: "start it with its options" in self.problems(eu), "it says why")
+        node.server.args = ["--leave-set", "yes"]
+        self.assertIn("member of a linked site", node.server.refused_start())
 
     def lose_deletions(self, *scope):
         """Release 0ee27506 loses the deletions of keys that are older than the watermark."""

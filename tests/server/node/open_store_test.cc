@@ -1,9 +1,12 @@
 // What a start takes from the store, whatever the options say.
 #include "server/cluster/open_store.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "server/cluster/state_store.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/upkeep/active_expiry.h"
 #include "tests/support/manual_clock.h"
@@ -15,7 +18,7 @@ namespace {
 class OpenStore : public ::testing::Test {
  protected:
   // The engine compacts as soon as it is open, as RocksDB may.
-  void start(bool is_member) {
+  Status open(bool is_member, IfMember if_member = IfMember::kRefuse) {
     keyspace_.reset();
     purge_.set_mode(PurgePolicy::Mode::kImmediate);
     KeyspaceOptions options;
@@ -25,7 +28,12 @@ class OpenStore : public ::testing::Test {
       EXPECT_TRUE(engine_.compact({}, {}).ok());
       return &engine_;
     };
-    keyspace_ = std::move(*open_store(open_engine, clock_, purge_, options, random_));
+    auto opened = open_store(open_engine, clock_, purge_, options, random_, if_member);
+    if (opened.ok()) keyspace_ = std::move(*opened);
+    return opened.status();
+  }
+  void start(bool is_member) {
+    ASSERT_TRUE(open(is_member).ok());
     if (!is_member) return;
     ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random_)).ok());
   }
@@ -48,16 +56,14 @@ class OpenStore : public ::testing::Test {
     rows->seek({});
     return rows->valid();
   }
-  void store_member(Consistency mode) {
+  void store_identity(const SlotRanges& slots) {
     MembershipState state;
     state.id = NodeId::random(random_);
     state.store = 1;
-    state.shard = {.shard = state.id, .recovering = false};
-    state.shard.config = {.stamp = {1, 1}, .members = {state.id}, .mode = mode};
-    if (mode != Consistency::kMerge) state.shard.config.lease_ms = 1000;
+    state.ownership.slots = slots;
     ASSERT_TRUE(StateStore(engine_).save(state, StateStore::Keep::kLog).ok());
   }
-  bool is_recovering() { return (*StateStore(engine_).load())->membership.shard.recovering; }
+  bool has_identity() { return StateStore(engine_).load()->has_value(); }
 
   ManualClock clock_;
   SeededRandom random_{1};
@@ -96,16 +102,20 @@ TEST_F(OpenStore, AStandaloneStoreDropsTheKeysThatExpiredLast) {
   EXPECT_FALSE(has_rows_after_compaction());
 }
 
-TEST_F(OpenStore, AStrictMemberThatHasLedAloneMustCatchUpBeforeItCounts) {
+TEST_F(OpenStore, AMembersStoreServesAloneOnlyAfterItHasLeft) {
   start(/*is_member=*/true);
-  store_member(Consistency::kMerge);
-  start(/*is_member=*/false);
-  EXPECT_FALSE(is_recovering());
-  store_member(Consistency::kStrict);
+  store_identity(SlotRanges::all());
+  EXPECT_THAT(open(/*is_member=*/false).message(), ::testing::HasSubstr("--leave-set yes"));
+  EXPECT_TRUE(has_identity());
+  EXPECT_TRUE(open(/*is_member=*/false, IfMember::kLeave).ok());
+  EXPECT_FALSE(has_identity());
+  EXPECT_TRUE(open(/*is_member=*/false).ok());
+}
+
+TEST_F(OpenStore, ANodeThatNeverJoinedServesAlone) {
   start(/*is_member=*/true);
-  EXPECT_FALSE(is_recovering());
-  start(/*is_member=*/false);
-  EXPECT_TRUE(is_recovering());
+  store_identity({});
+  EXPECT_TRUE(open(/*is_member=*/false).ok());
 }
 
 }  // namespace

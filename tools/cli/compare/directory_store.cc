@@ -8,7 +8,7 @@
 #include <cstring>
 #include <filesystem>
 
-#include "server/cluster/open_store.h"
+#include "server/cluster/lone_store.h"
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/unwritten_engine.h"
@@ -154,7 +154,7 @@ Status DirectoryStore::begin(Engine& engine, const std::string& trees_dir) {
 Status DirectoryStore::lead() {
   if (keyspace_->replication_log() == nullptr) return {};
   SeededRandom random(system_seed());
-  return lead_alone(*keyspace_, random);
+  return lead_alone(*keyspace_, IfMember::kRefuse, random);
 }
 
 // What a running node has dropped must not seem to be there: dead rows count in replicated stores
