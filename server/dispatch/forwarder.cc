@@ -52,7 +52,9 @@ ProxyPlan plan_request(const ServerContext& server, const Client& client, const 
 void add_client_terms(const ServerContext& server, const Client& client, const Request& request,
                       ProxyPlan* plan) {
   const bool may_run_scripts = (request.flags & (kExec | kRunsScript)) != 0;
-  const User* const user = may_run_scripts ? restricted_user(server, client) : nullptr;
+  const User* user = may_run_scripts ? restricted_user(server, client) : nullptr;
+  // Any user may lose a right during a wait, also one that may do everything now.
+  if (plan->waits) user = client.user.get();
   plan->session.db = client.db;
   for (ProxyPart& part : plan->parts) {
     if (user != nullptr) part = with_script_user(part, *user);

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <memory>
+
 #include "rpc/crypto.h"
 #include "server/config/config_store.h"
 #include "server/config/values.h"
@@ -11,6 +14,7 @@
 #include "server/services/scripts/script_attempt.h"
 #include "storage/base/clock.h"
 #include "storage/base/coding.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/row/counter.h"
 
 namespace syntropy {
@@ -120,6 +124,75 @@ void assign_user(Client& client, UserPtr user) {
   client.user_generation = 0;
 }
 
+// A feed shows the keys of its prefixes, so a request that names the feed also reads all of those.
+// The added keys point into `feeds`.
+void add_feed_prefixes(const FeedTable& feeds, uint16_t db, AccessRequest* request) {
+  const size_t named = request->keys.size();
+  for (const FeedTable::Entry& entry : feeds.entries) {
+    const auto keys = std::span(request->keys).first(named);
+    if (entry.feed.db != db ||
+        !std::ranges::contains(keys, entry.feed.name, &AccessRequest::Key::name))
+      continue;
+    for (const std::string& prefix : entry.feed.prefixes)
+      request->keys.push_back({prefix, kReadsKey, /*is_prefix=*/true});
+  }
+}
+
+// User::check() with the prefixes of the feeds that the request names.
+Denial check_with_feeds(const User& user, const FeedBoard& board, uint16_t db,
+                        AccessRequest* request) {
+  const std::shared_ptr<const FeedTable> feeds = board.table();
+  const size_t named = request->keys.size();
+  add_feed_prefixes(*feeds, db, request);
+  Denial denial = user.check(*request);
+  if (denial.reason != Denial::Reason::kKey || denial.index < named || named == 0) return denial;
+  // The denial outlives `feeds`, so it names the request's own word for the feed.
+  const auto has_denied_prefix = [&](const AccessRequest::Key& key) {
+    const FeedTable::Entry* const entry = feeds->find(db, key.name);
+    return entry != nullptr && std::ranges::contains(entry->feed.prefixes, denial.object);
+  };
+  const auto feed = std::ranges::find_if(request->keys, has_denied_prefix);
+  return {Denial::Reason::kKey, static_cast<size_t>(feed - request->keys.begin()), feed->name};
+}
+
+// Whether a selector allows the command with some arguments, in each database below `databases`.
+bool may_run(const ServerContext& server, const User& user, std::string_view command,
+             uint32_t databases = 0) {
+  const auto& commands = server.access->catalog().by_rule_name;
+  const auto named = commands.find(command);
+  if (named == commands.end()) return false;
+  AccessRequest request;
+  request.command = named->second.front();
+  request.databases_below = databases;
+  return std::ranges::any_of(user.selectors(), [&](const Selector& selector) {
+    return selector.may_allow(request.command) &&
+           selector.check(request).reason != Denial::Reason::kDatabase;
+  });
+}
+
+// Whether the client still gets what a command has begun that its user may no longer send.
+bool has_lost_command(const ServerContext& server, Client& client, const User& user) {
+  ClientShared& shared = client.shared;
+  {
+    // A node and an embedding program are listed as "default", but don't act as that user.
+    const std::scoped_lock lock(shared.mutex);
+    if (client.is_program || !shared.node.empty()) return false;
+  }
+  const auto lacks = [&](std::string_view command, uint32_t databases = 0) {
+    return !may_run(server, user, command, databases);
+  };
+  const auto listens_to = [&](Listening kind) {
+    return shared.listening.at(static_cast<size_t>(kind)) != 0;
+  };
+  const uint32_t all = server.databases();
+  return (shared.monitor && lacks("monitor", all)) ||
+         (shared.replica && lacks("psync", all) && lacks("sync", all)) ||
+         (shared.tracking != TrackingMode::kOff && lacks("client|tracking")) ||
+         (listens_to(Listening::kChannel) && lacks("subscribe")) ||
+         (listens_to(Listening::kPattern) && lacks("psubscribe")) ||
+         (listens_to(Listening::kShardChannel) && lacks("ssubscribe"));
+}
+
 bool has_lost_channel(const ServerContext& server, const Client& client, const User& user) {
   for (const Listening kind :
        {Listening::kChannel, Listening::kPattern, Listening::kShardChannel}) {
@@ -152,10 +225,15 @@ Denial check_access(const User& user, const CommandSpec& spec,
   if ((spec.flags & kNoAuth) != 0) return {};
   const std::optional<uint8_t> access = spec.derived.key_access;
   const size_t command = command_index(spec);
+  const FeedBoard* const feeds =
+      scope.server != nullptr && scope.server->keyspace.feeds().has_feeds()
+          ? &scope.server->keyspace.feeds()
+          : nullptr;
   // Most requests have one key, and are allowed.
   if (const auto at = static_cast<size_t>(spec.keys.first);
       has_one_key(spec) && access && at < args.size() && !reads_any_key &&
-      user.selectors().front().allows(command, {args[at], *access}))
+      user.selectors().front().allows(command, {args[at], *access}) &&
+      (feeds == nullptr || !feeds->names_feed(scope.selected, args[at])))
     return {};
   constexpr size_t kKeptKeys = 1024;
   thread_local AccessRequest request;
@@ -177,7 +255,8 @@ Denial check_access(const User& user, const CommandSpec& spec,
     for (const RequestedKey& key : requested_keys(spec, args))
       request.keys.push_back({key.name, access_of_flags(key.flags)});
   }
-  Denial denial = user.check(request);
+  Denial denial = feeds == nullptr ? user.check(request)
+                                   : check_with_feeds(user, *feeds, scope.selected, &request);
   if (request.keys.capacity() > kKeptKeys) request = {};
   const bool names_no_database =
       denial.reason == Denial::Reason::kDatabase && denial.object.empty();
@@ -281,7 +360,9 @@ void log_out(const ServerContext& server, Client& client) {
 void close_revoked_clients(const ServerContext& server, Client* asking) {
   for (const std::shared_ptr<Client>& client : server.clients.all()) {
     const UserPtr user = server.access->find(client->shared.copy_user());
-    if (user && !(is_listening(*client) && has_lost_channel(server, *client, *user))) continue;
+    const bool keeps_rights = user && !has_lost_command(server, *client, *user) &&
+                              !(is_listening(*client) && has_lost_channel(server, *client, *user));
+    if (keeps_rights) continue;
     if (client.get() == asking) {
       client->close_after_reply = true;
     } else if (client->request_close) {

@@ -3,6 +3,7 @@
 #include <cmath>
 
 #include "server/commands/common/arguments.h"
+#include "server/execution/access_checks.h"
 #include "server/protocol/resp/dialect.h"
 
 namespace syntropy {
@@ -51,6 +52,19 @@ std::optional<PopRequest> parse_multi_pop(Call& call, std::string_view first,
   return waits && !request.timeout_ms ? std::nullopt : std::optional(request);
 }
 
+namespace {
+
+// The user whose rights are checked again when the wait ends. A proxy names the user of its own client.
+// That check looks the name up at this node, so this node must know the user.
+UserPtr waiting_user(const Call& call) {
+  const UserPtr& forwarded = call.client.script_user;
+  const bool is_forwarded = forwarded && restricted_user(call.server, call.client) == nullptr &&
+                            call.server.access->find(forwarded->name()) != nullptr;
+  return is_forwarded ? forwarded : call.client.user;
+}
+
+}  // namespace
+
 Waiter& begin_waiting(Call& call, uint64_t timeout_ms, Waiter::Test has_answer) {
   Client& client = call.client;
   client.waiter = std::make_shared<Waiter>(Waiter{.client = client.id,
@@ -60,7 +74,7 @@ Waiter& begin_waiting(Call& call, uint64_t timeout_ms, Waiter::Test has_answer) 
                                                   .args = {call.args.begin(), call.args.end()},
                                                   .writes = (call.spec.flags & kWrite) != 0,
                                                   .readonly = client.shared.readonly,
-                                                  .user = client.user,
+                                                  .user = waiting_user(call),
                                                   .has_answer = has_answer,
                                                   .timeout_ms = timeout_ms});
   return *client.waiter;

@@ -1,5 +1,5 @@
 // CLIENT NODE-LOGIN: lets a node of the cluster in that knows its secret (rpc/node_login.h).
-// CLIENT SCRIPT-USER: how that node tells whose scripts it forwards.
+// CLIENT SCRIPT-USER: how that node tells whose scripts and blocking commands it forwards.
 #include <algorithm>
 #include <string>
 

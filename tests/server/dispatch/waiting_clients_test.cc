@@ -180,6 +180,20 @@ TEST_F(WaitingClients, AUserThatHasLostItsRightTakesNoElement) {
   EXPECT_EQ(other->call("LLEN q"), integer(1));
 }
 
+TEST_F(WaitingClients, AReaderOfAFeedGetsNoKeyThatItMayNoLongerRead) {
+  const auto reader = connect();
+  const auto other = connect();
+  ASSERT_EQ(other->call("ACL SETUSER app on nopass ~f %R~card:* +@all"), kOk);
+  ASSERT_EQ(reader->call("AUTH app any"), kOk);
+  ASSERT_EQ(reader->call("FEED CREATE f PREFIX card: MAXLEN 10"), kOk);
+  ASSERT_TRUE(reader->send("XREAD BLOCK 0 STREAMS f 0"));
+  ASSERT_TRUE(has_waiters(1));
+  ASSERT_EQ(other->call("ACL SETUSER app resetkeys ~f"), kOk);
+  ASSERT_EQ(other->call("SET card:1 secret"), kOk);
+  ASSERT_TRUE(reader->read_line().starts_with("-NOPERM "));
+  EXPECT_TRUE(reader->call("XRANGE f - +").starts_with("-NOPERM "));
+}
+
 TEST_F(WaitingClients, UnreadRepliesStopExecutionButNotReading) {
   constexpr size_t kGets = 160;
   const auto greedy = connect();
