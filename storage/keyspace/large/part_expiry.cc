@@ -68,6 +68,36 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   }
 }
 
+// The row in which a primary with feeds tells its replicas how far it has drained fields.
+std::string reported_fields_key() { return reported_expiry_key() + 'f'; }
+
+ExpiryWatermark reported_fields(TickStore& store) {
+  const std::optional<RowView> row = read_feed_row(store.rows(), reported_fields_key());
+  const Result<ExpiryWatermark> reported = row ? decode_watermark(row->payload) : ExpiryWatermark{};
+  return reported.ok() ? *reported : ExpiryWatermark{};
+}
+
+// A node that drains a field without making its entry would not report that field as the next primary.
+bool awaits_report(TickStore& store, const ExpiryWatermark& record, const RowKeyView& key) {
+  TickFeeds& feeds = store.feeds();
+  if (!feeds.is_active()) return false;
+  const std::optional<uint16_t> db = store.databases().logical(key.db);
+  if (!db || !feeds.watches(*db, key.key)) return false;
+  // A node that was just promoted may write before it has learned of its slots.
+  if (feeds.may_append() && !feeds.table().slots.empty()) return false;
+  return !reported_fields(store).covers(record.expires_at_ms, record.row_key);
+}
+
+// False: there is nothing new to report.
+bool report_drained_fields(TickStore& store) {
+  TickFeeds& feeds = store.feeds();
+  if (!feeds.is_active() || !store.shared().has_log() || !feeds.may_append()) return false;
+  const std::string drained = encode_watermark(part_watermark(store.rows()));
+  if (drained == encode_watermark(reported_fields(store))) return false;
+  write_feed_row(store, reported_fields_key(), drained);
+  return store.rows().ok();
+}
+
 uint64_t count_expired_in_directory(TickStore& store, const Parts& parts) {
   uint64_t expired = 0;
   for (uint64_t position = 0; position < PartDirectory::kEnd && store.rows().ok();) {
@@ -92,8 +122,11 @@ uint64_t drain_parts(TickStore& store, uint64_t limit) {
   const bool sees_only_committed = store.rows().records().empty();
   ExpiryWatermark from = part_watermark(store.rows());
   if (sees_only_committed && due_from_ms > from.expires_at_ms) from = {due_from_ms, {}};
+  bool is_held_up = false;
   walk_records(store, from, store.expiry().now_ms(),
                [&](const ExpiryWatermark& record, const RowKeyView& key) {
+                 is_held_up = awaits_report(store, record, key);
+                 if (is_held_up) return false;
                  set_watermark(store.rows(), record);
                  if (key.subkey.empty()) {
                    drain_small_hash(store, record.expires_at_ms, record.row_key);
@@ -102,9 +135,10 @@ uint64_t drain_parts(TickStore& store, uint64_t limit) {
                  }
                  return ++drained < limit && store.rows().ok();
                });
-  if (sees_only_committed && drained == 0 && store.rows().ok())
+  if (sees_only_committed && drained == 0 && !is_held_up && store.rows().ok())
     due_from_ms = std::max(due_from_ms, store.expiry().now_ms() + 1);
-  return drained;
+  // A report alone counts as work too, so that the caller commits it.
+  return report_drained_fields(store) ? std::max<uint64_t>(drained, 1) : drained;
 }
 
 void rewind_part_expiry(TickStore& store) {
