@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "storage/feed/feed_listing.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/types/streams/stream.h"
 #include "storage/types/types.h"
 
@@ -71,9 +72,20 @@ Status create_feeds(Tick& tick, std::span<const Feed> feeds, bool adopts_streams
 }
 
 bool drop_feed(Tick& tick, uint16_t db, std::string_view name) {
-  if (tick.feeds().named(db, name) == nullptr) return false;
+  if (tick.feeds().named(db, name) == nullptr || !tick.key_locks().allows(name)) return false;
   erase_feed_rows(tick, db, name);
   return true;
+}
+
+bool is_feed_locked(Tick& tick, const Feed& feed) {
+  const SharedState& shared = tick.store().shared();
+  return shared.parts.has_locks && shared.spools->is_locked(feed.name, /*for_writing=*/true);
+}
+
+size_t count_unrecorded_writes(Tick& tick, const Feed& feed) {
+  const std::vector<std::string> keys = tick.store().shared().spools->pending_keys();
+  return static_cast<size_t>(
+      std::ranges::count_if(keys, [&](const std::string& key) { return feed.matches(key); }));
 }
 
 std::optional<uint64_t> max_unread_entries(Tick& tick, const FeedTable::Entry& feed) {

@@ -20,8 +20,16 @@ namespace syntropy {
 /// written: a name is taken, a database is missing, or there would be too many feeds.
 Status create_feeds(Tick& tick, std::span<const Feed> feeds, bool adopts_streams = false);
 
-/// Removes the feed with its stream, in constant time. False: there is none.
+/// Removes the feed with its stream, in constant time. False: there is none, or the tick has failed
+/// because the name is locked.
 bool drop_feed(Tick& tick, uint16_t db, std::string_view name);
+
+/// Whether a long command has the feed's name locked (storage/keyspace/spool/spool_table.h). The feed may
+/// then add entries, but must change nothing else of its stream.
+bool is_feed_locked(Tick& tick, const Feed& feed);
+
+/// How many long writes to keys of the feed have happened, and have yet to make some of their entries.
+size_t count_unrecorded_writes(Tick& tick, const Feed& feed);
 
 /// The most entries that one consumer group has yet to get or to acknowledge. Unset: there is no group.
 std::optional<uint64_t> max_unread_entries(Tick& tick, const FeedTable::Entry& feed);

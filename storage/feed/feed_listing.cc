@@ -39,6 +39,7 @@ bool has_keys_to_list(Tick& tick, const std::optional<FeedListing>& listing) {
 
 // How many entries a step may add. Without a group, no entry is known to be read.
 uint64_t room_for_listing(Tick& tick, const FeedTable::Entry& feed) {
+  if (is_feed_locked(tick, feed.feed)) return 0;  // a spool may have changed only a part of a group
   const uint64_t unread = max_unread_entries(tick, feed)
                               .value_or(StreamReader(tick, kLibraryDb, feed.stream_key).length());
   const uint64_t half = std::max<uint64_t>(feed.feed.max_length / 2, 1);

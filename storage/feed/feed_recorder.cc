@@ -5,6 +5,7 @@
 #include <map>
 #include <span>
 
+#include "storage/feed/feed_catalog.h"
 #include "storage/feed/feed_listing.h"
 #include "storage/feed/key_comparison.h"
 #include "storage/types/streams/stream.h"
@@ -165,7 +166,11 @@ void append_to_stream(Tick& tick, const FeedTable::Entry& feed,
   }
   for (size_t i = 0, begin = 0; i < added.size(); begin = ends[i++])
     added[i].fields = std::span(texts).subspan(begin, ends[i] - begin);
-  stream.add_and_trim(added, {.max_length = feed.feed.max_length});
+  // A spool may be removing the oldest entries, or copying them. Later appends catch up, a step at a time.
+  constexpr uint64_t kMaxCatchUpEntries = 256;
+  if (is_feed_locked(tick, feed.feed)) return stream.add(added);
+  stream.add_and_trim(
+      added, {.max_length = feed.feed.max_length, .limit = added.size() + kMaxCatchUpEntries});
 }
 
 void append_feed_entries(Tick& tick) {

@@ -119,12 +119,14 @@ void Tick::record_for_feeds(bool by_command) {
 void Tick::append_to_feeds() {
   assert(lock_.is_exclusive());
   const TickRows::UseDisk disk(rows_);
+  const bool may_spool = long_command_.may_spool();
   long_command_.allow_other_write();
   const uint64_t key_changes = key_changes_;
   const Lookups lookups = lookups_;
   shared_.feeds.recorder().append(*this);
   key_changes_ = key_changes;
   lookups_ = lookups;
+  if (may_spool) long_command_.offer_spool();
 }
 
 // No change is committed without its entries.
@@ -178,8 +180,9 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   if (const FeedTable::Entry* const feed = feeds_.named(db, key)) [[unlikely]] {
     if (feeds_.has_entries()) append_to_feeds();
-    db = kLibraryDb;
-    key = feed->stream_key;
+    // A spool locks the feed's name and not its stream, so only clients wait, and entries still come.
+    const std::optional<RowView> head = get(kLibraryDb, feed->stream_key);
+    return lock_.is_held() && !key_locks_.allows(key) ? std::nullopt : head;
   }
   if (rows_.is_frozen()) return get_frozen(db, key);
   if (lock_.is_held()) return get_once(db, key);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "storage/row/library_row.h"
 #include "storage/row/spool_records.h"
 
 namespace syntropy {
@@ -66,18 +67,21 @@ void remove_ranks(Tick& tick, const ElementWriter::Target& target, const Ordered
   for (const RankRange& gone : ranks) removed += gone.size();
   // In a store that merges, replacing the value would also remove what other nodes have yet to hand over.
   const SharedState& shared = tick.store().shared();
-  if (!shared.merges() && !shared.part_limits.fits_tick(removed, 0) &&
+  // A feed gains entries during a spool, and replacing its stream would remove those.
+  const bool may_gain = target.db == kLibraryDb && tick.long_command().spool() != nullptr;
+  if (!shared.merges() && !may_gain && !shared.part_limits.fits_tick(removed, 0) &&
       removed / kRemovedPerKept >= elements.size() - removed) {
     return keep_other_ranks(tick, target, elements, ranks, others);
   }
   if (!tick.long_command().allow_write(removed, 0)) return;
   ElementWriter writer(tick, target);
+  // These come first, so that a feed knows its last id while a spool removes its last entries.
+  for (const ElementChange& change : others) writer.add(change);
   for (const RankRange& gone : ranks) {
     if (gone.size() == 0) continue;
     elements.walk_names(
         gone, [&](std::string_view name, std::string_view) { return writer.remove(name); });
   }
-  for (const ElementChange& change : others) writer.add(change);
   writer.finish();
 }
 

@@ -15,7 +15,7 @@ void KeyLockCheck::begin_snapshot() {
 // Most commands have checked their keys before the snapshot, but SORT finds further ones.
 bool KeyLockCheck::allows_in_snapshot(std::string_view key) {
   if (!is_enabled_ || std::ranges::count(partial_keys_, key) == 0) return true;
-  lock_out(key);
+  lock_out(client_name_of(key));
   return false;
 }
 

@@ -16,7 +16,7 @@ namespace {
 
 // The checked head of the spool's collection. Null: the key has something else by now.
 RowRef head_of_spool(TickStore& store, const SpoolHeader& header, const PartOwner& owner) {
-  if (owner.db >= store.shared().databases.count) return {};
+  if (!store.shared().databases.has_values(owner.db)) return {};
   if (header.version.stamp <= store.databases().flush_stamp(owner.db)) return {};
   const RowPlace head = store.rows().find(owner.db, header.head_key);
   if (!head.row || kind_of_parts(head.row->value()) != owner.kind) return {};

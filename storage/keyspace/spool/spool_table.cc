@@ -5,7 +5,19 @@
 #include <memory>
 #include <utility>
 
+#include "storage/row/feeds/feed_rows.h"
+#include "storage/row/library_row.h"
+
 namespace syntropy {
+namespace {
+
+// The name by which clients know the spool's collection.
+std::string_view locked_name(const SpoolHeader& header) {
+  const PartOwner owner = header.owner();
+  return owner.db == kLibraryDb ? client_name_of(owner.key) : owner.key;
+}
+
+}  // namespace
 
 Status SpoolTable::load(Engine& engine) {
   const std::lock_guard lock(mutex_);
@@ -31,7 +43,7 @@ Status SpoolTable::load(Engine& engine) {
 }
 
 bool SpoolTable::has_lock_on(std::string_view key, bool for_writing) const {
-  const auto is_its_value = [key](const Pending& one) { return one.header.owner().key == key; };
+  const auto is_its_value = [key](const Pending& one) { return locked_name(one.header) == key; };
   const auto is_named = [key](const auto& one) {
     return std::binary_search(one.second.begin(), one.second.end(), key);
   };
@@ -56,7 +68,7 @@ std::vector<std::string> SpoolTable::locked_keys() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> keys;
   for (const auto& [id, named] : open_) keys.insert(keys.end(), named.begin(), named.end());
-  for (const Pending& one : pending_) keys.emplace_back(one.header.owner().key);
+  for (const Pending& one : pending_) keys.emplace_back(locked_name(one.header));
   return keys;
 }
 

@@ -8,6 +8,7 @@
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/spool/spool_table.h"
+#include "storage/row/library_row.h"
 
 namespace syntropy {
 
@@ -148,8 +149,14 @@ void SpoolWriter::unlock_keys() { keyspace_.spools().unlock_keys(id_); }
 
 SpoolWriter::Outcome SpoolWriter::commit(Tick& tick) {
   assert(id_ != 0 && status_.ok() && !is_unfit_);
-  unlock_keys();
   const bool may_pend = keyspace_.can_spool() && keyspace_.spools().may_pend(id_);
+  // While a feed's name is locked, its stream only gains entries, which leave the command's changes
+  // valid. Otherwise the command would never be in time on a busy feed.
+  std::erase_if(reads_, [&](const Read& read) {
+    return read.db == kLibraryDb && may_pend &&
+           keyspace_.spools().is_locked(client_name_of(read.key), /*for_writing=*/true);
+  });
+  unlock_keys();
   if ((writes() && !reads_hold(tick)) || (chunks_ != 0 && !may_pend)) return Outcome::kStale;
   if (target_) commit_target(tick, *target_);
   for (const auto& [db, key] : erased_) tick.erase(db, key);

@@ -32,10 +32,7 @@ Stream::Stream(Tick& tick, uint16_t db, std::string_view key)
       tick_(tick),
       feed_(tick.feeds().named(db, key)),
       db_(feed_ != nullptr ? kLibraryDb : db),
-      key_(feed_ != nullptr ? feed_->stream_key : key) {
-  // A spool would lock the stream, and with it every key of the feed.
-  if (feed_ != nullptr) tick.long_command().allow_other_write();
-}
+      key_(feed_ != nullptr ? feed_->stream_key : key) {}
 
 std::optional<EntryId> Stream::automatic_id(EntryId last_id, uint64_t now_ms) const {
   std::optional<EntryId> id = now_ms > last_id.ms ? EntryId{now_ms, 0} : last_id.next();

@@ -15,6 +15,7 @@
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/row/library_row.h"
 #include "storage/types/ordered_reader.h"
+#include "storage/types/streams/stream.h"
 #include "storage/types/types.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
@@ -591,6 +592,44 @@ TEST_F(SpoolTest, RestoreTakesAStreamInPiecesWithItsTwinsAndPendingEntries) {
   const Words read = {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "live", "0"};
   EXPECT_EQ(node_.ask(read), plain.ask(read));
   EXPECT_EQ(node_.ask({"XLEN", "live"}), integer(6000));
+}
+
+class SpoolTestOfFeed : public SpoolTest {
+ protected:
+  SpoolTestOfFeed() {
+    EXPECT_EQ(node_.ask({"FEED", "CREATE", "f", "PREFIX", "k", "MAXLEN", "100"}), kOk);
+    for (int i = 0; i < 100; ++i) EXPECT_EQ(node_.ask({"SET", "k", std::to_string(i)}), kOk);
+  }
+};
+
+TEST_F(SpoolTestOfFeed, ALongTrimLocksOnlyTheReadersOfTheFeed) {
+  // The write leaves an entry in the tick of the trim.
+  const std::string trim = request({"SET", "k", "before"}) + request({"XTRIM", "f", "MAXLEN", "10"});
+  ASSERT_EQ(node_.exchange(node_.connect(), trim), std::string(kOk) + integer(90));
+  ASSERT_EQ(node_.pending(), 1U);
+  EXPECT_TRUE(waits(request({"XLEN", "f"})));
+  EXPECT_TRUE(waits(request({"FEED", "DROP", "f"})));
+  // These would push the feed beyond its MAXLEN, if the entries of the spool counted.
+  for (int i = 0; i < 20; ++i)
+    ASSERT_EQ(node_.exchange(node_.connect(), request({"SET", "k", "during"})), kOk);
+  EXPECT_EQ(node_.ask({"XLEN", "f"}), integer(30));
+  EXPECT_TRUE(node_.ask({"FEED", "INFO", "f"}).contains(bulk("entries-added") + integer(121)));
+}
+
+TEST_F(SpoolTestOfFeed, EntriesThatComeWhileATrimIsSpooledStay) {
+  const std::string_view keys[] = {"f"};
+  Tick reader(*node_.keyspace);
+  SpoolWriter spool(*node_.keyspace);
+  reader.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+  ASSERT_TRUE(spool.begin(reader, keys));
+  ASSERT_EQ(Stream(reader, 0, "f").trim({.max_length = 10}), 90U);
+  ASSERT_EQ(node_.ask({"SET", "k", "meanwhile"}), kOk);
+  Tick tick(*node_.keyspace);
+  tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+  tick.begin_write();
+  ASSERT_EQ(spool.commit(tick), SpoolWriter::Outcome::kWritten);
+  ASSERT_TRUE(tick.commit().ok());
+  EXPECT_EQ(node_.ask({"XLEN", "f"}), integer(11));
 }
 
 TEST_F(SpoolTest, TrimThatKeepsLittleWritesOnlyThat) {
