@@ -6,6 +6,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -16,16 +17,18 @@ import time
 import redis
 
 from harness.case import main, wait_until
-from harness.cli import CompareCase, cli
+from harness.cli import CLI, CompareCase, cli
 from harness.cluster import Cluster
 from harness.machines import ClusterClient, Machines
 from harness.quick import heavy
+from harness.resp import is_error
 from harness.sites import await_writes
 from harness.sites_case import SitesCase
 
 TOOLS = os.environ["SYNTROPY_E2E_TOOLS"]
 EXAMPLE = os.path.join(os.path.dirname(__file__), "../../docs/examples/feed_to_sqlite.py")
 CREATE = ("FEED", "CREATE", "changes", "PREFIX", "k", "WITHVALUES", "SNAPSHOT", "MAXLEN", 1000000)
+CALL = "return redis.call(unpack(ARGV))"
 
 
 def client_of(port, **options):
@@ -40,6 +43,17 @@ def tail_once(port, *words):
     code, output, errors = cli("feed", "tail", "changes", "-p", port, "--once", *words)
     assert code == 0, errors
     return [json.loads(line) for line in output.splitlines()]
+
+
+def fill(client, count, prefix="k"):
+    for first in range(0, count, 1000):
+        client.mset({f"{prefix}{number}": number
+                     for number in range(first, min(first + 1000, count))})
+
+
+def feed_info(client):
+    words = client.execute_command("FEED", "INFO", "changes")
+    return dict(zip(words[::2], words[1::2]))
 
 
 def copy_of(lines):
@@ -145,6 +159,11 @@ class FeedCase(CompareCase):
         folder = tempfile.mkdtemp(prefix="syntropy-e2e-")
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
         return folder
+
+    def log_in(self, server, user="ann"):
+        connection = self.connect(server)
+        connection.text("AUTH", user, "pw")
+        return connection
 
     def check_tail(self, tail, writer, client):
         writer.stop()
@@ -267,25 +286,330 @@ class OnANode(FeedCase):
         self.assertEqual([line["key"] for line in tail_once(target.port)],
                          [f"k{number}" for number in range(2991, 3001)])
 
-    def test_the_example_keeps_a_table_equal_to_a_prefix(self):
-        def table():
-            subprocess.run([sys.executable, EXAMPLE, database, "users", "--once",
-                            "-p", str(self.server.port)], check=True,
-                           env={**os.environ, "PATH": TOOLS})
-            rows = collections.defaultdict(dict)
-            for key, field, value in sqlite3.connect(database).execute("SELECT * FROM users"):
-                rows[key][field] = value
-            return rows
-        database = self.folder() + "/users.db"
+    def test_a_copy_of_another_server_is_a_flush_and_its_keys(self):
+        source = self.start_server()
+        client_of(source.port).set("k1", "theirs")
+        self.ask(*CREATE[:6], "MAXLEN", 100)
+        self.ask("REPLICAOF", "127.0.0.1", source.port)
+        wait_until(lambda: self.client.info()["master_link_status"] == "up", 30, "the copy")
+        self.assertEqual([(entry["event"], entry.get("value")) for entry in fed_entries(self.client)],
+                         [("flush", None), ("set", "theirs")])
+
+    def test_long_commands_on_a_feed_stop_no_writer_of_its_keys(self):
+        count = 40_000
+        self.ask(*CREATE[:6], "MAXLEN", count)
+        fill(self.client, count)
+        self.client.xgroup_create("changes", "g", 0)
+        other, written = self.connect(self.server), 0
+        for command in ("XREADGROUP GROUP g c STREAMS changes >", "XGROUP DESTROY changes g",
+                        f"XTRIM changes MAXLEN {count // 2}", "COPY changes copy"):
+            other.send(*command.split())
+            # The spool is still pending behind a write, so that write has not waited for it.
+            while not self.client.info()["storage_pending_spools"]:
+                self.client.set("k", written := written + 1)
+            self.assertFalse(is_error(other.read()))
+            while self.client.info()["storage_pending_spools"]:
+                self.client.set("k", written := written + 1)
+        entries = self.client.xrange("changes")
+        self.assertEqual([fields["prev"] for _, fields in entries[1:]],
+                         [entry_id for entry_id, _ in entries[:-1]])
+        self.assertEqual(entries[-1][1]["value"], str(written))
+        self.assertEqual(feed_info(self.client)["entries-added"], count + written)
+        self.assertLessEqual(len(entries), count // 2 + written)
+        self.assertGreaterEqual(self.client.xlen("copy"), count // 2)
+        self.server.stop()
+        self.assertEqual(cli("verify", self.server.directory)[0], 0)
+
+
+class Rights(FeedCase):
+    READS = ("XRANGE changes - +", "XREVRANGE changes + -", "XREAD STREAMS other changes 0 0",
+             "XREADGROUP GROUP g c STREAMS changes 0", "XCLAIM changes g c 0 0-1",
+             "XAUTOCLAIM changes g c 0 0", "XINFO STREAM changes FULL", "XPENDING changes g",
+             "DUMP changes", "COPY changes copy REPLACE", "FEED INFO changes")
+
+    def prepare(self, admin, *servers):
+        """Ann makes a feed of two prefixes."""
+        admin.text("ACL", "SETUSER", "ann", "on", ">pw", "+@all", "~changes", "~copy", "~other",
+                   "%R~card:*", "%R~k*")
+        self.await_users(admin, *servers)
+        ann = self.log_in(servers[0])
+        ann.text("FEED", "CREATE", "changes", "PREFIX", "k", "PREFIX", "card:", "WITHVALUES",
+                 "MAXLEN", 100)
+        return ann
+
+    def await_users(self, admin, *servers):
+        connections = [self.connect(server) for server in servers]
+        wait_until(lambda: all(one.call("ACL", "LIST") == admin.call("ACL", "LIST")
+                               for one in connections), 30, "all have the same users")
+
+    def take_cards(self, admin, *servers):
+        admin.text("ACL", "SETUSER", "ann", "resetkeys", "~changes", "~copy", "~other", "%R~k*")
+        self.await_users(admin, *servers)
+
+    def check_reads(self, primary, entrance):
+        admin = self.connect(primary)
+        ann = self.prepare(admin, entrance)
+        admin.text("XGROUP", "CREATE", "changes", "g", 0)
+        admin.text("SET", "card:1", "first")
+        for command in self.READS:
+            self.assertFalse(is_error(ann.call(*command.split())), command)
+        self.assertIn("first", str(ann.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "changes",
+                                            ">")))
+        queued, waiters = self.log_in(entrance), [self.log_in(entrance), self.log_in(entrance)]
+        queued.pipeline([["MULTI"], ["XRANGE", "changes", "-", "+"]])
+        waiters[0].send("XREAD", "BLOCK", 0, "STREAMS", "changes", "$")
+        waiters[1].send("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "changes", ">")
+        wait_until(lambda: client_of(primary.port).info()["blocked_clients"] == 2, 10, "both wait")
+        self.take_cards(admin, entrance)
+        admin.text("SET", "card:2", "second")
+        for waiter in waiters:
+            self.assertIn("NOPERM", str(waiter.read()))
+        self.assertIn("NOPERM", str(queued.call("EXEC")))
+        for command in (*self.READS, "RENAME changes copy", "MOVE changes 1",
+                        "MIGRATE 127.0.0.1 1 changes 0 10 COPY"):
+            self.assert_error(ann, command.split(), "NOPERM")
+            self.assertTrue(is_error(ann.call("EVAL", CALL, 0, *command.split())), command)
+        self.assertIn("No permissions", str(ann.call("EVAL", CALL, 0, *self.READS[0].split())))
+        self.assertIn("no permissions", admin.text("ACL", "DRYRUN", "ann", "XLEN", "changes"))
+        code, output, errors = cli("feed", "tail", "changes", "-p", entrance.port, "--once",
+                                   "--user", "ann", SYNTROPY_PASSWORD="pw")
+        self.assertEqual((code, output, "NOPERM" in errors), (2, "", True))
+        # In another database the name is that of an ordinary key.
+        self.assertEqual(ann.pipeline([["SELECT", 1], ["XLEN", "changes"]])[1], (":", b"0"))
+        self.assertIn("NOPERM", str(ann.pipeline([["MULTI"], ["SELECT", 0], ["XLEN", "changes"],
+                                                  ["DISCARD"]])[2]))
+        admin.text("ACL", "SETUSER", "ann", "%R~card*")
+        self.await_users(admin, entrance)
+        self.assertIn("second", str(self.log_in(entrance).call(*self.READS[0].split())))
+
+    def check_standing_commands(self, primary, entrance):
+        admin = self.connect(primary)
+        admin.text("ACL", "SETUSER", "ann", "on", ">pw", "+@all", "~*", "&*")
+        self.await_users(admin, entrance)
+        begun = {"-psubscribe": ["PSUBSCRIBE", "__key*"], "-subscribe": ["SUBSCRIBE", "news"],
+                 "-client|tracking": ["CLIENT", "TRACKING", "ON", "BCAST"], "db=0": ["MONITOR"]}
+        connections = {rule: self.log_in(entrance) for rule in begun}
+        bystander = self.log_in(entrance)
+        for rule, command in begun.items():
+            self.assertFalse(is_error(connections[rule].call(*command)))
+        for rule in begun:
+            admin.text("ACL", "SETUSER", "ann", rule)
+            connections.pop(rule).expect_close()
+            for other in connections.values():
+                self.assertFalse(is_error(other.call("PING")))
+        self.assertEqual(bystander.text("PING"), "PONG")
+
+    def test_each_read_needs_the_right_to_read_all_prefixes(self):
+        server = self.start_server()
+        self.check_reads(server, server)
+
+    def test_a_member_is_no_way_around(self):
+        members = self.new_set().start()
+        self.check_reads(members.primary().server, members.replicas()[0].server)
+        self.check_standing_commands(members.primary().server, members.replicas()[0].server)
+
+    def test_what_a_command_has_begun_ends_with_the_right_to_that_command(self):
+        server = self.start_server()
+        self.check_standing_commands(server, server)
+        admin, replica = self.connect(server), self.start_server("--masteruser", "copier",
+                                                                 "--masterauth", "pw")
+        admin.text("ACL", "SETUSER", "copier", "on", ">pw", "+psync", "+replconf", "+ping")
+        follower = client_of(replica.port)
+        follower.execute_command("REPLICAOF", "127.0.0.1", server.port)
+        wait_until(lambda: follower.info()["master_link_status"] == "up", 30, "the copy")
+        admin.text("ACL", "SETUSER", "copier", "-psync")
+        wait_until(lambda: follower.info()["master_link_status"] == "down", 30, "the stream ends")
+
+    def test_the_proxy_is_no_way_around(self):
+        cluster = Cluster(self, 2, options=("--cluster-routing", "proxy"))
+        servers = [node.server for node in cluster.nodes]
+        self.assertEqual(cli("cluster", "create", *(f"127.0.0.1:{one.port}" for one in servers),
+                             "--yes")[0], 0)
+        admin = self.connect(servers[0])
+        ann = self.prepare(admin, *servers)
+        queue = "card:{a}"  # its slot is the second node's
+        admin.text("ACL", "SETUSER", "ann", "~card:*", "~{a}*")
+        self.await_users(admin, *servers)
+        ann.send("BLPOP", queue, 0)
+        wait_until(lambda: client_of(servers[1].port).info()["blocked_clients"] == 1, 10, "it waits")
+        self.take_cards(admin, *servers)
+        admin.integer("RPUSH", queue, "secret")
+        self.assertIn("NOPERM", str(ann.read()))
+        self.assertEqual(admin.integer("LLEN", queue), 1)
+        admin.text("ACL", "SETUSER", "ann", "~{a}*")
+        for keys in ([0], [1, "{a}1"], [1, "changes"]):
+            reply = ann.call("EVAL", CALL, *keys, "XRANGE", "changes", "-", "+")
+            self.assertTrue(is_error(reply), reply)
+        self.assertTrue(is_error(ann.call("XRANGE", "changes", "-", "+")))
+
+
+class TheEndOfTheTail(FeedCase):
+    def setUp(self):
+        super().setUp()
+        self.server = self.start_server()
+        self.client = client_of(self.server.port)
+        self.ask = self.client.execute_command
+
+    def events(self, *words):
+        return [line.get("key", line["event"]) for line in tail_once(self.server.port, *words)]
+
+    def test_once_waits_for_the_end_of_a_snapshot(self):
+        fill(self.client, 3000)
+        self.ask(*CREATE[:-1], 1000)
+        lines = tail_once(self.server.port)
+        self.assertEqual((len(copy_of(lines)), lines[-1]["event"]), (3000, "snapshot-end"))
+        client_of(self.server.port, db=1).set("k", "swapped")
+        self.client.swapdb(0, 1)
+        self.assertEqual(self.events(), ["flush", "k", "snapshot-end"])
+
+    def test_once_waits_for_the_entries_of_a_long_write(self):
+        fields = {str(number): "v" for number in range(20_000)}
+        self.client.hset("other", mapping=fields)
+        self.ask(*CREATE[:6], "MAXLEN", 1000)
+        self.client.rename("other", "kh")
+        self.assertTrue(copy_of(tail_once(self.server.port)) == {"kh": fields})
+
+    def hold_up_snapshot(self):
+        fill(self.client, 100)
+        self.ask(*CREATE[:-1], 10)
+        self.client.xgroup_create("changes", "idle", 0)
+
+    @heavy
+    def test_once_fails_if_another_group_holds_up_the_snapshot(self):
+        self.hold_up_snapshot()
+        code, _, errors = cli("feed", "tail", "changes", "-p", self.server.port, "--once")
+        self.assertEqual(code, 2)
+        self.assertRegex(errors, 'is not complete.*groups: "idle"')
+
+    def test_once_fails_if_it_is_stopped(self):
+        self.hold_up_snapshot()
+        with subprocess.Popen([CLI, "feed", "tail", "changes", "-p", str(self.server.port),
+                               "--once"], stdout=subprocess.PIPE) as tail:
+            tail.stdout.readline()
+            tail.terminate()
+            self.assertEqual(tail.wait(), 2)
+
+    def test_removed_last_entries_are_a_gap_at_once(self):
+        self.ask(*CREATE[:6], "MAXLEN", 100)
+        fill(self.client, 3)
+        self.client.xtrim("changes", 0, approximate=False)
+        self.assertEqual(self.events(), ["gap"])
+        self.assertEqual(self.events(), [])
+        self.client.set("k1", 1)
+        self.client.set("k2", 1)
+        self.client.xdel("changes", feed_info(self.client)["last-id"])
+        self.assertEqual(self.events(), ["k1", "gap"])
+        self.client.set("k3", 1)
+        self.assertEqual(self.events(), ["k3"])
+
+    def test_a_running_tail_outlives_its_group_and_tells_of_a_new_feed(self):
+        self.ask(*CREATE[:6], "MAXLEN", 100)
+        self.client.set("k0", 1)
+        tail = Tail(self, "-p", self.server.port, "--from-end")
+
+        def await_events(*events):
+            wait_until(lambda: len(tail.lines) >= len(events), 30, f"{events} have come")
+            self.assertEqual(tuple(line.get("key", line["event"]) for line in tail.lines), events)
+        wait_until(lambda: self.client.xinfo_groups("changes"), 30, "the tail has begun")
+        self.client.pipeline().set("k1", 1).xgroup_destroy("changes", "tail").execute()
+        await_events("k1")
+        self.client.set("k2", 1)
+        await_events("k1", "k2")
+        tail.process.send_signal(signal.SIGSTOP)
+        self.ask("FEED", "DROP", "changes")
+        self.client.set("kmissed", 1)
+        self.ask(*CREATE[:6], "MAXLEN", 100)
+        self.client.set("k3", 1)
+        tail.process.send_signal(signal.SIGCONT)
+        await_events("k1", "k2", "gap", "k3")
+
+    def test_long_values_are_read_from_their_keys(self):
+        self.ask(*CREATE[:6], "MAXLEN", 100)
+        text = "x" * 70_000
+        self.client.set("ks", text)
+        self.client.hset("kh", mapping={"long": text, "gone": text})
+        self.client.hdel("kh", "gone")
+        self.client.xadd("kx", {"a": text}, id="1-1")
+        self.ask("JSON.SET", "kj", "$", f'"{text}"')
+        self.client.set("kchanged", text)
+        self.client.pipeline().delete("kchanged").sadd("kchanged", "m").execute()
+        lines = tail_once(self.server.port, "--long-values")
+        self.assertTrue(copy_of(lines) == {"ks": text, "kh": {"long": text}, "kj": f'"{text}"',
+                                           "kx": {"1-1": ["a", text]}, "kchanged": {"m": ""}})
+
+
+class TheExample(FeedCase):
+    def setUp(self):
+        super().setUp()
+        self.server = self.start_server()
+        self.client = redis.Redis(port=self.server.port)
+        self.ask = self.client.execute_command
+        self.database = self.folder() + "/users.db"
+
+    def create(self, length=100):
+        self.ask("FEED", "CREATE", "users", "PREFIX", "user:", "WITHVALUES", "SNAPSHOT",
+                 "MAXLEN", length)
+
+    def run_example(self, server=None):
+        return subprocess.run([sys.executable, EXAMPLE, self.database, "users", "--once", "-p",
+                               str((server or self.server).port)], check=False, text=True,
+                              stderr=subprocess.PIPE, env={**os.environ, "PATH": TOOLS})
+
+    def check_table(self):
+        def as_stored(data):
+            try:
+                return data.decode()
+            except UnicodeDecodeError:
+                return data
+        done = self.run_example()
+        self.assertEqual(done.returncode, 0, done.stderr)
+        expected = {tuple(map(as_stored, (key, field, value)))
+                    for key in self.client.keys() if self.client.type(key) == b"hash"
+                    for field, value in self.client.hgetall(key).items()}
+        database = sqlite3.connect(self.database)
+        self.addCleanup(database.close)
+        self.assertEqual(set(database.execute("SELECT * FROM users")) ^ expected, set())
+
+    def test_it_keeps_a_table_equal_to_a_prefix(self):
         for number in range(300):
             self.client.hset(f"user:{number}", mapping={"name": number, "city": "x"})
-        self.ask("FEED", "CREATE", "users", "PREFIX", "user:", "WITHVALUES", "SNAPSHOT",
-                 "MAXLEN", 100)
-        for change in ("HDEL user:1 city", "DEL user:2", "RENAME user:3 user:4", "FLUSHALL",
+        self.create()
+        for change in ("HDEL user:1 city", "DEL user:2", "RENAME user:3 user:4", "SET user:6 text",
+                       "SADD user:set a", "XADD user:stream * a b", "FLUSHALL",
                        "HSET user:5 name Ann"):
             self.ask(*change.split())
-            expected = stored(self.client, self.client.keys())
-            wait_until(lambda: table() == expected, 30, f"the table is equal after {change}")
+            self.check_table()
+        os.remove(self.database)
+        self.assertIn("has missed changes", self.run_example().stderr)
+
+    def test_binary_and_long_texts_arrive_and_go(self):
+        self.client.hset("user:old", mapping={"photo": b"\xff" * 70_000, "name": "Jörg"})
+        self.create()
+        for change in (("HSET", "user:1", "name", "Ann", "photo", b"\xff\x00", b"\xfe", "f"),
+                       ("HSET", "user:1", "name", "Anna", "story", "ä" * 70_000),
+                       ("HDEL", "user:1", b"\xfe", "name"), ("DEL", "user:1"),
+                       ("HSET", b"user:\xff", "a", "\0"), ("HSET", "user:\0x", "a", "1"),
+                       ("FLUSHDB",)):
+            self.ask(*change)
+            self.check_table()
+
+    def test_it_fails_on_a_feed_that_was_made_anew_or_restored(self):
+        self.create()
+        self.client.hset("user:1", "name", "Ann")
+        backups = self.folder() + "/backups"
+        self.assertEqual(cli("backup", "create", backups, "-p", self.server.port)[0], 0)
+        self.client.hset("user:2", "name", "Bob")
+        self.check_table()
+        restored = self.start_server()
+        self.assertEqual(cli("restore", backups, "-p", restored.port)[0], 0)
+        self.ask("FEED", "DROP", "users")
+        self.client.delete("user:2")
+        self.create()
+        for server in (restored, self.server, self.server):
+            done = self.run_example(server)
+            self.assertEqual((done.returncode, "was replaced" in done.stderr), (1, True))
+        os.remove(self.database)
+        self.check_table()
 
 
 class OnSeveralNodes(FeedCase):
@@ -299,6 +623,39 @@ class OnSeveralNodes(FeedCase):
             members.kill_primary_and_return(is_killed)
         writer.await_progress()
         self.check_tail(tail, writer, client_of(members.replicas()[0].port))
+
+    def test_a_field_that_expires_during_a_failover_is_reported(self):
+        members = self.new_set().start()
+        client = client_of(members.replicas()[0].port)
+        client.execute_command(*CREATE[:6], "MAXLEN", 1000)
+        for key, count in (("ksmall", 2), ("klarge", 2000)):
+            client.hset(key, mapping=dict.fromkeys(range(count), "v"))
+        for key in ("ksmall", "klarge"):
+            client.execute_command("HPEXPIRE", key, 500, "FIELDS", 1, 0)
+        members.kill_primary_and_return()
+        wait_until(lambda: {entry["key"] for entry in fed_entries(client) if "-0" in entry}
+                   == {"ksmall", "klarge"}, 30, "both expiries are reported")
+
+    def test_a_long_trim_of_a_feed_is_whole_after_a_failover(self):
+        members = self.new_set().start()
+        client = client_of(members.replicas()[0].port)
+        client.execute_command(*CREATE[:6], "MAXLEN", 100_000)
+        fill(client, 20_000)
+        self.assertEqual(client.xtrim("changes", 10_000, approximate=False), 10_000)
+        client.set("k", "during")
+        members.kill_primary_and_return()
+        client.set("k", "after")
+        info = feed_info(client)
+        self.assertEqual((info["length"], info["entries-added"]), (10_002, 20_002))
+
+    def test_a_merging_shard_confirms_a_feed_only_once_its_replica_has_it(self):
+        primary, replica = Cluster(self, 2, 15_000).create(1).nodes
+        replica.server.process.send_signal(signal.SIGSTOP)
+        try:
+            self.assertTrue(is_error(primary.call(*CREATE)))
+        finally:
+            replica.server.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: "OK" in str(primary.call(*CREATE)), 30, "the feed is made")
 
     def test_each_shard_serves_its_own_stream_and_the_last_one_waits_for_its_reader(self):
         cluster = Cluster(self, 3).create(2)

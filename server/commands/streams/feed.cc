@@ -6,9 +6,11 @@
 #include <string>
 #include <vector>
 
+#include "server/cluster/cluster.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/execution/access_checks.h"
+#include "server/execution/execution.h"
 #include "storage/feed/feed_catalog.h"
 #include "storage/feed/feed_listing.h"
 #include "storage/types/streams/stream_reader.h"
@@ -92,16 +94,31 @@ bool check_feed_access(Call& call, std::string_view name, uint8_t access,
   return false;
 }
 
-void reply_created(Call& call, std::span<const Feed> feeds, bool adopts_streams = false) {
-  const Status created = create_feeds(call.tick, feeds, adopts_streams);
+void reply_created(Call& call, const Status& created) {
   if (!created.ok()) return call.reply.error("ERR " + std::string(created.message()));
+  call.reply.ok();
+}
+
+// A shard that merges answers writes that no replica has, and a successor without the feed would record
+// nothing. So this commits the tick, and waits for a majority whatever the client's write-acks are.
+void reply_when_copied(Call& call) {
+  const std::shared_ptr<const Routing> routing =
+      call.server.cluster != nullptr ? call.server.cluster->gate().routing() : nullptr;
+  if (routing == nullptr || routing->quorum.is_strict() || !call.tick.error().ok())
+    return call.reply.ok();
+  const Commit commit = commit_tick(call.tick, call.server.durability);
+  const ReplyGate gate =
+      wait_for_gate(commit, call.server, {WriteAcks::kMajority, routing->quorum.term});
+  if (!gate.is_open()) return call.reply.error(gate.error());
   call.reply.ok();
 }
 
 void feed_create_command(Call& call) {
   const std::optional<Feed> feed = parse_feed(call);
-  if (feed && check_feed_access(call, feed->name, kWritesKey, feed->prefixes))
-    reply_created(call, {&*feed, 1});
+  if (!feed || !check_feed_access(call, feed->name, kWritesKey, feed->prefixes)) return;
+  const Status created = create_feeds(call.tick, {&*feed, 1});
+  if (!created.ok()) return reply_created(call, created);
+  reply_when_copied(call);
 }
 
 void feed_drop_command(Call& call) {
@@ -132,12 +149,16 @@ std::string_view listing_state_name(ListingProgress::State state) {
 }
 
 void feed_info_command(Call& call) {
-  constexpr size_t kFields = 12;
-  if (!check_feed_access(call, call.args[2], kReadsKey)) return;
+  constexpr size_t kFields = 14;
   const FeedTable::Entry* const entry = call.tick.feeds().named(call.db(), call.args[2]);
-  if (entry == nullptr) return call.reply.error(kNoSuchFeed);
+  if (entry == nullptr) {
+    if (check_feed_access(call, call.args[2], kReadsKey)) call.reply.error(kNoSuchFeed);
+    return;
+  }
   const Feed& feed = entry->feed;
-  const StreamCounts counts = StreamReader(call.tick, call.db(), feed.name).counts();
+  if (!check_feed_access(call, feed.name, kReadsKey, feed.prefixes)) return;
+  const StreamReader stream(call.tick, call.db(), feed.name);
+  const StreamCounts counts = stream.counts();
   const ListingProgress listing = feed_listing_progress(call.tick, *entry);
   std::vector<std::string_view> events;
   for (size_t event = 0; event < kFeedEventNames.size(); ++event) {
@@ -159,6 +180,8 @@ void feed_info_command(Call& call) {
   reply.field("max-unread", max_unread_entries(call.tick, *entry).value_or(0));
   reply.field("snapshot", listing_state_name(listing.state));
   reply.field("snapshot-slots-left", listing.slots_left);
+  reply.field("long-writes", count_unrecorded_writes(call.tick, feed));
+  reply.field("feed-id", fmt::format("{:x}", stream.meta().base));
 }
 
 void feed_dump_command(Call& call) {
@@ -179,7 +202,7 @@ void feed_restore_command(Call& call) {
     if (!check_feed_access(call, feed->name, kReadsAndWritesKey, feed->prefixes)) return;
     feeds.push_back(*std::move(feed));
   }
-  reply_created(call, feeds, adopts);
+  reply_created(call, create_feeds(call.tick, feeds, adopts));
 }
 
 constexpr std::string_view kFeedSince = "8.0.0";

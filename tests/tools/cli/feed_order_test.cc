@@ -42,6 +42,14 @@ TEST(FeedOrder, TrimmedEntriesAreAGap) {
   EXPECT_EQ(take_due(order), "!ab");
 }
 
+TEST(FeedOrder, RemovedLastEntriesAreOneGap) {
+  FeedOrder order({{{3, 0}, "a"}});
+  order.add(0, {FeedItem::removed_up_to({5, 0})}, /*is_at_end=*/true);
+  EXPECT_EQ(take_due(order), "!");
+  order.add(0, {fed(6, 5, "b")}, /*is_at_end=*/true);
+  EXPECT_EQ(take_due(order), "b");
+}
+
 TEST(FeedOrder, LateEntriesOfAReplacedPrimaryAreLeftOut) {
   FeedOrder order({{{1, 0}, "a"}});
   order.add(0, {fed(2, 1, "x"), fed(3, 1, "b"), fed(4, 3, "c"), fed(5, 4, "y")}, true);

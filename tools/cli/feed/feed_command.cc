@@ -20,16 +20,21 @@ void add_feed_command(CLI::App& app, int* exit_code) {
   tail->add_option("--group", options->group, "The consumer group that keeps this reader's place")
       ->capture_default_str();
   tail->add_flag("--from-end", options->from_end, "A new group skips the entries that are there");
-  tail->add_flag("--once", options->once, "Stop when all entries are printed");
+  tail->add_flag("--once", options->once,
+                 "Stop when all entries are printed, and a snapshot has ended");
   tail->add_flag("--confirm", options->confirms,
                  "Store the place only after a line of input has answered a checkpoint");
+  tail->add_option("--feed-id", options->feed_id,
+                   "From the reader's last checkpoint: print a gap if this is another feed");
+  tail->add_flag("--long-values", options->reads_long_values,
+                 "Read values that are too long for an entry from their keys");
   tail->footer(
       "It goes on where the group has stopped, and follows failovers and slot moves. The changes "
       "of\n"
-      "a key come in their order. A line with the event 'gap' says that entries were trimmed "
-      "unread.\n"
+      "a key come in their order. A line with the event 'gap' says that the reader has missed "
+      "changes.\n"
       "Give each reader its own group.\n\n"
-      "Exit code: 0 stopped, 2 failed.\n\n"
+      "Exit code: 0 stopped, 2 failed. With --once, 0 means that the end was reached.\n\n"
       "Examples:\n"
       "  redis-cli -p 7379 FEED CREATE changes PREFIX user: WITHVALUES SNAPSHOT MAXLEN 100000\n"
       "  syntropy feed tail changes -h db1 --group search");

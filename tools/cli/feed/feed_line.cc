@@ -76,7 +76,50 @@ std::string line_of(const FeedJson& json) {
   return json.dump(-1, ' ', false, FeedJson::error_handler_t::replace) + '\n';
 }
 
+// Empty: no command reads that element by its name.
+RespCommand element_read(std::string_view type, const std::string& key, const std::string& name) {
+  if (type == "hash") return {"HGET", key, name};
+  if (type == "stream") return {"XRANGE", key, name, name};
+  return {};
+}
+
+// The value as a feed's entry would have it. Unset: it is gone.
+std::optional<std::string> value_in_reply(RespReply reply) {
+  if (reply.is_text()) return std::move(reply.text);
+  if (reply.elements.empty() || reply.elements.front().elements.size() != 2) return std::nullopt;
+  std::string array;
+  append_request(&array, reply.elements.front().elements.back().flattened());
+  return array;
+}
+
 }  // namespace
+
+std::string_view FeedItem::field(std::string_view name) const {
+  for (size_t i = 0; i + 1 < fields.size(); i += 2) {
+    if (fields[i] == name) return fields[i + 1];
+  }
+  return {};
+}
+
+Status fill_long_values(const KeyReader& read, FeedItem* item) {
+  const std::string key(item->field("key"));
+  const std::string type(item->field("type"));
+  for (size_t i = 0; i + 1 < item->fields.size(); i += 2) {
+    std::string& name = item->fields[i];
+    const bool is_element = name.starts_with('?');
+    RespCommand command;
+    if (is_element) command = element_read(type, key, name.substr(1));
+    if (name == "omitted") command = {type == "string" ? "GET" : "JSON.GET", key};
+    if (command.empty()) continue;
+    Result<RespReply> reply = read(command);
+    if (!reply.ok()) return reply.status();
+    std::optional<std::string> value = value_in_reply(*std::move(reply));
+    if (!value) continue;
+    name = is_element ? '+' + name.substr(1) : "value";
+    item->fields[i + 1] = *std::move(value);
+  }
+  return {};
+}
 
 std::optional<EntryId> parse_full_entry_id(std::string_view text) {
   const size_t dash = text.find('-');
@@ -113,9 +156,18 @@ std::string feed_line(const FeedItem& item) {
 
 std::string gap_line(EntryId after, const FeedItem& next, std::string_view node) {
   return line_of({{"event", "gap"},
+                  {"cause", "trimmed"},
                   {"after", after.text()},
                   {"through", next.previous.text()},
                   {"node", std::string(node)}});
+}
+
+std::string replaced_feed_line(std::string_view node) {
+  return line_of({{"event", "gap"}, {"cause", "replaced"}, {"node", std::string(node)}});
+}
+
+std::string checkpoint_line(std::string_view feed_id) {
+  return line_of({{"event", "checkpoint"}, {"feed_id", std::string(feed_id)}});
 }
 
 }  // namespace syntropy
