@@ -9,7 +9,7 @@ from debian_root import run, wait_for
 
 
 class ApiServer:
-    """`folder` gets its files. etcd, kube-apiserver, kubectl and helm must be on the PATH."""
+    """`folder` gets its files. etcd, kubectl, helm and Kubernetes' servers must be on the PATH."""
 
     def __init__(self, test, place, folder):
         self.test, self.place, self.folder = test, place, folder
@@ -25,6 +25,7 @@ class ApiServer:
         self.start("etcd")
         self.start("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379",
                    "--cert-dir=certificates", f"--advertise-address={place.address}",
+                   "--authorization-mode=RBAC",
                    "--token-auth-file=tokens", "--service-cluster-ip-range=10.96.0.0/24",
                    "--service-account-issuer=test", "--service-account-key-file=accounts.key",
                    "--service-account-signing-key-file=accounts.key")
@@ -37,6 +38,26 @@ class ApiServer:
                                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.test.addCleanup(process.wait)
         self.test.addCleanup(process.kill)
+
+    def start_controllers(self):
+        """Those that make a StatefulSet's pods, and keep its disruption budget."""
+        self.start("kube-controller-manager", "--kubeconfig=.kube/config", "--leader-elect=false",
+                   "--secure-port=0", "--controllers=statefulset,disruption")
+
+    def account(self, name, folder):
+        """Fills `folder` as a kubelet does for a service account. Returns a pod's variables."""
+        (folder / "token").write_text(self.sh(f"kubectl create token {name}"))
+        (folder / "ca.crt").write_text((self.folder / "certificates/apiserver.crt").read_text())
+        return {"KUBERNETES_SERVICE_HOST": self.place.address, "KUBERNETES_SERVICE_PORT": "6443"}
+
+    def report(self, pod, is_ready):
+        """As a kubelet does for a pod whose container runs."""
+        status = {"phase": "Running", "conditions": [{"type": "Ready", "status": str(is_ready)}],
+                  "containerStatuses": [{"name": "syntropy", "image": "image", "imageID": "",
+                                         "ready": is_ready, "restartCount": 0,
+                                         "state": {"running": {}}}]}
+        self.sh(f"kubectl patch pod {pod} --subresource=status --type=merge "
+                f"-p '{json.dumps({'status': status})}'")
 
     def sh(self, script):
         with self.place.inside():

@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -21,6 +22,7 @@ from package_support.debian_root import bootstrap
 sys.path.insert(0, str(TOP / "tests/lint"))
 import checks  # noqa: E402
 
+ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 FILL = "redis-cli {login} EVAL \"for i = 1, 100 do redis.call('SET', i, i) end\" 0"
 
 
@@ -154,7 +156,8 @@ class Image(InContainers):
 
     def mount_of(self, api, pod, volume):
         """As a kubelet makes it, with the pod's fsGroup. None stands for the claim."""
-        folder = self.volume(f"{pod}-{volume['name'] if volume else 'claim'}")
+        folder = self.folder / f"{pod}-{volume['name'] if volume else 'claim'}"
+        folder.mkdir(exist_ok=True)
         os.chown(folder, 0, self.user)
         folder.chmod(0o2775)
         if volume and "secret" in volume:
@@ -163,30 +166,54 @@ class Image(InContainers):
                 (folder / key).chmod(volume["secret"]["defaultMode"])
         return folder
 
+    def container_of(self, api, pod, template, container, place):
+        """As a kubelet makes it for a pod on a node of the same name. Also gives its command."""
+        volumes = {volume["name"]: volume for volume in template.get("volumes", ())}
+        mounts = {mount["mountPath"]: self.mount_of(api, pod, volumes.get(mount["name"]))
+                  for mount in container.get("volumeMounts", ())}
+        mounts["/etc/hosts"] = self.hosts_file(f"shop-{number}.shop-members.default.svc shop"
+                                               for number in range(len(self.places)))
+        variables = {name: base64.b64decode(value).decode()
+                     for source in container.get("envFrom", ()) for name, value
+                     in api.get(f"secret {source['secretRef']['name']}")["data"].items()}
+        for variable in container["env"]:
+            field = variable.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath", "")
+            variables[variable["name"]] = variable.get("value", "" if "labels" in field else pod)
+        if container["name"] != "syntropy":
+            account = mounts.setdefault(ACCOUNT, self.mount_of(api, pod, {"name": "account"}))
+            variables |= api.account(template["serviceAccountName"], account)
+        words = [*container.get("command", self.process["args"]), *container.get("args", ())]
+        command = [re.sub(r"\$\((\w+)\)", lambda name: variables.get(name[1], name[0]), word)
+                   for word in words]
+        environment = [*self.process["env"], *map("=".join, variables.items())]
+        return Containers(self, self.root, place, mounts, self.user, environment), command
+
+    def prepare_pod(self, api, number):
+        """Runs its init containers, on a node in a zone of its own. Returns as container_of()."""
+        pod, place = f"shop-{number}", self.places[number]
+        node = {"apiVersion": "v1", "kind": "Node", "metadata": {
+            "name": pod, "labels": {"topology.kubernetes.io/zone": f"zone-{number}"}}}
+        api.sh(f"echo '{json.dumps(node)}' | kubectl apply -f -")
+        template = api.get("statefulset shop")["spec"]["template"]["spec"]
+        for container in template.get("initContainers", ()):
+            init, command = self.container_of(api, pod, template, container, place)
+            self.assertEqual(init.attempt(command), (0, ""))
+        return self.container_of(api, pod, template, template["containers"][0], place)
+
     def start_pods(self, api, first=0):
         """Runs the StatefulSet that the API server has, from the pod with the number `first`."""
-        template = api.get("statefulset shop")["spec"]["template"]["spec"]
-        (container,) = template["containers"]
-        volumes = {volume["name"]: volume for volume in template["volumes"]}
-        variables = {name: value for source in container.get("envFrom", ())
-                     for name, value
-                     in api.get(f"secret {source['secretRef']['name']}")["data"].items()}
-        hosts = self.hosts_file(f"shop-{number}.shop-members.default.svc shop"
-                                for number in range(len(self.places)))
         pods = []
-        for number, place in list(enumerate(self.places))[first:]:
-            pod = f"shop-{number}"
-            mounts = {mount["mountPath"]: self.mount_of(api, pod, volumes.get(mount["name"]))
-                      for mount in container["volumeMounts"]}
-            pods.append(
-                self.start_member(place, {
-                    "/etc/hosts": hosts,
-                    **mounts
-                }, [word.replace("$(POD)", pod) for word in container["args"]], [
-                    f"{name}={base64.b64decode(value).decode()}"
-                    for name, value in variables.items()
-                ]))
-        return container, pods
+        for number in range(first, len(self.places)):
+            pod, command = self.prepare_pod(api, number)
+            pod.start([*command, "--loglevel", "warning"], self.process["cwd"])
+            pods.append(pod)
+        return api.get("statefulset shop")["spec"]["template"]["spec"]["containers"][0], pods
+
+    def install_plain_chart(self):
+        api = ApiServer(self, self.network.add("api"), self.volume("api"))
+        shutil.copy(packages()[".tgz"], api.folder)
+        api.sh(example("kubernetes", "--from-literal"))
+        return api
 
     def install_chart(self):
         place = self.network.add("api")
@@ -231,13 +258,70 @@ class Image(InContainers):
         login = "-h shop --tls --cacert /run/syntropy/tls/ca.crt -a change-me"
         pods[1].sh(FILL.format(login=f"-e {login}"))
         self.assertIn("10000000000", pods[1].sh(f"redis-cli {login} CONFIG GET max-stored-bytes"))
+        own = "-p 7379 --tls --cacert /run/syntropy/tls/ca.crt -a change-me"
+        self.assertIn("zone-1", pods[1].sh(f"redis-cli {own} CONFIG GET availability-zone"))
         self.check_restore(pods[0], "s3://shop/db --encryption-key-file /run/syntropy/backup/key",
                            "/var/tmp")
 
+    def test_the_chart_finds_a_store_in_the_volume_itself(self):
+        api = self.install_plain_chart()
+        seeds = ",".join(f"shop-{number}.shop-members.default.svc" for number in range(3))
+        pods = [self.prepare_pod(api, number)[0] for number in range(3)]
+        servers = [pod.start([*self.process["args"], "--replica-set", "shop", "--seeds", seeds,
+                              "--cluster-secret-file", "/run/syntropy/secrets/cluster-secret",
+                              "--requirepass", "change-me", "--loglevel", "warning"])
+                   for pod in pods]
+        self.await_output(pods[0], FILL.format(login="-e -p 7379 -a change-me") + "; echo filled",
+                          "filled")
+        for pod, server in zip(pods, servers):
+            pod.sh("redis-cli -p 7379 -a change-me SHUTDOWN")
+            server.wait(120)
+        stray = pods[2].mounts["/var/lib/syntropy"] / "data"
+        stray.mkdir()
+        (stray / "CURRENT").touch()
+        pod, command = self.prepare_pod(api, 2)
+        code, output = pod.attempt(command)
+        self.assertEqual((code, "two stores" in output), (1, True), output)
+        shutil.rmtree(stray)
+        self.start_pods(api)
+        self.await_output(pods[0], "redis-cli -h shop -a change-me DBSIZE", "100")
+
+    def test_an_update_restarts_no_member_while_another_is_down(self):
+        api = self.install_plain_chart()
+        api.start_controllers()
+
+        def uids():
+            return [pod["metadata"]["uid"] for pod in api.get("pods")["items"]]
+
+        def await_restart(number):
+            """Then only that pod is new, and the Job waits for it."""
+            self.assertIn(f"evict shop-{number} ", job.stdout.readline())
+            self.assertEqual(job.stdout.readline(), f"wait not ready: shop-{number}\n")
+            wait_for(lambda: len(uids()) == 3, "the new pod")
+            self.assertEqual({index for index, uid in enumerate(uids()) if uid != seen[index]},
+                             {number})
+            seen[:] = uids()
+            api.report(f"shop-{number}", is_ready=True)
+
+        wait_for(lambda: len(uids()) == 3, "the pods")
+        seen = uids()
+        for number in range(3):
+            api.report(f"shop-{number}", is_ready=number != 0)
+        api.sh(example("kubernetes", "--wait-for-jobs").replace("--wait --wait-for-jobs", ""))
+        wait_for(lambda: api.get("statefulset shop")["status"]["observedGeneration"] == 2,
+                 "the new template")
+        self.assertEqual(uids(), seen)
+        (template,) = (job["spec"]["template"]["spec"] for job in api.get("jobs")["items"])
+        pod, command = self.container_of(api, "update", template, template["containers"][0],
+                                         self.places[0])
+        job = pod.start(command, stdout=subprocess.PIPE)
+        self.addCleanup(job.stdout.close)
+        for number in (0, 2, 1):
+            await_restart(number)
+        self.assertEqual((job.stdout.read(), job.wait(120)), ("finish\n", 0))
+
     def test_the_chart_of_machines_grows(self):
-        api = ApiServer(self, self.network.add("api"), self.volume("api"))
-        shutil.copy(packages()[".tgz"], api.folder)
-        api.sh(example("kubernetes", "--from-literal"))
+        api = self.install_plain_chart()
         become, grow = lines("kubernetes", "machines=true")
         api.sh(become)
         self.assertIn("can't use backup.to", api.sh(f"{become},backup.to=s3://a/b 2>&1 || true"))

@@ -20,7 +20,9 @@ def run(*command: str | Path) -> None:
 
 
 def fill(root: Path, archive: Path) -> None:
-    bootstrap(root, ["ca-certificates", "redis-tools"], options=["--variant=essential", *SLIM])
+    # The scripts of the chart need curl and jq.
+    bootstrap(root, ["ca-certificates", "curl", "jq", "redis-tools"],
+              options=["--variant=essential", *SLIM])
     # These tell of the machine that has built the image.
     for name in ("resolv.conf", "hostname", "apt/sources.list", "apt/apt.conf.d/99mmdebstrap"):
         (root / "etc" / name).unlink(missing_ok=True)

@@ -28,7 +28,11 @@ storage:
 zones:
   # Members spread over zones. With true, a member waits until it can.
   required: false
+  # The label of a node that names its zone. A member gets the value as `availability-zone`.
   topologyKey: topology.kubernetes.io/zone
+  # Before Kubernetes 1.35, and for another label, a member asks the API server for its node's label.
+  # That takes a ClusterRole. With false there is none, and the zone is the label of the pod, if it has one.
+  readNodes: true
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt. If it is set, all ports but that of the probes use TLS.

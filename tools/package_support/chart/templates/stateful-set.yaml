@@ -10,6 +10,8 @@ spec:
   serviceName: {{ .Release.Name }}-members
   replicas: {{ .Values.members }}
   podManagementPolicy: Parallel  # no member is ready alone
+  # The Job of update-job.yaml restarts the members. The null removes the default of an older release.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {{- include "syntropy.labels" . | nindent 6 }}
   template:
@@ -20,18 +22,8 @@ spec:
         prometheus.io/port: "8380"
     spec:
       serviceAccountName: {{ .Release.Name }}
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 120
-      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
-      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
-      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 737
-        runAsGroup: 737
-        fsGroup: 737
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "syntropy.podSettings" . | nindent 6 }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -44,9 +36,29 @@ spec:
           whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.zones.required }}
           labelSelector:
             matchLabels: {{- include "syntropy.labels" . | nindent 14 }}
+      {{- if include "syntropy.readsNodes" . }}
+      initContainers:
+        - name: zone
+          {{- include "syntropy.scriptContainer" (list . "scripts/zone.sh") | nindent 10 }}
+          env:
+            - {name: ZONE_LABEL, value: {{ quote .Values.zones.topologyKey }}}
+            - name: NODE
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
+          volumeMounts:
+            - {name: zone, mountPath: /run/syntropy/zone}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      {{- end }}
       containers:
         - name: syntropy
-          image: {{ required "Set image.repository to where you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          {{- include "syntropy.containerSettings" . | nindent 10 }}
+          {{- if not (hasKey .Values.options "dir") }}
+          command:
+            - bash
+            - -ec
+            - | {{- .Files.Get "scripts/start.sh" | trim | nindent 14 }}
+            - start
+          {{- end }}
           args:
             {{- if .Values.machines }}
             - --machine
@@ -63,6 +75,12 @@ spec:
             - {{ include "syntropy.seeds" . }}
             - --cluster-announce-ip
             - $(POD).{{ include "syntropy.domain" . }}
+            - --availability-zone
+            - $(ZONE)
+            {{- if include "syntropy.readsNodes" . }}
+            - --include
+            - /run/syntropy/zone/zone.conf
+            {{- end }}
             # A new volume may have lost+found, and only root can change the volume's own mode.
             - --dir
             - /var/lib/syntropy/data
@@ -102,6 +120,9 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['{{ .Values.zones.topologyKey }}']"}
           {{- with .Values.backup.secretName }}
           envFrom:
             - secretRef: {name: {{ quote . }}}
@@ -114,10 +135,6 @@ spec:
           resources:
             requests: {memory: {{ quote .Values.memory }}, cpu: {{ quote .Values.cpu }}}
             limits: {memory: {{ quote .Values.memory }}}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           livenessProbe:
             httpGet: {path: /livez, port: probes}
             timeoutSeconds: 5
@@ -128,6 +145,9 @@ spec:
             - {name: data, mountPath: /var/lib/syntropy}
             - {name: temporary, mountPath: /var/tmp}  # for the tool
             - {name: secrets, mountPath: /run/syntropy/secrets, readOnly: true}
+            {{- if include "syntropy.readsNodes" . }}
+            - {name: zone, mountPath: /run/syntropy/zone, readOnly: true}
+            {{- end }}
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /run/syntropy/tls, readOnly: true}
             {{- end }}
@@ -138,6 +158,14 @@ spec:
         - {name: temporary, emptyDir: {}}
         - name: secrets
           secret: {secretName: {{ .Values.secretName | default .Release.Name | quote }}, defaultMode: 0440}
+        {{- if include "syntropy.readsNodes" . }}
+        - {name: zone, emptyDir: {}}
+        - name: account  # the server's container doesn't get it
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+        {{- end }}
         {{- with .Values.tls.secretName }}
         - name: tls
           secret: {secretName: {{ quote . }}, defaultMode: 0440}
