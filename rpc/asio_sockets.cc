@@ -14,6 +14,7 @@
 #include "rpc/crypto.h"
 #include "rpc/endpoints.h"
 #include "storage/base/clock.h"
+#include "storage/base/threads/child_processes.h"
 
 namespace syntropy {
 namespace {
@@ -86,6 +87,7 @@ Status AsioSockets::listen(const PeerAddress& address) {
   const Tcp::endpoint endpoint(host, address.port);
   auto door = std::make_shared<Door>(context_);
   door->acceptor.open(endpoint.protocol(), error);
+  if (!error) keep_from_children(door->acceptor.native_handle());
   if (!error) door->acceptor.set_option(Tcp::acceptor::reuse_address(true), error);
   if (!error && host.is_v6()) door->acceptor.set_option(asio::ip::v6_only(true), error);
   if (!error) door->acceptor.bind(endpoint, error);
@@ -153,6 +155,7 @@ void AsioSockets::set_options(Tcp::socket& socket) {
   error_code ignored;
   socket.non_blocking(true, ignored);
   const int descriptor = socket.native_handle();
+  keep_from_children(descriptor);
   set_option(descriptor, IPPROTO_TCP, TCP_NODELAY, 1);
   set_option(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(unacknowledged_ms_));
   set_option(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, kUnsentInKernel);

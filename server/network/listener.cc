@@ -18,6 +18,7 @@
 #include "server/services/access/access_control.h"
 #include "server/system/logger.h"
 #include "storage/base/clock.h"
+#include "storage/base/threads/child_processes.h"
 
 namespace syntropy {
 namespace {
@@ -157,6 +158,7 @@ Status Listener::open_tcp(const BindAddress& address, const Config& config, Port
   if (error) return Status::invalid_argument("bind: not an IP address: " + *host);
   auto door = std::make_shared<Door<tcp>>(context_, port);
   door->acceptor.open(endpoint.protocol(), error);
+  if (!error) keep_from_children(door->acceptor.native_handle());
   if (!error) door->acceptor.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error && endpoint.address().is_v6()) {
     door->acceptor.set_option(asio::ip::v6_only(true), error);
@@ -181,6 +183,7 @@ Status Listener::open_unix(const Config& config) {
   error_code error;
   auto door = std::make_shared<Door<unix_stream>>(context_, Port{});
   door->acceptor.open(unix_stream(), error);
+  if (!error) keep_from_children(door->acceptor.native_handle());
   if (!error) door->acceptor.bind(unix_stream::endpoint(path), error);
   if (!error) door->acceptor.listen(config.network.tcp_backlog, error);
   if (error) {
@@ -230,6 +233,7 @@ void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
       door->pause.async_wait(accept_later);
       return;
     }
+    keep_from_children(socket.native_handle());
     auto client = std::make_shared<Client>();
     const bool proxies = server_.config.current()->cluster.routing == ClusterRouting::kProxy;
     client->proxied = server_.has_slots() && (door->port.proxied || proxies);

@@ -6,9 +6,11 @@ syntropy_library(
     cluster_secret.cc
           cluster_service.cc
     embedded/change_notifier.cc
+    embedded/fork_guard.cc
     embedded/forwarded_calls.cc
     embedded/log_listener.cc
     embedded/peer_calls.cc
+    embedded/running_calls.cc
     embedded/session_pool.cc
     embedded/site_calls.cc
     embedded_node.cc embedded_streams.cc

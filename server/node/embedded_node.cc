@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 #include <thread>
+#include <tuple>
 
 #include "server/config/load.h"
 #include "server/execution/execution.h"
@@ -158,27 +159,39 @@ ForwardedCalls::Step Node::State::step_of(const WriteBatch::Change& change) {
 
 Node::Node(std::unique_ptr<State> state) : state_(std::move(state)) {}
 Node::Node(Node&&) noexcept = default;
-Node& Node::operator=(Node&&) noexcept = default;
-Node::~Node() = default;
+
+Node& Node::operator=(Node&& other) noexcept {
+  const Node replaced(std::exchange(state_, std::move(other.state_)));
+  return *this;
+}
+
+Node::~Node() {
+  // To close the node would write to the parent's store, and wait for the parent's threads.
+  if (is_forked_child()) std::ignore = state_.release();
+}
+
+bool Node::is_open() const { return state_ != nullptr && !is_forked_child(); }
 
 Result<Node> Node::open(const NodeOptions& options) {
+  if (is_forked_child()) return forked_child_error();
   Result<Config> config = config_of(options);
   if (!config.ok()) return config.status();
+  auto state = std::make_unique<State>(options);
   keep_log_off_stdout();
   Result<std::unique_ptr<Server>> server = Server::open(*config, {});
   if (!server.ok()) return server.status();
+  ForkGuard::guard_exit();
   // When the node ends is for the program to say, not for its clients.
   (*server)->context().shutdown = nullptr;
   const Status listening = (*server)->listen();
   if (!listening.ok()) return listening;
-  auto state = std::make_unique<State>(options);
   state->server = std::move(*server);
   state->loop = std::thread([server = state->server.get()] { (void)server->run(); });
   return Node(std::move(state));
 }
 
 Result<std::optional<std::string>> Node::get(std::string_view key) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) return state_->commands.text({"GET", key});
   std::optional<std::string> value;
   const Status done = state_->read(key, [&](Tick& tick) {
@@ -198,7 +211,7 @@ Status Node::put(std::string_view key, std::string_view value, std::chrono::mill
 }
 
 Result<bool> Node::erase(std::string_view key) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_write(key)) return state_->commands.flag({"DEL", key});
   bool erased = false;
   const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
@@ -210,7 +223,7 @@ Result<bool> Node::erase(std::string_view key) {
 }
 
 Status Node::write(const WriteBatch& batch) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   const bool negative = std::any_of(batch.changes_.begin(), batch.changes_.end(),
                                     [](const auto& change) { return change.ttl.count() < 0; });
   if (negative) return Status::invalid_argument("the time to live is negative");
@@ -266,7 +279,7 @@ Status Node::read_elements(std::string_view key, bool of_hash, const Read& read)
 }
 
 Result<std::optional<std::string>> Node::get_field(std::string_view key, std::string_view field) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) return state_->commands.text({"HGET", key, field});
   std::optional<std::string> value;
   const Status done = read_elements(key, /*of_hash=*/true, [&](const CollectionReader& fields) {
@@ -277,7 +290,7 @@ Result<std::optional<std::string>> Node::get_field(std::string_view key, std::st
 }
 
 Result<std::vector<std::pair<std::string, std::string>>> Node::fields(std::string_view key) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) return state_->commands.fields({"HGETALL", key});
   std::vector<std::pair<std::string, std::string>> all;
   const Status done = read_elements(key, /*of_hash=*/true, [&](const CollectionReader& fields) {
@@ -290,7 +303,7 @@ Result<std::vector<std::pair<std::string, std::string>>> Node::fields(std::strin
 }
 
 Result<bool> Node::has_member(std::string_view key, std::string_view member) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) return state_->commands.flag({"SISMEMBER", key, member});
   bool found = false;
   const Status done = read_elements(key, /*of_hash=*/false, [&](const CollectionReader& members) {
@@ -301,7 +314,7 @@ Result<bool> Node::has_member(std::string_view key, std::string_view member) {
 }
 
 Result<std::vector<std::string>> Node::members(std::string_view key) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) return state_->commands.texts({"SMEMBERS", key}, /*sorts=*/true);
   std::vector<std::string> all;
   const Status done = read_elements(key, /*of_hash=*/false, [&](const CollectionReader& members) {
@@ -313,7 +326,7 @@ Result<std::vector<std::string>> Node::members(std::string_view key) {
 }
 
 Result<std::optional<double>> Node::get_score(std::string_view key, std::string_view member) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) return state_->commands.score({"ZSCORE", key, member});
   std::optional<double> score;
   const Status done = state_->read(key, [&](Tick& tick) {
@@ -327,7 +340,7 @@ Result<std::optional<double>> Node::get_score(std::string_view key, std::string_
 
 Result<std::vector<std::pair<std::string, double>>> Node::scores(std::string_view key,
                                                                  int64_t start, int64_t stop) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) {
     return state_->commands.scores(
         {"ZRANGE", key, std::to_string(start), std::to_string(stop), "WITHSCORES"});
@@ -340,7 +353,7 @@ Result<std::vector<std::pair<std::string, double>>> Node::scores(std::string_vie
 }
 
 Result<std::vector<std::string>> Node::elements(std::string_view key, int64_t start, int64_t stop) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) {
     return state_->commands.texts({"LRANGE", key, std::to_string(start), std::to_string(stop)},
                                   /*sorts=*/false);
@@ -353,7 +366,7 @@ Result<std::vector<std::string>> Node::elements(std::string_view key, int64_t st
 }
 
 Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_write(key)) return state_->commands.text({from_end ? "RPOP" : "LPOP", key});
   std::optional<std::string> value;
   const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
@@ -367,7 +380,7 @@ Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end
 }
 
 Result<bool> Node::observe(std::string_view key, std::string_view element) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_write(key)) return state_->commands.flag({"PFADD", key, element});
   Result<bool> changed = false;
   const auto add = [&](Tick& tick) {
@@ -380,7 +393,7 @@ Result<bool> Node::observe(std::string_view key, std::string_view element) {
 }
 
 Result<uint64_t> Node::count_observed(std::string_view key) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   if (state_->forwards_read(key)) return state_->commands.count({"PFCOUNT", key});
   HyperLogLog registers;
   const Status done = state_->read(key, [&](Tick& tick) {
@@ -392,21 +405,21 @@ Result<uint64_t> Node::count_observed(std::string_view key) {
 }
 
 Result<CommandReply> Node::execute(const CommandWords& command) {
-  return state_ ? state_->sessions.execute(command) : closed();
+  return is_open() ? state_->sessions.execute(command) : closed();
 }
 
 Result<CommandReply> Node::transact(const std::vector<CommandWords>& commands) {
-  return state_ ? state_->sessions.transact(commands) : closed();
+  return is_open() ? state_->sessions.transact(commands) : closed();
 }
 
-Result<NodeSession> Node::session() { return state_ ? state_->sessions.open() : closed(); }
+Result<NodeSession> Node::session() { return is_open() ? state_->sessions.open() : closed(); }
 
 Result<int64_t> Node::increment(std::string_view key, int64_t delta) {
-  return state_ ? state_->commands.integer({"INCRBY", key, std::to_string(delta)}) : closed();
+  return is_open() ? state_->commands.integer({"INCRBY", key, std::to_string(delta)}) : closed();
 }
 
 Result<int64_t> Node::increment_field(std::string_view key, std::string_view field, int64_t delta) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   return state_->commands.integer({"HINCRBY", key, field, std::to_string(delta)});
 }
 
@@ -421,20 +434,21 @@ Result<bool> Node::put_if(std::string_view key, std::optional<std::string_view> 
 }
 
 Result<bool> Node::erase_if(std::string_view key, std::string_view expected) {
-  return state_ ? state_->commands.flag({"DELIFEQ", key, expected}) : closed();
+  return is_open() ? state_->commands.flag({"DELIFEQ", key, expected}) : closed();
 }
 
 Status Node::on_change(ChangeListener listener) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   state_->notifier.set_listener(state_->server->keyspace(), std::move(listener));
   return Status();
 }
 
 Status Node::scan(std::string_view prefix, const Visitor& visit) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   std::optional<ScanPosition> position = ScanPosition{};
   bool go_on = true;
   while (position && go_on) {
+    if (!is_open()) return closed();  // `visit` may have forked
     std::vector<std::pair<std::string, std::string>> found;
     std::vector<std::string> long_keys;
     const auto collect = [&](std::string_view key, const RowView& row) {
@@ -465,7 +479,7 @@ Status Node::scan(std::string_view prefix, const Visitor& visit) {
 }
 
 Result<uint64_t> Node::count() {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   uint64_t count = 0;
   const ServerContext& context = state_->server->context();
   for (uint64_t drained = kDrainKeys; drained == kDrainKeys;) {
@@ -482,12 +496,12 @@ Result<uint64_t> Node::count() {
 }
 
 Status Node::flush() {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   return state_->server->durability().sync_now();
 }
 
 Result<std::string> Node::snapshot() {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   const ServerContext& context = state_->server->context();
   if (const Status saved = context.snapshots.save(); !saved.ok()) return saved;
   const std::vector<std::string> names = context.snapshots.list();
@@ -496,20 +510,20 @@ Result<std::string> Node::snapshot() {
 }
 
 Result<KeyDifferences> Node::compare(Node& other) {
-  if (!state_ || !other.state_) return closed();
+  if (!is_open() || !other.is_open()) return closed();
   return compare_nodes(state_->sessions, other.state_->sessions);
 }
 
 Result<KeyDifferences> Node::compare(const ServerAddress& other) {
-  return state_ ? compare_nodes(state_->sessions, other) : closed();
+  return is_open() ? compare_nodes(state_->sessions, other) : closed();
 }
 
-uint16_t Node::port() const { return state_ ? state_->server->port() : 0; }
+uint16_t Node::port() const { return is_open() ? state_->server->port() : 0; }
 
-uint16_t Node::bus_port() const { return state_ ? state_->server->bus_port() : 0; }
+uint16_t Node::bus_port() const { return is_open() ? state_->server->bus_port() : 0; }
 
 Status Node::join(std::string_view host, uint16_t bus_port, std::chrono::milliseconds patience) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   Cluster* const cluster = state_->server->context().cluster;
   if (cluster == nullptr) {
     return Status::unavailable(
@@ -554,7 +568,7 @@ Status Node::join(std::string_view host, uint16_t bus_port, std::chrono::millise
 }
 
 Status Node::join(const ServerAddress& member, std::chrono::milliseconds timeout) {
-  const Result<uint16_t> bus = state_ ? prepare_join(state_->sessions, member) : closed();
+  const Result<uint16_t> bus = is_open() ? prepare_join(state_->sessions, member) : closed();
   return bus.ok() ? join(member.host, *bus, timeout) : bus.status();
 }
 
@@ -569,20 +583,20 @@ Result<std::string> Node::rejoin(std::string_view invitation) {
 }
 
 Status Node::sync(std::chrono::milliseconds timeout) {
-  return state_ ? sync_site(*state_->server->context().sites, timeout) : closed();
+  return is_open() ? sync_site(*state_->server->context().sites, timeout) : closed();
 }
 
 Result<SiteStatus> Node::site_status() {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   return status_of_site(*state_->server->context().sites);
 }
 
 Result<UnsentChanges> Node::unsent(size_t max_keys) {
-  return state_ ? unsent_of_site(*state_->server->context().sites, max_keys) : closed();
+  return is_open() ? unsent_of_site(*state_->server->context().sites, max_keys) : closed();
 }
 
 Status Node::on_conflict(ConflictListener listener) {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   ChangeNotifier& notifier = state_->notifier;
   notifier.set_conflict_listener(std::move(listener));
   state_->server->sites().set_conflict_listener(
@@ -592,12 +606,15 @@ Status Node::on_conflict(ConflictListener listener) {
   return {};
 }
 
-void Node::on_log(LogListener listener) { set_log_listener(std::move(listener)); }
+void Node::on_log(LogListener listener) {
+  // A thread of the parent may have held the log's lock at the fork.
+  if (!is_forked_child()) set_log_listener(std::move(listener));
+}
 
-Result<int> Node::connect() { return state_ ? state_->sessions.connect() : closed(); }
+Result<int> Node::connect() { return is_open() ? state_->sessions.connect() : closed(); }
 
 Status Node::close() {
-  if (!state_) return closed();
+  if (!is_open()) return closed();
   const Status ended = state_->stop();
   state_.reset();
   return ended;

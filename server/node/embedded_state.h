@@ -9,6 +9,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/execution.h"
 #include "server/node/embedded/change_notifier.h"
+#include "server/node/embedded/fork_guard.h"
 #include "server/node/embedded/forwarded_calls.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
@@ -21,7 +22,10 @@ namespace embedded {
 
 inline constexpr uint16_t kDatabase = 0;
 
-inline Status closed() { return Status::unavailable("the node is closed"); }
+/// The error of a call on a node that isn't Node::is_open().
+inline Status closed() {
+  return is_forked_child() ? forked_child_error() : Status::unavailable("the node is closed");
+}
 
 inline Status follows_redis() {
   return Status::unavailable("this node follows a redis-server: REPLICAOF NO ONE ends that");
@@ -36,6 +40,7 @@ inline Status other_type(RowKind wanted) {
 }  // namespace embedded
 
 struct Node::State {
+  ForkGuard fork_guard;  // first, so that it outlives the server
   std::unique_ptr<Server> server;
   std::thread loop;
   const bool forwards;

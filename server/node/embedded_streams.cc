@@ -33,7 +33,7 @@ StreamReader::EntryVisitor collect_into(Entries* entries) {
 
 template <class T, class Change>
 Result<T> Node::change_stream(std::string_view key, const Change& change, uint64_t added_bytes) {
-  if (!state_) return embedded::closed();
+  if (!is_open()) return embedded::closed();
   Result<T> result = T();
   const auto apply = [&](Tick& tick) {
     Stream stream(tick, embedded::kDatabase, key);
@@ -49,7 +49,7 @@ Result<T> Node::change_stream(std::string_view key, const Change& change, uint64
 Result<std::string> Node::add_entry(std::string_view key, const StreamEntry::Fields& fields,
                                     uint64_t max_length) {
   if (fields.empty()) return Status::invalid_argument("an entry needs a field");
-  if (state_ && state_->forwards_write(key))
+  if (is_open() && state_->forwards_write(key))
     return state_->commands.add_entry(key, fields, max_length);
   std::vector<std::string_view> texts;
   uint64_t added_bytes = 1 + key.size();
@@ -70,14 +70,14 @@ Result<std::string> Node::add_entry(std::string_view key, const StreamEntry::Fie
 Result<bool> Node::erase_entry(std::string_view key, std::string_view id) {
   const Result<EntryId> parsed = stream_id_of(id);
   if (!parsed.ok()) return parsed.status();
-  if (state_ && state_->forwards_write(key)) return state_->commands.flag({"XDEL", key, id});
+  if (is_open() && state_->forwards_write(key)) return state_->commands.flag({"XDEL", key, id});
   return change_stream<bool>(key, [&](Stream& stream, uint64_t) {
     return stream.remove({&*parsed, 1}) != 0;
   });
 }
 
 Result<Entries> Node::entries(std::string_view key, std::string_view after, uint64_t count) {
-  const Result<EntryId> id = state_ ? stream_id_of(after) : embedded::closed();
+  const Result<EntryId> id = is_open() ? stream_id_of(after) : embedded::closed();
   if (!id.ok()) return id.status();
   if (state_->forwards_read(key)) return state_->commands.entries(key, after, count);
   Entries found;
@@ -92,7 +92,7 @@ Result<Entries> Node::entries(std::string_view key, std::string_view after, uint
 
 Result<bool> Node::create_group(std::string_view key, std::string_view group,
                                 std::string_view after) {
-  if (state_ && state_->forwards_write(key))
+  if (is_open() && state_->forwards_write(key))
     return state_->commands.create_group(key, group, after);
   const auto create = [&](Stream& stream, uint64_t) -> Result<bool> {
     const Result<EntryId> id = after == "$" ? stream.last_id() : stream_id_of(after);
@@ -106,7 +106,7 @@ Result<bool> Node::create_group(std::string_view key, std::string_view group,
 
 Result<Entries> Node::read_group(std::string_view key, std::string_view group,
                                  std::string_view consumer, uint64_t count) {
-  if (state_ && state_->forwards_write(key))
+  if (is_open() && state_->forwards_write(key))
     return state_->commands.read_group(key, group, consumer, count);
   return change_stream<Entries>(key, [&](Stream& stream, uint64_t now_ms) -> Result<Entries> {
     if (!stream.group(group)) return no_group(group);
@@ -121,7 +121,7 @@ Result<Entries> Node::read_group(std::string_view key, std::string_view group,
 Result<Entries> Node::claim(std::string_view key, std::string_view group, std::string_view consumer,
                             std::chrono::milliseconds idle, uint64_t count) {
   if (idle.count() < 0) return Status::invalid_argument("the idle time is negative");
-  if (state_ && state_->forwards_write(key))
+  if (is_open() && state_->forwards_write(key))
     return state_->commands.claim(key, group, consumer, idle, count);
   return change_stream<Entries>(key, [&](Stream& stream, uint64_t now_ms) -> Result<Entries> {
     if (!stream.group(group)) return no_group(group);
@@ -139,7 +139,7 @@ Result<Entries> Node::claim(std::string_view key, std::string_view group, std::s
 Result<bool> Node::acknowledge(std::string_view key, std::string_view group, std::string_view id) {
   const Result<EntryId> parsed = stream_id_of(id);
   if (!parsed.ok()) return parsed.status();
-  if (state_ && state_->forwards_write(key)) return state_->commands.acknowledge(key, group, id);
+  if (is_open() && state_->forwards_write(key)) return state_->commands.acknowledge(key, group, id);
   return change_stream<bool>(key, [&](Stream& stream, uint64_t) -> Result<bool> {
     if (!stream.group(group)) return no_group(group);
     return stream.acknowledge(group, {&*parsed, 1}) != 0;

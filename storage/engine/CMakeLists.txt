@@ -21,6 +21,7 @@ syntropy_library(
           logged/value_patch.cc
           logged/write_ahead_log.cc
           logged/write_back.cc
+          rocks/background_threads.cc
           rocks/deferred_deletion.cc
           rocks/page_cache_reads.cc
           rocks/rocks_block_cache.cc
@@ -39,4 +40,5 @@ syntropy_library(
           rocks/wal_audit.cc
   LINK syntropy_row syntropy::xxhash syntropy::lz4 syntropy::rocksdb Threads::Threads)
 syntropy_lump(syntropy_engine 16)
-syntropy_lump_apart(descriptor_pool.cc private_files.cc rocks/rocks_salvage.cc)
+syntropy_lump_apart(descriptor_pool.cc private_files.cc rocks/background_threads.cc
+                    rocks/rocks_salvage.cc)

@@ -6,9 +6,11 @@ import os
 import pathlib
 import queue
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
+import textwrap
 import time
 import unittest
 
@@ -26,6 +28,21 @@ LIBRARY = next(PREFIX.rglob("libsyntropy-c.so"))
 HOME = pathlib.Path(tempfile.mkdtemp(prefix="syntropy-languages-"))
 ENVIRONMENT = {**os.environ, "PKG_CONFIG_PATH": str(LIBRARY.parent / "pkgconfig"),
                "LD_LIBRARY_PATH": str(LIBRARY.parent), "PYTHONPATH": str(HOME / "packages")}
+
+PRELUDE = """
+import logging, multiprocessing, os, signal, sys, threading, redis, syntropy
+signal.signal(signal.SIGINT, signal.default_int_handler)
+node = syntropy.Node(sys.argv[1])
+def await_blocked(count):
+    while b"total_blocking_keys:%d" % count not in node.execute("INFO", "clients"):
+        pass
+    return "blocked"
+def block():
+    waiter = threading.Thread(target=node.execute, args=("BLPOP", "jobs", 0), daemon=True)
+    waiter.start()
+    await_blocked(1)
+    return waiter
+"""
 
 
 def run(*command):
@@ -88,6 +105,75 @@ class Programs(SitesCase):
         header = (PREFIX / "include" / "syntropy" / "c.h").read_text()
         self.assertEqual([name for name in names if f" {name}(" not in header], [])
         self.assertIn("syntropy_open", names)
+
+    def test_the_library_needs_no_shared_libstdcxx(self):
+        """Debian's libraries need none that is newer than Debian's."""
+        needed = run("readelf", "--version-info", LIBRARY)
+        self.assertIn("GLIBC_", needed)
+        self.assertNotRegex(needed, "GLIBCXX_|CXXABI_")
+
+    def python(self, script):
+        """Starts it with a node that has the name `node`."""
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        return self.start(sys.executable, "-c", PRELUDE + textwrap.dedent(script), folder)[0]
+
+    def assert_ends(self, process, output):
+        printed, errors = process.communicate(timeout=60)
+        self.assertEqual((printed, errors != "", process.returncode), (output, False, 0), errors)
+
+    def test_a_forked_python_fails_its_calls_and_exits(self):
+        self.assert_ends(self.python("""
+            r = node.client().client()  # keeps one connection
+            waiter = block()
+            def failure(call):
+                try:
+                    call()
+                except (syntropy.Error, redis.ConnectionError) as error:
+                    return "forked" in str(error) or "not connected" in str(error)
+            def put(key):
+                node.put(key, "child")
+            with node:
+                if os.fork() == 0:
+                    print([failure(call) for call in (
+                        lambda: put("k"), lambda: node.get("k"), lambda: node.execute("PING"),
+                        node.flush, node.close, r.ping, node.client().ping,
+                        lambda: syntropy.Node(sys.argv[1] + "/other"))].count(True))
+                    sys.exit(7)
+                print(os.waitstatus_to_exitcode(os.wait()[1]), flush=True)
+                with multiprocessing.get_context("fork").Pool(2) as pool:
+                    print(failure(lambda: pool.map(put, "ab")), r.dbsize())
+                r.lpush("jobs", "job")
+                waiter.join()
+            """), "8\n7\nTrue 0\n")
+
+    def test_ctrl_c_withdraws_only_the_call_of_the_main_thread(self):
+        process = self.python("""
+            waiter = block()
+            threading.Thread(target=lambda: print(await_blocked(2), flush=True)).start()
+            try:
+                node.execute("BLPOP", "mine", 0)
+            except KeyboardInterrupt:
+                node.execute("LPUSH", "mine", "kept")
+                print(node.execute("LLEN", "mine"), waiter.is_alive())
+            """)
+        self.assertEqual(process.stdout.readline(), "blocked\n")
+        process.send_signal(signal.SIGINT)
+        self.assert_ends(process, "1 True\n")
+
+    def test_a_signal_handler_closes_the_node_of_a_sync(self):
+        hub = self.site("hub").create()
+        invitation = hub.do("invite", "till", "--edge", "--write", "till:")
+        hub.nodes[0].kill()
+        self.assert_ends(self.python(f"""
+            logging.disable()
+            node.join_site({invitation!r})
+            signal.signal(signal.SIGALRM, lambda *_: node.close())
+            signal.setitimer(signal.ITIMER_REAL, 0.3)
+            try:
+                node.sync(3600)
+            except syntropy.Error as error:
+                print(error.code.name)
+            """), "UNAVAILABLE\n")
 
 
 class Module(unittest.TestCase):

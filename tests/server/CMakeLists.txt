@@ -50,6 +50,9 @@ syntropy_test(
   store_tests SOURCES node/disk_reserve_test.cc node/open_store_test.cc
   LINK memory_engine syntropy_node syntropy::jemalloc)
 
+# They fork, so no thread of another test may run.
+syntropy_test(fork_tests SOURCES node/embedded_fork_test.cc LINK syntropy_node)
+
 # GCC has no macro that tells.
 if(SYNTROPY_SANITIZE STREQUAL "undefined")
   target_compile_definitions(server_tests PRIVATE SYNTROPY_SANITIZE_UNDEFINED)

@@ -19,8 +19,14 @@ target_link_libraries(
   PRIVATE syntropy_flags $<TARGET_FILE:libsyntropy> Threads::Threads fmt::fmt spdlog::spdlog
           RocksDB::rocksdb-shared PkgConfig::SYNTROPY_LUA syntropy::xxhash syntropy::lzf syntropy::lz4
           syntropy::zstd syntropy::json_libraries syntropy::protobuf OpenSSL::SSL OpenSSL::Crypto)
-target_link_options(syntropy-c PRIVATE LINKER:--version-script=${syntropy_c_exports}
-                    $<$<NOT:$<BOOL:${SYNTROPY_SANITIZE}>>:LINKER:--no-undefined>)
+# A process has one shared libstdc++, which may be older than our compiler. So the library has a copy that
+# it doesn't export. RocksDB and the other shared libraries use the system's, for which they were built.
+# libgcc stays shared, so that one unwinder carries exceptions between them and us. A sanitizer needs
+# the shared libstdc++.
+# The library is never unloaded, because it leaves a handler for exit() (server/node/embedded/fork_guard.h).
+target_link_options(
+  syntropy-c PRIVATE LINKER:--version-script=${syntropy_c_exports} LINKER:-z,nodelete
+  "$<$<NOT:$<BOOL:${SYNTROPY_SANITIZE}>>:-static-libstdc++;LINKER:--no-undefined>")
 
 set(syntropy_python ${PROJECT_SOURCE_DIR}/server/public/python)
 set(syntropy_wheel ${PROJECT_BINARY_DIR}/wheel)
@@ -36,7 +42,8 @@ add_custom_target(
   COMMAND ${CMAKE_COMMAND} -E make_directory tree/syntropy
   COMMAND ${CMAKE_COMMAND} -E touch tree/syntropy/py.typed
   COMMAND ${CMAKE_COMMAND} -E copy ${syntropy_python}/syntropy/__init__.py
-          ${syntropy_python}/syntropy/_library.py tree/syntropy
+          ${syntropy_python}/syntropy/_interruptible.py ${syntropy_python}/syntropy/_library.py
+          tree/syntropy
   COMMAND ${CMAKE_COMMAND} -E copy ${PROJECT_SOURCE_DIR}/LICENSE ${syntropy_wheel_info}
   COMMAND ${CMAKE_STRIP} -o tree/syntropy/libsyntropy-c.so $<TARGET_FILE:syntropy-c>
   COMMAND ${SYNTROPY_PYTHON} -m wheel pack tree

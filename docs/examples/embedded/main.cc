@@ -72,7 +72,7 @@ int main(int argc, char** argv) {
   }
   syntropy::NodeOptions options;
   options.dir = argv[1];
-  options.config = {{"appendfsync", "everysec"}, {"maxmemory", "256mb"}};
+  options.config = {{"maxmemory", "256mb"}};
   // With a port, Redis clients can use the node while the program does.
   if (argc > 2) options.config.emplace_back("port", argv[2]);
 

@@ -74,7 +74,6 @@ int main(int argc, char** argv) {
   }
   syntropy::NodeOptions options;
   options.dir = argv[1];
-  options.config = {{"appendfsync", "always"}};  // a sale survives a power cut
   Result<Node> node = Node::open(options);
   const Status ready = node.ok() ? join(*node, argc > 2 ? argv[2] : "") : node.status();
   if (!ready.ok()) {

@@ -3,16 +3,23 @@
 #include <deque>
 #include <exception>
 #include <memory>
+#include <mutex>
 #include <new>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "server/node/embedded/fork_guard.h"
+#include "server/node/embedded/running_calls.h"
 #include "server/public/syntropy/c.h"
 #include "server/public/syntropy/node.h"
 
 struct syntropy_node {  // NOLINT(readability-identifier-naming): the name is the C API's
+  explicit syntropy_node(syntropy::Node opened) : node(std::move(opened)) {}
+
   syntropy::Node node;
+  syntropy::RunningCalls calls;
+  std::once_flag closing;
 };
 
 namespace syntropy {
@@ -53,6 +60,16 @@ syntropy_code guarded(bool is_valid, const Call& call) noexcept {
   } catch (const std::exception& error) {
     return code_of(Status::unavailable(error.what()));
   }
+}
+
+// As guarded(), for a call that uses an open node.
+template <class Call>
+syntropy_code on_node(syntropy_node* node, bool is_valid, const Call& call) noexcept {
+  return guarded(node != nullptr && is_valid, [&]() -> Status {
+    if (is_forked_child()) return forked_child_error();
+    const RunningCalls::Call running(node->calls);
+    return running.is_admitted() ? call() : Status::unavailable("the node is closed");
+  });
 }
 
 bool is_valid(syntropy_bytes bytes) { return bytes.data != nullptr || bytes.size == 0; }
@@ -96,11 +113,12 @@ CommandReply text_reply(std::string text) {
   return {.type = CommandReply::Type::kText, .text = std::move(text)};
 }
 
-// As guarded(), for a call that returns a Result<CommandReply>. `out` may be null.
+// As on_node(), for a call that returns a Result<CommandReply>. `out` may be null.
 template <class Call>
-syntropy_code replying(bool is_valid, const syntropy_reply** out, const Call& call) noexcept {
+syntropy_code replying(syntropy_node* node, bool is_valid, const syntropy_reply** out,
+                       const Call& call) noexcept {
   if (out != nullptr) *out = nullptr;
-  return guarded(is_valid, [&] {
+  return on_node(node, is_valid, [&] {
     Result<CommandReply> reply = call();
     if (reply.ok() && out != nullptr)
       *out = std::make_unique<OwnedReply>(std::move(*reply)).release();
@@ -116,7 +134,7 @@ Status open_node(const char* dir, const char* const* options, syntropy_node** ou
     given.config.emplace_back(options[0], options[1]);
   }
   Result<Node> node = Node::open(given);
-  if (node.ok()) *out = new syntropy_node{std::move(*node)};
+  if (node.ok()) *out = new syntropy_node(std::move(*node));
   return node.status();
 }
 
@@ -135,30 +153,49 @@ syntropy_code syntropy_open(const char* dir, const char* const* options, syntrop
 }
 
 syntropy_code syntropy_close(syntropy_node* node) {
-  const std::unique_ptr<syntropy_node> owned(node);
-  return guarded(true, [&] { return owned ? owned->node.close() : Status(); });
+  // A forked child frees nothing, because threads of the parent may have waited on the node's members.
+  const std::unique_ptr<syntropy_node> owned(is_forked_child() ? nullptr : node);
+  return syntropy_shutdown(node);
+}
+
+syntropy_code syntropy_shutdown(syntropy_node* node) {
+  if (node == nullptr) return SYNTROPY_OK;
+  return guarded(true, [&] {
+    if (is_forked_child()) return forked_child_error();
+    node->calls.end();
+    Status closed;
+    std::call_once(node->closing, [&] { closed = node->node.close(); });
+    return closed;
+  });
+}
+
+syntropy_code syntropy_interrupt(syntropy_node* node, pthread_t thread) {
+  return guarded(node != nullptr, [&] {
+    if (is_forked_child()) return forked_child_error();
+    node->calls.interrupt(thread);
+    return Status();
+  });
 }
 
 syntropy_code syntropy_get(syntropy_node* node, syntropy_bytes key, const syntropy_reply** reply) {
-  return replying(node != nullptr && is_valid(key) && reply != nullptr, reply,
-                  [&]() -> Result<CommandReply> {
-                    Result<std::optional<std::string>> value = node->node.get(view_of(key));
-                    if (!value.ok()) return value.status();
-                    std::optional<std::string>& found = *value;
-                    return found ? text_reply(std::move(*found)) : CommandReply();
-                  });
+  return replying(node, is_valid(key) && reply != nullptr, reply, [&]() -> Result<CommandReply> {
+    Result<std::optional<std::string>> value = node->node.get(view_of(key));
+    if (!value.ok()) return value.status();
+    std::optional<std::string>& found = *value;
+    return found ? text_reply(std::move(*found)) : CommandReply();
+  });
 }
 
 syntropy_code syntropy_put(syntropy_node* node, syntropy_bytes key, syntropy_bytes value,
                            int64_t ttl_ms) {
-  return guarded(node != nullptr && is_valid(key) && is_valid(value), [&] {
+  return on_node(node, is_valid(key) && is_valid(value), [&] {
     return node->node.put(view_of(key), view_of(value), std::chrono::milliseconds(ttl_ms));
   });
 }
 
 syntropy_code syntropy_remove(syntropy_node* node, syntropy_bytes key, int* existed) {
   if (existed != nullptr) *existed = 0;
-  return guarded(node != nullptr && is_valid(key), [&] {
+  return on_node(node, is_valid(key), [&] {
     const Result<bool> erased = node->node.erase(view_of(key));
     if (erased.ok() && existed != nullptr) *existed = *erased ? 1 : 0;
     return erased.status();
@@ -168,7 +205,7 @@ syntropy_code syntropy_remove(syntropy_node* node, syntropy_bytes key, int* exis
 syntropy_code syntropy_execute(syntropy_node* node, const syntropy_bytes* words, size_t count,
                                const syntropy_reply** reply) {
   const bool has_words = words != nullptr && std::all_of(words, words + count, is_valid);
-  return replying(node != nullptr && has_words, reply, [&] {
+  return replying(node, has_words, reply, [&] {
     CommandWords command;
     for (size_t i = 0; i < count; ++i) command.emplace_back(view_of(words[i]));
     return node->node.execute(command);
@@ -177,7 +214,7 @@ syntropy_code syntropy_execute(syntropy_node* node, const syntropy_bytes* words,
 
 syntropy_code syntropy_connect(syntropy_node* node, int* socket) {
   if (socket != nullptr) *socket = -1;
-  return guarded(node != nullptr && socket != nullptr, [&] {
+  return on_node(node, socket != nullptr, [&] {
     const Result<int> connected = node->node.connect();
     if (connected.ok()) *socket = *connected;
     return connected.status();
@@ -185,7 +222,7 @@ syntropy_code syntropy_connect(syntropy_node* node, int* socket) {
 }
 
 syntropy_code syntropy_flush(syntropy_node* node) {
-  return guarded(node != nullptr, [&] { return node->node.flush(); });
+  return on_node(node, true, [&] { return node->node.flush(); });
 }
 
 syntropy_code syntropy_on_change(syntropy_node* node, syntropy_change_listener listener,
@@ -196,19 +233,19 @@ syntropy_code syntropy_on_change(syntropy_node* node, syntropy_change_listener l
     for (const std::string& key : changed.keys) keys.push_back(bytes_of(key));
     listener(context, keys.data(), keys.size(), changed.any ? 1 : 0);
   };
-  return guarded(node != nullptr, [&] {
+  return on_node(node, true, [&] {
     return node->node.on_change(listener != nullptr ? tell : Node::ChangeListener());
   });
 }
 
 syntropy_code syntropy_join_site(syntropy_node* node, syntropy_bytes invitation) {
-  return guarded(node != nullptr && is_valid(invitation),
+  return on_node(node, is_valid(invitation),
                  [&] { return node->node.join_site(view_of(invitation)); });
 }
 
 syntropy_code syntropy_rejoin(syntropy_node* node, syntropy_bytes invitation,
                               const syntropy_reply** reply) {
-  return replying(node != nullptr && is_valid(invitation), reply, [&]() -> Result<CommandReply> {
+  return replying(node, is_valid(invitation), reply, [&]() -> Result<CommandReply> {
     Result<std::string> saved = node->node.rejoin(view_of(invitation));
     if (!saved.ok()) return saved.status();
     return text_reply(std::move(*saved));
@@ -216,12 +253,12 @@ syntropy_code syntropy_rejoin(syntropy_node* node, syntropy_bytes invitation,
 }
 
 syntropy_code syntropy_sync(syntropy_node* node, int64_t timeout_ms) {
-  return guarded(node != nullptr,
+  return on_node(node, true,
                  [&] { return node->node.sync(std::chrono::milliseconds(timeout_ms)); });
 }
 
 syntropy_code syntropy_unsent(syntropy_node* node, size_t max_keys, const syntropy_reply** reply) {
-  return replying(node != nullptr && reply != nullptr, reply, [&]() -> Result<CommandReply> {
+  return replying(node, reply != nullptr, reply, [&]() -> Result<CommandReply> {
     Result<UnsentChanges> unsent = node->node.unsent(max_keys);
     if (!unsent.ok()) return unsent.status();
     CommandReply keys{CommandReply::Type::kArray, static_cast<int64_t>(unsent->count)};
@@ -237,7 +274,7 @@ syntropy_code syntropy_on_conflict(syntropy_node* node, syntropy_conflict_listen
                                      bytes_of(lost.element), bytes_of(lost.value)};
     listener(context, &conflict);
   };
-  return guarded(node != nullptr, [&] {
+  return on_node(node, true, [&] {
     return node->node.on_conflict(listener != nullptr ? tell : Node::ConflictListener());
   });
 }

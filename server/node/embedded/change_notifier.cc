@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/node/embedded/fork_guard.h"
 #include "storage/base/thread_role.h"
 #include "storage/keyspace/commit/commit_view.h"
 
@@ -73,7 +74,7 @@ void ChangeNotifier::rows_reset(KilledRows /*killed*/) {
 
 void ChangeNotifier::run() {
   name_this_thread("changes");
-  while (true) {
+  while (!is_forked_child()) {  // a listener may have forked
     std::unique_lock lock(mutex_);
     wake_.wait(lock,
                [this] { return is_stopping_ || any_ || !keys_.empty() || !conflicts_.empty(); });

@@ -1,6 +1,7 @@
 #include "server/node/embedded/session_pool.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -8,10 +9,15 @@
 #include <cerrno>
 #include <cstring>
 #include <initializer_list>
+#include <stop_token>
+#include <tuple>
 
 #include "server/commands/table.h"
+#include "server/node/embedded/fork_guard.h"
+#include "server/node/embedded/running_calls.h"
 #include "server/protocol/client/node_connection.h"
 #include "storage/base/text.h"
+#include "storage/base/threads/child_processes.h"
 
 namespace syntropy {
 namespace {
@@ -82,13 +88,34 @@ CommandReply public_reply(RespReply reply) {
   return array;
 }
 
+// Ends the wait for a reply. It first lets the node close its end: until then, a BLPOP could still
+// take an element that the program pushes next, and nobody would get that element.
+void hang_up(int socket) {
+  constexpr int kCloseTimeoutMs = 500;
+  ::shutdown(socket, SHUT_WR);
+  pollfd closing{socket, POLLRDHUP, 0};
+  (void)::poll(&closing, 1, kCloseTimeoutMs);
+  ::shutdown(socket, SHUT_RDWR);
+}
+
 }  // namespace
 
-NodeSession::NodeSession(std::unique_ptr<NodeConnection> connection)
-    : connection_(std::move(connection)) {}
+NodeSession::NodeSession(int socket)
+    : connection_(std::make_unique<NodeConnection>(ClientSocket(socket), "", kWaitForEver)),
+      socket_(socket) {}
 NodeSession::NodeSession(NodeSession&& other) noexcept = default;
-NodeSession& NodeSession::operator=(NodeSession&& other) noexcept = default;
-NodeSession::~NodeSession() = default;
+
+NodeSession& NodeSession::operator=(NodeSession&& other) noexcept {
+  NodeSession taken(std::move(other));
+  std::swap(connection_, taken.connection_);
+  std::swap(socket_, taken.socket_);
+  return *this;
+}
+
+NodeSession::~NodeSession() {
+  // The child may have closed all descriptors, and may use the socket's number for a file of its own.
+  if (is_forked_child()) std::ignore = connection_.release();
+}
 
 Result<CommandReply> NodeSession::execute(const CommandWords& command) {
   return pipeline({command});
@@ -110,11 +137,18 @@ Result<CommandReply> NodeSession::transact(const std::vector<CommandWords>& comm
 
 // Returns the first error, or else the last reply.
 Result<CommandReply> NodeSession::pipeline(const std::vector<CommandWords>& commands) {
+  if (is_forked_child()) return forked_child_error();
   if (!connection_) return Status::unavailable("the session has ended");
   if (Status fits = check_has_one_reply(commands.front()); !fits.ok()) return fits;
-  Result<std::vector<RespReply>> replies = connection_->pipeline(commands);
+  Result<std::vector<RespReply>> replies = [&] {
+    const std::stop_callback on_stop(call_stop_token(), [this] { hang_up(socket_); });
+    return connection_->pipeline(commands);
+  }();
+  // The reply may have come all the same, but the socket is of no more use.
+  const bool was_interrupted = call_stop_token().stop_requested();
+  if (was_interrupted || !replies.ok()) connection_.reset();
   if (!replies.ok()) {
-    connection_.reset();
+    if (was_interrupted) return interrupted_error();
     return Status::unavailable(
         "the session has ended, because the node was closed or its primary has changed; the "
         "command "
@@ -129,13 +163,14 @@ Result<CommandReply> NodeSession::pipeline(const std::vector<CommandWords>& comm
 Result<NodeSession> SessionPool::open(bool readonly) {
   const Result<int> socket = open_socket(readonly, /*is_listed=*/false);
   if (!socket.ok()) return socket.status();
-  return NodeSession(std::make_unique<NodeConnection>(ClientSocket(*socket), "", kWaitForEver));
+  return NodeSession(*socket);
 }
 
 Result<int> SessionPool::open_socket(bool readonly, bool is_listed) {
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0)
     return Status::unavailable(std::string("cannot open a session: ") + std::strerror(errno));
+  for (const int end : ends) keep_from_children(end);
   serve_(Descriptor(ends[1]), readonly, is_listed);
   return ends[0];
 }

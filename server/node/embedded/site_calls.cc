@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <future>
 
+#include "server/node/embedded/running_calls.h"
 #include "server/protocol/resp/reply.h"
 #include "storage/row/collection.h"
 #include "storage/row/part.h"
@@ -12,6 +13,8 @@
 
 namespace syntropy {
 namespace {
+
+constexpr std::chrono::milliseconds kStopPollInterval{50};
 
 // `owner` is the kind of the key's first row.
 std::optional<std::string> lost_value(RowKind owner, const RowView& row) {
@@ -34,7 +37,11 @@ Status sync_links(const Sites& sites, std::chrono::milliseconds timeout) {
   const auto synced = std::make_shared<std::promise<Status>>();
   node->sync(static_cast<uint64_t>(std::max<int64_t>(timeout.count(), 1)),
              [synced](const Status& status) { synced->set_value(status); });
-  return synced->get_future().get();
+  std::future<Status> result = synced->get_future();
+  while (result.wait_for(kStopPollInterval) != std::future_status::ready) {
+    if (call_stop_token().stop_requested()) return interrupted_error();
+  }
+  return result.get();
 }
 
 }  // namespace

@@ -12,6 +12,8 @@
 #include <cstring>
 #include <memory>
 
+#include "storage/base/threads/child_processes.h"
+
 namespace syntropy {
 
 ClientSocket::WaitLimit wait_limit_ms(int timeout_ms) {
@@ -26,6 +28,7 @@ Result<ClientSocket> ClientSocket::dial(const sockaddr& address, socklen_t size,
                                         const WaitLimit& limit) {
   const int descriptor = ::socket(address.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (descriptor < 0) return Status::unavailable(std::strerror(errno));
+  keep_from_children(descriptor);
   ClientSocket socket(descriptor);
   const int on = 1;
   (void)::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));

@@ -10,10 +10,13 @@
 //
 // Ownership: arguments are copied. The caller frees a reply. What a listener is given lasts for that call.
 //
+// In a child that was forked while a node was open, each call fails with SYNTROPY_UNAVAILABLE.
+//
 // Thread safety: any number of threads, but no call may run beside syntropy_close(). Calls block on the disk.
 #pragma once
 
 // NOLINTBEGIN: this header is C
+#include <pthread.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -69,10 +72,16 @@ void syntropy_free(const syntropy_reply* reply);
 
 typedef struct syntropy_node syntropy_node;
 
-/// `options` is null, or has names and values in turn and ends with null: {"appendfsync", "always", NULL}.
+/// `options` is null, or has names and values in turn and ends with null: {"maxmemory", "1gb", NULL}.
 syntropy_code syntropy_open(const char* dir, const char* const* options, syntropy_node** node);
 /// Frees the node, also if it fails. Null is allowed.
 syntropy_code syntropy_close(syntropy_node* node);
+/// Closes the node, but doesn't free it, so other calls may run meanwhile. It interrupts those, and waits
+/// for their end. Later calls fail with SYNTROPY_UNAVAILABLE. A listener must not call it. Null is allowed.
+syntropy_code syntropy_shutdown(syntropy_node* node);
+/// If `thread` waits in syntropy_sync() or for a command such as BLPOP, that call fails with
+/// SYNTROPY_UNAVAILABLE. A command that waits is withdrawn, but one that has begun to run goes on.
+syntropy_code syntropy_interrupt(syntropy_node* node, pthread_t thread);
 
 /// The reply is a text, or nil if the key is absent.
 syntropy_code syntropy_get(syntropy_node* node, syntropy_bytes key, const syntropy_reply** reply);

@@ -1,5 +1,7 @@
 // syntropy/command.h: Redis commands for a node inside your own program (syntropy/node.h).
 //
+// In the child of a fork(), a session fails as its node does.
+//
 // Thread safety: values. A NodeSession belongs to one thread at a time.
 #pragma once
 
@@ -47,10 +49,11 @@ class NodeSession {
 
  private:
   friend class SessionPool;
-  explicit NodeSession(std::unique_ptr<NodeConnection> connection);
+  explicit NodeSession(int socket);
   Result<CommandReply> pipeline(const std::vector<CommandWords>& commands);
 
   std::unique_ptr<NodeConnection> connection_;  // null: it has ended
+  int socket_;                                  // of the connection, which owns it
 };
 
 }  // namespace syntropy

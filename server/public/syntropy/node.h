@@ -14,8 +14,13 @@
 // "MOVED 3999 10.0.0.2:7379"; see NodeOptions. In a cluster, all keys of a batch must share a slot.
 // scan and count see only this node's keys. A write returns when `cluster-write-acks` is met.
 //
-// Durability follows the option `appendfsync` (everysec unless set): with `always`, a write is on
-// the disk when the call returns; otherwise when flush() returns, or about a second later.
+// Durability follows the option `appendfsync` (`always` unless set): a write is on the disk when the
+// call returns. With `everysec` it is there when flush() returns, or about a second later.
+//
+// A node belongs to the process that has opened it. In a child that was forked while a node was open,
+// each call fails with kUnavailable, open() and close() too, and a destructor closes nothing. There
+// exit() flushes the standard streams, and runs only the exit handlers and destructors of globals
+// that were registered after the first open(). The child keeps none of the node's sockets and locks.
 //
 // Thread safety: all functions except the move and close() may be called from any number of
 // threads; calls that write at the same time share one write to the disk. Calls block on the disk.
@@ -39,7 +44,7 @@ namespace syntropy {
 struct NodeOptions {
   /// The data directory; created if missing. Required.
   std::string dir;
-  /// Options of the configuration file by name, such as {"appendfsync", "always"} or
+  /// Options of the configuration file by name, such as {"maxmemory", "1gb"} or
   /// {"block-cache-size", "64mb"}. Unless `port` or `unixsocket` is among them, nothing listens.
   std::vector<std::pair<std::string, std::string>> config;
   /// Whether get, put and the like go to the member that serves the key. execute() always does.
@@ -155,7 +160,7 @@ class Node {
  public:
   /// Opens the store and, after a crash, recovers it. Errors:
   ///   kInvalidArgument  an option is unknown or ill-formed; the message names it
-  ///   kUnavailable      another process has the directory open
+  ///   kUnavailable      another process has the directory open, or this one is a forked child
   ///   kCorruption       a file is damaged; the message names it and says what can be done
   ///   kIoError, kNoSpace
   static Result<Node> open(const NodeOptions& options);
@@ -330,6 +335,8 @@ class Node {
  private:
   struct State;
   explicit Node(std::unique_ptr<State> state);
+  /// False after close() or a move, and in a forked child.
+  bool is_open() const;
   Result<std::optional<std::string>> pop(std::string_view key, bool from_end);
   template <class T, class Change>
   Result<T> change_stream(std::string_view key, const Change& change, uint64_t added_bytes = 0);

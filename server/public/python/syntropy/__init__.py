@@ -5,31 +5,39 @@
         r.hset("user:1", "name", "Ada")
 
 Each method does what the one of that name in syntropy/node.h does. Any thread may call a node.
-A node doesn't survive a fork. The log goes to the logger "syntropy".
+In a child that was forked while a node was open, each call raises Error. Ctrl-C, close() and the
+end of the program end a call that waits. The log goes to the logger "syntropy".
 """
 
 from __future__ import annotations
 
 import atexit
-import contextlib
 import ctypes
 import dataclasses
 import enum
 import importlib
 import logging
+import math
 import os
 import socket
 import threading
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Union
+import weakref
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar, Union
 
-from . import _library
+from . import _interruptible, _library
 
 __all__ = ["Code", "Conflict", "Error", "Node", "Unsent"]
 
 Word = Union[bytes, str, int, float]
+T = TypeVar("T")
+
+_INTERRUPT_TIMEOUT_S = 1.0  # after that, Ctrl-C leaves the call to end by itself
+_MEMBER_OPTIONS = (b"replica-set", b"cluster-enabled", b"seeds")
+
 _c = _library.load()
-_open_nodes: set[Node] = set()
+_open_nodes: set[Node] = set()  # those that this process has opened, and not its parent
+_is_exiting = False
 
 
 class Code(enum.IntEnum):
@@ -48,6 +56,10 @@ class Error(Exception):
     def __init__(self, code: Code, message: str) -> None:
         super().__init__(message)
         self.code = code
+
+    def __reduce__(self) -> tuple[type[Error], tuple[Code, str]]:
+        """multiprocessing.Pool waits for ever if it can't unpickle a worker's error."""
+        return type(self), (self.code, str(self))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -102,55 +114,75 @@ class Node:
 
     def __init__(self, folder: str | os.PathLike[str],
                  options: Mapping[str, Word] | None = None) -> None:
+        # The library guards the handle, so this class has no lock that a fork could leave locked.
         self._handle = ctypes.c_void_p()
-        self._state = threading.Condition()  # guards the handle, and the calls that use it
-        self._calls = 0
         self._listeners: list[object] = []  # the library may call each until close()
         words = [_bytes(word).copy() for option in (options or {}).items() for word in option]
         names = (ctypes.c_char_p * (len(words) + 1))(*words)
-        _check(_c.syntropy_open(os.fsencode(folder), names, ctypes.byref(self._handle)))
-        _open_nodes.add(self)
+        # A member's reads and writes wait for the other members. Those of a lone node wait only for
+        # the disk, and save the way through a worker thread.
+        self._is_member = any(name.lower() in _MEMBER_OPTIONS for name in words[::2])
+        weakref.finalize(self, _c.syntropy_close, self._handle).atexit = False
+
+        def open_store() -> None:
+            _check(_c.syntropy_open(os.fsencode(folder), names, ctypes.byref(self._handle)))
+
+        try:
+            _open_nodes.add(self)
+            _interruptible.run(open_store, lambda _thread: None, math.inf)
+        except BaseException:
+            self.close()
+            raise
 
     def __enter__(self) -> Node:
         return self
 
     def __exit__(self, *_error: object) -> None:
-        self.close()
+        # A forked child leaves the block too, but the node is its parent's.
+        if self in _open_nodes:
+            self.close()
 
     def close(self) -> None:
-        """Waits for the calls of other threads. A listener must not call it."""
-        with self._state:
-            handle, self._handle = self._handle, ctypes.c_void_p()
-            self._state.wait_for(lambda: self._calls == 0)
+        """Ends the calls of other threads that wait, with an Error. A listener must not call it."""
+        closed = _c.syntropy_shutdown(self._handle)
         _open_nodes.discard(self)
-        _check(_c.syntropy_close(handle))
+        _check(closed)
 
-    def _call(self, function: Callable[..., int], *arguments: object) -> None:
-        with self._state:
-            handle = self._handle
-            if not handle:
-                raise Error(Code.UNAVAILABLE, "the node is closed")
-            self._calls += 1
+    def _run(self, call: Callable[[], T], may_wait: bool) -> T:
+        """`may_wait`: for something other than the disk, so Ctrl-C must be able to end it."""
         try:
-            _check(function(handle, *arguments))
-        finally:
-            with self._state:
-                self._calls -= 1
-                self._state.notify_all()
+            if not may_wait and not self._is_member:
+                return call()
+            return _interruptible.run(call, self._interrupt, _INTERRUPT_TIMEOUT_S)
+        except Error:
+            # The interpreter aborts if a daemon thread is printing a traceback when it ends.
+            if _is_exiting and threading.current_thread().daemon:
+                raise SystemExit from None
+            raise
 
-    @contextlib.contextmanager
-    def _reply(self, function: Callable[..., int], *arguments: object) -> Iterator[_library.Reply]:
-        reply = ctypes.POINTER(_library.Reply)()
-        self._call(function, *arguments, ctypes.byref(reply))
-        try:
-            yield reply.contents
-        finally:
-            _c.syntropy_free(reply)
+    def _interrupt(self, thread: int) -> None:
+        _c.syntropy_interrupt(self._handle, thread)
+
+    def _call(self, function: Callable[..., int], *arguments: object,
+              may_wait: bool = False) -> None:
+        self._run(lambda: _check(function(self._handle, *arguments)), may_wait)
+
+    def _ask(self, read: Callable[[_library.Reply], T], function: Callable[..., int],
+             *arguments: object, may_wait: bool = False) -> T:
+        """Returns what `read` makes of the function's reply."""
+
+        def call() -> T:
+            reply = ctypes.POINTER(_library.Reply)()
+            try:
+                _check(function(self._handle, *arguments, ctypes.byref(reply)))
+                return read(reply.contents)
+            finally:
+                _c.syntropy_free(reply)
+
+        return self._run(call, may_wait)
 
     def get(self, key: Word) -> bytes | None:
-        with self._reply(_c.syntropy_get, _bytes(key)) as reply:
-            value: bytes | None = _value(reply)
-        return value
+        return self._ask(lambda reply: reply.text.copy_if_any(), _c.syntropy_get, _bytes(key))
 
     def put(self, key: Word, value: Word, ttl: float | None = None) -> None:
         """`ttl` is in seconds."""
@@ -166,8 +198,8 @@ class Node:
         """Runs any Redis command. Returns None, bytes, an int, or a list of these."""
         words = [_bytes(word) for word in command]
         array = (_library.Bytes * len(words))(*words)
-        with self._reply(_c.syntropy_execute, array, len(words)) as reply:
-            return _value(reply)
+        array.owners = words  # type: ignore[attr-defined]  # the call may outlast a Ctrl-C
+        return self._ask(_value, _c.syntropy_execute, array, len(words), may_wait=True)
 
     def connect(self) -> socket.socket:
         """A socket on which the node speaks the Redis protocol."""
@@ -220,24 +252,26 @@ class Node:
         self._call(function, listener, None)
 
     def join_site(self, invitation: bytes | str) -> None:
-        self._call(_c.syntropy_join_site, _bytes(invitation))
+        self._call(_c.syntropy_join_site, _bytes(invitation), may_wait=True)
 
     def rejoin(self, invitation: bytes | str) -> str:
-        with self._reply(_c.syntropy_rejoin, _bytes(invitation)) as reply:
-            return os.fsdecode(reply.text.copy())
+        return self._ask(lambda reply: os.fsdecode(reply.text.copy()), _c.syntropy_rejoin,
+                         _bytes(invitation), may_wait=True)
 
     def sync(self, timeout: float) -> None:
         """`timeout` is in seconds."""
-        self._call(_c.syntropy_sync, _milliseconds(timeout))
+        self._call(_c.syntropy_sync, _milliseconds(timeout), may_wait=True)
 
     def unsent(self, max_keys: int = 100) -> Unsent:
-        with self._reply(_c.syntropy_unsent, max_keys) as reply:
-            return Unsent(reply.integer, _value(reply))
+        return self._ask(lambda reply: Unsent(reply.integer, _value(reply)), _c.syntropy_unsent,
+                         max_keys)
 
 
 @atexit.register
 def _close_all() -> None:
     """No thread of a node may call into an interpreter that has ended."""
+    global _is_exiting
+    _is_exiting = True
     try:
         for node in list(_open_nodes):
             node.close()
@@ -246,3 +280,4 @@ def _close_all() -> None:
 
 
 _c.syntropy_on_log(_log, None)
+os.register_at_fork(after_in_child=_open_nodes.clear)

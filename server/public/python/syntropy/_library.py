@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ctypes
-from ctypes import CFUNCTYPE, POINTER, c_char_p, c_int, c_int64, c_size_t, c_void_p
+from ctypes import CFUNCTYPE, POINTER, c_char_p, c_int, c_int64, c_size_t, c_ulong, c_void_p
 from pathlib import Path
 
 
@@ -54,6 +54,8 @@ def load() -> ctypes.CDLL:
     library.syntropy_free.argtypes = (POINTER(Reply),)
     library.syntropy_open.argtypes = (c_char_p, POINTER(c_char_p), POINTER(c_void_p))
     library.syntropy_close.argtypes = (c_void_p,)
+    library.syntropy_shutdown.argtypes = (c_void_p,)
+    library.syntropy_interrupt.argtypes = (c_void_p, c_ulong)
     library.syntropy_get.argtypes = (c_void_p, Bytes, reply)
     library.syntropy_put.argtypes = (c_void_p, Bytes, Bytes, c_int64)
     library.syntropy_remove.argtypes = (c_void_p, Bytes, POINTER(c_int))
