@@ -31,6 +31,19 @@ bool is_ip_address(const std::string& name) {
          inet_pton(AF_INET6, name.c_str(), &address) == 1;
 }
 
+// `bytes` has 4 or 16.
+std::string ip_address_text(const void* bytes, size_t size) {
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  inet_ntop(size == sizeof(in_addr) ? AF_INET : AF_INET6, bytes, text.data(), text.size());
+  return text.data();
+}
+
+OwnedBio text_reader(const std::string& text) {
+  return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free};
+}
+
+int no_password(char* /*buffer*/, int /*size*/, int /*writes*/, void* /*context*/) { return -1; }
+
 Status openssl_failure() {
   std::array<char, 256> text{};
   ERR_error_string_n(ERR_get_error(), text.data(), text.size());
@@ -101,6 +114,42 @@ bool is_certifiable(const std::string& name) {
           host.front() != '-' && std::ranges::all_of(host, is_of_host));
 }
 
+std::string normal_host_name(const std::string& name) {
+  in6_addr address{};
+  if (inet_pton(AF_INET6, name.c_str(), &address) != 1) return name;
+  return ip_address_text(&address, sizeof(address));
+}
+
+Result<CertificateTerms> read_certificate(const std::string& text) {
+  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
+      PEM_read_bio_X509(text_reader(text).get(), nullptr, no_password, nullptr), X509_free);
+  if (!certificate) return Status::invalid_argument("it is no certificate in PEM");
+  int days = 0;
+  int seconds = 0;  // the slack for clocks
+  ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate.get()),
+                 X509_get0_notAfter(certificate.get()));
+  CertificateTerms terms{{}, static_cast<uint32_t>(std::max(days, 1))};
+  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
+      static_cast<GENERAL_NAMES*>(
+          X509_get_ext_d2i(certificate.get(), NID_subject_alt_name, nullptr, nullptr)),
+      GENERAL_NAMES_free);
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    int type = 0;
+    const void* const value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type);
+    if (type != GEN_DNS && type != GEN_IPADD) continue;
+    const auto* const string = static_cast<const ASN1_STRING*>(value);
+    const unsigned char* const bytes = ASN1_STRING_get0_data(string);
+    const auto size = static_cast<size_t>(ASN1_STRING_length(string));
+    const bool is_address =
+        type == GEN_IPADD && (size == sizeof(in_addr) || size == sizeof(in6_addr));
+    std::string name = is_address ? ip_address_text(bytes, size) : std::string(bytes, bytes + size);
+    if (!is_certifiable(name))
+      return Status::invalid_argument("it has a name that is no host name");
+    terms.names.push_back(std::move(name));
+  }
+  return terms;
+}
+
 Result<CertificateFiles> Authority::create() {
   return make_certificate("Syntropy authority " + secure_random_hex(8), kAuthorityDays,
                           {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
@@ -110,15 +159,12 @@ Result<CertificateFiles> Authority::create() {
 }
 
 Result<Authority> Authority::load(const CertificateFiles& files) {
-  const auto reader = [](const std::string& text) {
-    return OwnedBio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
-  };
-  pem_password_cb* const no_password = [](char*, int, int, void*) { return -1; };
   Authority authority;
   authority.certificate_.reset(
-      PEM_read_bio_X509(reader(files.certificate).get(), nullptr, no_password, nullptr), X509_free);
+      PEM_read_bio_X509(text_reader(files.certificate).get(), nullptr, no_password, nullptr),
+      X509_free);
   authority.key_.reset(
-      PEM_read_bio_PrivateKey(reader(files.key).get(), nullptr, no_password, nullptr),
+      PEM_read_bio_PrivateKey(text_reader(files.key).get(), nullptr, no_password, nullptr),
       EVP_PKEY_free);
   if (!authority.certificate_) return Status::invalid_argument("ca.crt is no certificate in PEM");
   if (!authority.key_)

@@ -22,6 +22,18 @@ struct CertificateFiles {
 /// Whether a certificate can name it: a host name, one with a leading "*.", or an IP address.
 bool is_certifiable(const std::string& name);
 
+/// `name` as read_certificate() gives it back: an IP address has several spellings.
+std::string normal_host_name(const std::string& name);
+
+/// What Authority::issue() was asked for.
+struct CertificateTerms {
+  std::vector<std::string> names;
+  uint32_t days = 0;
+};
+
+/// kInvalidArgument: the text is no certificate.
+Result<CertificateTerms> read_certificate(const std::string& text);
+
 class Authority {
  public:
   /// A new authority, for ten years. kIoError: OpenSSL has failed.
