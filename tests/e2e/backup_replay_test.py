@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Undoing a flush or a mass deletion when clients have written some of the keys anew."""
 
+import json
 import threading
 
 from backup_test import PATIENT_MS, BackupCase, at, moment, run
@@ -83,6 +84,47 @@ class SingleNode(ReplayCase):
 
     def test_all_types(self):
         self.replays_as_if_nothing_was_flushed()
+
+    def test_documents_are_united(self):
+        many = {f"member {number}": "x" * 100 for number in range(700)}
+        old = {"items": ["tea"], "total": 40, "name": "old", "gone": 1, "it's": {"a": 1, "b": [2]},
+               "address": {"street": "old", "floor": 2}}
+        skeleton = {"items": [], "total": 0, "gone": 0, "it's": {"b": []}, "address": {}}
+        whole = {"items": ["tea", "milk"], "total": 42, "name": "new",
+                 "it's": {"a": 1, "b": [2, 3]}, "address": {"street": "new"}}
+        earlier, later = [], []
+        for name, more in (("small", {}), ("large", many)):
+            earlier.append(["JSON.SET", name, "$", json.dumps(old | more)])
+            later += [["JSON.SET", name, "$", json.dumps(skeleton), "NX"],
+                      f'JSON.ARRAPPEND {name} $.items "milk"', f"JSON.NUMINCRBY {name} $.total 2",
+                      f'JSON.SET {name} $.name "new"', f"JSON.DEL {name} $.gone",
+                      f"JSON.ARRAPPEND {name} $[\"it's\"].b 3",
+                      f'JSON.SET {name} $.address {{"street":"new"}}',
+                      *(["JSON.SET", name, f'$["{member}"]', '"y"'] for member in list(more)[1:])]
+        run(self.client, *earlier, 'JSON.SET plain $ {"a":1,"b":1}', "JSON.SET root $ [1]",
+            'JSON.SET same $ {"n":1}', f"PEXPIREAT plain {FAR}")
+        self.archive(self.source)
+        self.flush(*later, 'JSON.SET plain $ {"b":2}', "JSON.SET root $ []",
+                   "JSON.ARRAPPEND root $ 2", 'JSON.SET same $ {"n":0}',
+                   "JSON.NUMINCRBY same $.n 1")
+        self.restore(self.source, *BEFORE, "--replay")
+        large = whole | dict.fromkeys(many, "y") | {"member 0": "x" * 100}
+        for name, document in (("small", whole), ("large", large), ("plain", {"a": 1, "b": 2}),
+                               ("root", [1, 2]), ("same", {"n": 2})):
+            self.assertEqual(json.loads(self.ask(f"JSON.GET {name}")), document, name)
+        self.assertEqual(int(self.ask("PEXPIRETIME plain")), FAR)
+
+    def test_a_document_that_may_lack_a_restored_value_is_named(self):
+        cases = {"array": ('{"v":[1],"kept":1}', '{"v":[2]}'), "root": ('{"a":1}', "[1]"),
+                 "fraction": ('{"v":1.5}', '{"v":0}'), "started": ('{"v":500}', '{"v":100}')}
+        run(self.client, *(["JSON.SET", name, "$", old] for name, (old, _) in cases.items()))
+        self.archive(self.source)
+        self.flush(*(["JSON.SET", name, "$", new] for name, (_, new) in cases.items()),
+                   "JSON.NUMINCRBY fraction $.v 0.5", "JSON.NUMINCRBY started $.v 1")
+        report = self.restore(self.source, *BEFORE, "--replay", code=1)
+        for name in cases:
+            self.assertRegex(report, f'"{name}" in database 0: values such as')
+        self.assertEqual(json.loads(self.ask("JSON.GET array")), {"v": [2], "kept": 1})
 
     def test_a_write_that_the_flush_took_in_its_own_commit_is_no_later_write(self):
         run(self.client, "SET count 5")

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "storage/base/slot.h"
+#include "storage/json/document_elements.h"
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"
@@ -23,10 +24,34 @@ bool removes_row(const BackupItem& item) {
   return !row.ok() || !is_there(*row, 0);
 }
 
+// Only these have elements whose later changes matter.
+bool is_followed_by_element(RowKind kind) {
+  return kind == RowKind::kHash || kind == RowKind::kJson;
+}
+
+// `name`: that of an element which sets or deletes a value.
+DocumentAssignment& assignment_of(KeyHistory& history, std::string_view name) {
+  return history.assignments[std::string(name.substr(0, name.size() - 1))];
+}
+
+void note_document_element(KeyHistory& history, std::string_view name,
+                           const std::optional<RowView>& element) {
+  const bool is_there = element && element->kind != RowKind::kTombstone;
+  const ElementForm form = form_of_element(name).value_or(ElementForm::kEnd);
+  history.has_sums = history.has_sums || (is_there && form == ElementForm::kSum);
+  // An element goes only when its value or a parent is set or deleted. A member that was set stays assigned.
+  if (!is_there || (form != ElementForm::kSet && form != ElementForm::kDeletion)) return;
+  const bool has_text = form == ElementForm::kSet && element->kind == RowKind::kString;
+  assignment_of(history, name) = {
+      element->version.stamp,
+      std::string(has_text ? decode_set_element(element->payload).text : "")};
+}
+
 void note_element(KeyHistory& history, RowKind collection, std::string_view name,
                   const std::optional<RowView>& element) {
   if (collection == RowKind::kList && element && !history.first_push && !name.empty())
     history.first_push = static_cast<ListEnd>(name.front());
+  if (collection == RowKind::kJson) note_document_element(history, name, element);
   if (collection != RowKind::kHash) return;
   if (element && element->kind != RowKind::kTombstone) {
     history.fields[std::string(name)].note_write(*element);
@@ -49,10 +74,9 @@ void note_first_row(KeyHistory& history, std::string_view encoded) {
     note_element(history, row->kind, element.name, element.row());
 }
 
-// Only a hash has elements whose later changes matter.
 void note_patch(KeyHistory& history, const BackupItem& item) {
-  if (history.kind != RowKind::kHash) return;
-  if (history.hash_row.apply(item)) return note_first_row(history, history.hash_row.bytes());
+  if (!is_followed_by_element(history.kind)) return;
+  if (history.first_row.apply(item)) return note_first_row(history, history.first_row.bytes());
   history.doubt = KeyHistory::Doubt::kUnreadable;
 }
 
@@ -62,6 +86,9 @@ void note_change(KeyHistory& history, const RowKeyView& key, const BackupItem& i
   if (item.kind == BackupItem::Kind::kRow && row.ok() && row->version.stamp <= history.flushed)
     return;
   if (!key.subkey.empty()) {
+    if (item.is_patch() && owner_of(key).kind == RowKind::kJson &&
+        form_of_element(name_of(key)) == ElementForm::kSet)
+      assignment_of(history, name_of(key)).text.clear();
     if (item.kind != BackupItem::Kind::kRow) return;
     note_element(history, owner_of(key).kind, name_of(key),
                  row.ok() ? std::optional(*row) : std::nullopt);
@@ -72,7 +99,8 @@ void note_change(KeyHistory& history, const RowKeyView& key, const BackupItem& i
     for (auto& [name, field] : history.fields) field.note_removal();
   } else {
     note_first_row(history, item.value);
-    history.hash_row = PatchedRow(history.kind == RowKind::kHash ? std::string(item.value) : "");
+    history.first_row =
+        PatchedRow(is_followed_by_element(history.kind) ? std::string(item.value) : "");
   }
 }
 

@@ -2,7 +2,8 @@
 // mass deletion? And how have clients written some of them anew since?
 //
 // An archive holds rows, not commands. But a counter's row tells an increment from an assignment, and
-// the place of a list's element tells at which end it was pushed.
+// the place of a list's element tells at which end it was pushed. A JSON document's elements tell which of its
+// values were set, and to what.
 //
 // Databases have the numbers that clients use. Times are Unix time in ms.
 //
@@ -34,6 +35,13 @@ struct CounterHistory {
   void note_removal() { only_increments = false; }
 };
 
+/// The newest write that has set or deleted one value of a JSON document.
+struct DocumentAssignment {
+  HlcStamp stamp = 0;
+  std::string
+      text;  // the JSON that was set; empty: it was a deletion, or the archive has only a patch
+};
+
 /// The writes to one key since it was lost.
 struct KeyHistory {
   /// Why the rest can't be relied on.
@@ -51,7 +59,10 @@ struct KeyHistory {
   CounterHistory counter;
   std::map<std::string, CounterHistory, std::less<>> fields;  // of a hash
   std::optional<ListEnd> first_push;                          // of a list
-  PatchedRow hash_row;  // the newest first row of a hash, for its patches
+  /// Of a JSON document, by the path in the names of its elements (storage/json/document_elements.h).
+  std::map<std::string, DocumentAssignment, std::less<>> assignments;
+  bool has_sums = false;  // numbers of the document were incremented
+  PatchedRow first_row;   // the newest one of a hash or a document, for its patches
 };
 
 class LaterWrites {

@@ -9,6 +9,9 @@
 #include "server/protocol/rdb/rdb_value.h"
 #include "server/protocol/resp/quoting.h"
 #include "storage/base/slot.h"
+#include "storage/json/document_elements.h"
+#include "storage/json/json_parser.h"
+#include "storage/json/json_printer.h"
 #include "storage/row/counter.h"
 #include "storage/types/types.h"
 
@@ -141,6 +144,145 @@ ReplayPlan replay_hash(const std::string& key, const ValueContent& restored,
   return plan;
 }
 
+bool is_same_json(const JsonValue& one, const JsonValue& other) {
+  return json_text(one) == json_text(other);
+}
+
+// Whether a client that makes a document writes this where it has nothing to put yet.
+bool is_empty_json(const JsonValue& value) {
+  if (const auto* const array = value.as<JsonArray>()) return array->empty();
+  if (const auto* const object = value.as<JsonObject>()) return object->empty();
+  if (const auto* const text = value.as<std::string>()) return text->empty();
+  return value.type() == JsonType::kNull || (value.is_number() && json_number(value) == 0);
+}
+
+// Unites a restored document with the later one, as the fields of a hash are united.
+//
+// No path can be written before its document exists. So a client that finds none first sets a *skeleton*, such as
+// {"items":[],"total":0}, and then appends and increments. Such an empty value stands for the restored one. Any
+// other value that was set stays.
+class DocumentReplay {
+ public:
+  DocumentReplay(const std::string& key, const KeyHistory& history)
+      : key_(key), history_(history) {}
+
+  ReplayPlan plan(const JsonValue& restored, const JsonValue& present) && {
+    unite(restored, present, {});
+    return std::move(plan_);
+  }
+
+ private:
+  // What the newest assignment to a value, or to one of its parents, has put there.
+  struct Origin {
+    const JsonValue* value = nullptr;  // null: the archive doesn't tell
+    HlcStamp stamp = 0;
+    bool is_skeleton = false;  // later writes have built on what that assignment has set
+  };
+
+  const DocumentAssignment* assignment_since(HlcStamp stamp) const {
+    const auto found = history_.assignments.find(path_);
+    return found != history_.assignments.end() && found->second.stamp >= stamp ? &found->second
+                                                                               : nullptr;
+  }
+
+  void unite(const JsonValue& restored, const JsonValue& present, Origin origin) {
+    const bool was_placeholder =
+        origin.is_skeleton && origin.value != nullptr && is_empty_json(*origin.value);
+    const DocumentAssignment* const own = assignment_since(origin.stamp);
+    const Result<JsonValue> assigned = parse_json(own != nullptr ? own->text : "");
+    if (own != nullptr)
+      origin = {assigned.ok() ? &*assigned : nullptr, own->stamp,
+                assigned.ok() && !is_same_json(*assigned, present)};
+    const bool is_placeholder =
+        origin.is_skeleton && origin.value != nullptr && is_empty_json(*origin.value);
+    const bool is_set_by_path = own != nullptr && !path_.empty();
+    if (restored.type() == JsonType::kObject && present.type() == JsonType::kObject) {
+      if (!is_set_by_path || is_placeholder) unite_members(restored, present, origin);
+    } else if (is_empty_json(restored)) {
+      return;
+    } else if (is_placeholder && restored.type() == JsonType::kArray &&
+               present.type() == JsonType::kArray) {
+      insert_items(*restored.as<JsonArray>());
+    } else if (is_placeholder && restored.is_number() && present.is_number()) {
+      plan_.commands.push_back(
+          {"JSON.NUMINCRBY", key_, path_of_element(path_), json_text(restored)});
+    } else if (plan_.shortfall.empty() && !is_same_json(restored, present) &&
+               (path_.empty() ||
+                may_have_built_on(restored, present, origin, is_set_by_path, was_placeholder))) {
+      plan_.shortfall = fmt::format(
+          "values such as {} stay as they were written later, which is right after JSON.SET but "
+          "not after "
+          "JSON.SET NX or a change of the value",
+          quote_arg(path_of_element(path_)));
+    }
+  }
+
+  // Whether the later writes might have kept a part of the restored value, had it been there.
+  static bool may_have_built_on(const JsonValue& restored, const JsonValue& present,
+                                const Origin& origin, bool is_set_by_path, bool was_placeholder) {
+    // A change within an array sets the whole array.
+    if (restored.type() == JsonType::kArray && present.type() == JsonType::kArray) return true;
+    // So do an increment by a fraction and JSON.STRAPPEND with their values.
+    if (is_set_by_path && !origin.is_skeleton)
+      return was_placeholder &&
+             (present.type() == JsonType::kDouble || present.type() == JsonType::kString);
+    if (origin.value == nullptr) return true;
+    // An empty value of a skeleton is left, or a number that began elsewhere than at 0 was incremented.
+    return origin.is_skeleton && !is_set_by_path &&
+           (is_empty_json(*origin.value) || !is_same_json(*origin.value, present));
+  }
+
+  void unite_members(const JsonValue& restored, const JsonValue& present, const Origin& origin) {
+    static const JsonObject kNoMembers;
+    const JsonObject& later = *present.as<JsonObject>();
+    const bool has_origin = origin.value != nullptr && origin.value->type() == JsonType::kObject;
+    const JsonObject& assigned = has_origin ? *origin.value->as<JsonObject>() : kNoMembers;
+    MemberIndex later_index(later);
+    MemberIndex assigned_index(assigned);
+    const size_t path_bytes = path_.size();
+    for (const JsonMember& member : *restored.as<JsonObject>()) {
+      append_member_step(&path_, member.name);
+      if (const std::optional<size_t> position = later_index.find(member.name)) {
+        const std::optional<size_t> first = assigned_index.find(member.name);
+        unite(member.value, later[*position].value,
+              {first ? &assigned[*first].value : nullptr, origin.stamp, origin.is_skeleton});
+      } else if (assignment_since(origin.stamp) == nullptr) {  // otherwise a client has deleted it
+        plan_.commands.push_back(
+            {"JSON.SET", key_, path_of_element(path_), json_text(member.value), "NX"});
+      }
+      path_.resize(path_bytes);
+    }
+  }
+
+  // Each command inserts at the front, so the last items go first.
+  void insert_items(const JsonArray& items) {
+    constexpr size_t kItemsPerCommand = 10'000;
+    for (size_t end = items.size(); end != 0;) {
+      const size_t begin = end - std::min(end, kItemsPerCommand);
+      RespCommand insert = {"JSON.ARRINSERT", key_, path_of_element(path_), "0"};
+      for (size_t i = begin; i < end; ++i) insert.push_back(json_text(items[i]));
+      plan_.commands.push_back(std::move(insert));
+      end = begin;
+    }
+  }
+
+  const std::string& key_;
+  const KeyHistory& history_;
+  std::string path_;  // of the value at hand, as in the names of elements
+  ReplayPlan plan_;
+};
+
+// `present`: empty if the key is gone again.
+ReplayPlan replay_document(const std::string& key, const std::string& restored,
+                           const std::string& present, const KeyHistory& history) {
+  if (present.empty()) return {{RespCommand{"JSON.SET", key, "$", restored, "NX"}}, false, {}};
+  const Result<JsonValue> older = parse_json(restored);
+  const Result<JsonValue> later = parse_json(present);
+  if (!older.ok() || !later.ok())
+    return refused_replay(std::string((older.ok() ? later : older).status().message()));
+  return DocumentReplay(key, history).plan(*older, *later);
+}
+
 // Empty: there is no doubt.
 std::string_view doubt_text(KeyHistory::Doubt doubt) {
   switch (doubt) {
@@ -170,7 +312,7 @@ ReplayPlan replay_value(const std::string& key, const ValueContent& restored,
     case ValueShape::kSortedSet:
       return replay_sorted_set(key, restored, elements_by_name(present));
     case ValueShape::kJson:
-      return refused_replay("it is a JSON document that was written since");
+      return replay_document(key, restored.text, present.text, history);
     case ValueShape::kStream:
       break;
   }
@@ -182,7 +324,8 @@ ReplayPlan replay_value(const std::string& key, const ValueContent& restored,
 bool is_restored_value(const ValueContent& restored, const ValueContent& present,
                        const KeyHistory& history) {
   const auto is_incremented = [](const auto& field) { return field.second.only_increments; };
-  if (history.counter.only_increments || std::ranges::any_of(history.fields, is_incremented))
+  if (history.counter.only_increments || history.has_sums ||
+      std::ranges::any_of(history.fields, is_incremented))
     return false;
   if (restored.type != present.type || restored.elements.size() != present.elements.size())
     return false;
