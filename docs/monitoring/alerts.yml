@@ -34,10 +34,14 @@ groups:
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} does not answer."}
   - alert: SyntropyNeedsAttention
-    expr: syntropy_problem{kind=~"cut-off|loading|incomplete-copy|not-counted|not-formed|disk-unfit|snapshot-failed|node-down|no-margin|not-following|proof-old|old-version|set-aside|settings-differ|certificate-expiry|backup-failing|backup-old|disk-low|log-damaged|write-stall|clients-near-limit|clock-drift|seed-unreachable|seed-mismatch|foreign-data|two-groups|removed|shard-in-one-zone|zone-holds-majority|majority-on-host|primaries-on-host|machine-silent|too-few-copies|no-room|step-fails|site-keys-returned", level!="notice"}
+    expr: syntropy_problem{kind=~"cut-off|loading|incomplete-copy|not-counted|not-formed|disk-unfit|snapshot-failed|node-down|no-margin|not-following|proof-old|old-version|set-aside|settings-differ|certificate-expiry|backup-lost|backup-not-shared|backup-failing|backup-old|disk-low|log-damaged|write-stall|clients-near-limit|clock-drift|seed-unreachable|seed-mismatch|foreign-data|two-groups|removed|shard-in-one-zone|zone-holds-majority|majority-on-host|primaries-on-host|machine-silent|too-few-copies|no-room|step-fails|site-keys-returned", level!="notice"}
     for: 10m
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} reports {{ $labels.kind }}. Run syntropy status."}
+  - alert: SyntropyBackupsLost
+    expr: max by (job) (increase(syntropy_backup_losses_total[1h])) > 0
+    labels: {severity: ticket}
+    annotations: {summary: "Files of the backups were lost. Run syntropy backup list."}
   - alert: SyntropySiteApart
     expr: max by (job, kind) (syntropy_problem{kind=~"site-down|site-lagging|site-clock|site-retired"})
     for: 5m

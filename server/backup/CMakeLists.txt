@@ -4,6 +4,7 @@ add_library(
   archive_events.cc
   archive_reach.cc
   archiver.cc
+  backup_audit.cc
   backup_catalog.cc
   backup_cipher.cc
   backup_file.cc
@@ -20,9 +21,10 @@ target_link_libraries(
   PUBLIC syntropy_flags syntropy_services syntropy_keyspace syntropy::lzf syntropy::xxhash Boost::headers
          OpenSSL::Crypto CURL::libcurl)
 syntropy_use_precompiled(syntropy_backup_files precompiled_common)
-syntropy_lump(syntropy_backup_files 14)
+syntropy_lump(syntropy_backup_files 15)
 
-add_library(syntropy_node_archiver STATIC commit_journal.cc node_archiver.cc node_source.cc)
+add_library(syntropy_node_archiver STATIC commit_journal.cc folder_place.cc node_archiver.cc
+                                          node_source.cc)
 target_link_libraries(syntropy_node_archiver PUBLIC syntropy_backup_files syntropy_node_calls)
 syntropy_use_precompiled(syntropy_node_archiver precompiled_logging)
-syntropy_lump(syntropy_node_archiver 3)
+syntropy_lump(syntropy_node_archiver 4)

@@ -84,6 +84,7 @@ struct Backup : ArchiveCoverage {
   /// If set, a file of the archive is missing or cut short. The coverage then describes what is left.
   Status archive_cut;
   bool has_changes_file = false;
+  bool has_users_file = false;
   uint8_t format = 1;  // up to kNewestBackupFormat
 
   /// How much counts of the part with that index. The first one has the index 0.

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <boost/algorithm/string/trim.hpp>
 #include <cassert>
+#include <filesystem>
+#include <set>
 
 #include "server/backup/archive_reach.h"
 #include "server/backup/local_store.h"
@@ -18,7 +20,7 @@ namespace syntropy {
 namespace {
 
 constexpr std::string_view kBackupFilePrefix = "backup-";
-constexpr char kCipherHeaderFile[] = "backup.encryption";
+constexpr char kUnsharedFile[] = "backup.unshared";
 
 Result<std::string> read_backup_key(const std::string& path) {
   Result<std::string> secret = read_secret_file(path);
@@ -65,12 +67,27 @@ uint64_t id_of_part(const Backup& backup, size_t part) {
 
 uint64_t new_file_id() { return SeededRandom(system_seed()).next() | 1; }
 
-Result<std::unique_ptr<BackupStore>> make_store(const BackupLocation& location) {
-  if (!location.folder.starts_with("s3://")) return make_local_store(location.folder);
-  return make_s3_store(location.folder, location.s3_endpoint, location.writer);
+// 0: it is no file of a backup.
+uint64_t number_of_file(const std::string& name) {
+  if (!name.starts_with(kBackupFilePrefix)) return 0;
+  return leading_number<uint32_t>(name.substr(kBackupFilePrefix.size()));
 }
 
 }  // namespace
+
+bool BackupLocation::is_url() const {
+  const size_t slash = folder.find('/');
+  return slash != std::string::npos && folder.substr(0, slash).ends_with(':');
+}
+
+Result<std::unique_ptr<BackupStore>> BackupLocation::make_store() const {
+  if (!is_url()) return make_local_store(folder, writer);
+  if (folder.starts_with("s3://")) return make_s3_store(folder, s3_endpoint, writer);
+  return Status::invalid_argument(fmt::format(
+      "'{}' is neither a folder nor s3://BUCKET/FOLDER. For the bucket of another service, write "
+      "s3:// and set AWS_ENDPOINT_URL_S3. For a folder of that name, begin it with ./",
+      folder));
+}
 
 BlockFile BackupFolder::manifest_file(uint64_t number) const {
   return {store_.get(), cipher_.get(), prefix_of_number(number) + "manifest", 0};
@@ -95,13 +112,13 @@ BlockFile BackupFolder::part_file(const Backup& backup, size_t part) const {
 }
 
 Status BackupFolder::check(const BackupLocation& location) {
-  const Status usable = make_store(location).status();
+  const Status usable = location.make_store().status();
   return usable.ok() && !location.key_file.empty() ? read_backup_key(location.key_file).status()
                                                    : usable;
 }
 
 Result<BackupFolder> BackupFolder::open(const BackupLocation& location) {
-  Result<BackupFolder> folder = load(location, /*writes=*/false);
+  Result<BackupFolder> folder = load(location, Use::kRead);
   if (!folder.ok()) return folder;
   for (auto& [number, backup] : folder->catalog_) {
     if (!backup.damage.ok() || !backup.archive_damage.ok()) continue;
@@ -113,27 +130,81 @@ Result<BackupFolder> BackupFolder::open(const BackupLocation& location) {
 }
 
 Result<BackupFolder> BackupFolder::open_for_writing(const BackupLocation& location) {
-  return load(location, /*writes=*/true);
+  return load(location, Use::kWrite);
 }
 
-Result<BackupFolder> BackupFolder::load(const BackupLocation& location, bool writes) {
-  Result<std::unique_ptr<BackupStore>> store = make_store(location);
+Result<Backup> BackupFolder::read_newest(const BackupLocation& location, uint64_t time_ms) {
+  const auto unless_unknown = [](const Status& why) {
+    return why.is(StatusCode::kIoError) ? why : Status::corruption(std::string(why.message()));
+  };
+  std::error_code error;
+  if (!location.is_url() && !std::filesystem::exists(location.folder, error) && !error)
+    return Status::corruption(location.folder + " does not exist");
+  Result<BackupFolder> folder = load(location, Use::kReadNewest);
+  if (!folder.ok()) return unless_unknown(folder.status());
+  Backup& newest = folder->catalog_.rbegin()->second;
+  for (const Status& damage : {newest.damage, newest.archive_damage, newest.archive_cut}) {
+    if (!damage.ok()) return unless_unknown(damage);
+  }
+  if (newest.last_ms() >= time_ms) return std::move(newest);
+  return Status::corruption(
+      fmt::format("the backups in {} end at {}, but the archive has reached {}", location.folder,
+                  moment_text(newest.last_ms()), moment_text(time_ms)));
+}
+
+Status BackupFolder::set_shared(const BackupLocation& location, bool is_shared) {
+  const Result<std::unique_ptr<BackupStore>> store = location.make_store();
+  if (!store.ok()) return store.status();
+  if (is_shared) return (*store)->remove(kUnsharedFile);
+  return (*store)->replace(kUnsharedFile, "Not all members of the set see this folder.\n");
+}
+
+Status BackupFolder::check_shared() const {
+  if (!is_unshared_) return {};
+  return Status::invalid_argument(fmt::format(
+      "not all members of the set see {}, so later writes may be in the folder of another member",
+      store_->path_of({})));
+}
+
+std::vector<NeededFile> BackupFolder::needed_files(const Backup& backup, bool with_coverage) const {
+  const uint64_t number = backup.number;
+  std::vector<NeededFile> files = {{manifest_file(number), {}, number, true},
+                                   {rows_file(backup), backup.rows_bytes, number, true}};
+  if (backup.has_users_file) files.push_back({users_file(backup), {}, number});
+  if (with_coverage) files.push_back({coverage_file(backup), {}, number});
+  for (size_t part = 0; part <= backup.parts.size(); ++part) {
+    if (part != 0) files.push_back({part_file(backup, part), {}, number});
+    if (backup.part_bytes(part) != 0)
+      files.push_back({changes_file(backup, part), backup.part_bytes(part), number});
+  }
+  return files;
+}
+
+Result<BackupFolder> BackupFolder::load(const BackupLocation& location, Use use) {
+  const bool writes = use == Use::kWrite;
+  Result<std::unique_ptr<BackupStore>> store = location.make_store();
   if (!store.ok()) return store.status();
   BackupFolder folder;
   folder.store_ = std::move(*store);
   if (Status locked = writes ? folder.store_->lock() : Status(); !locked.ok()) return locked;
   const Result<std::vector<std::string>> names = folder.store_->list();
   if (!names.ok()) return names.status();
+  const std::set<std::string> listed(names->begin(), names->end());
+  folder.is_unshared_ = listed.contains(kUnsharedFile);
   std::vector<uint64_t> numbers;
-  for (const std::string& name : *names) {
-    if (!name.starts_with(kBackupFilePrefix)) continue;
-    const auto number = leading_number<uint32_t>(name.substr(kBackupFilePrefix.size()));
+  for (const std::string& name : listed) {
+    const uint64_t number = number_of_file(name);
     if (name == folder.manifest_file(number).name) numbers.push_back(number);
   }
   if (numbers.empty() && !writes) return Status::not_found(location.folder + " holds no backup");
   if (Status keyed = folder.load_cipher(location.key_file, numbers.empty()); !keyed.ok())
     return keyed;
-  for (const uint64_t number : numbers) folder.add_to_catalog(number);
+  if (use == Use::kReadNewest) numbers = {std::ranges::max(numbers)};
+  for (const uint64_t number : numbers) {
+    folder.add_to_catalog(number);
+    Backup& backup = folder.catalog_.at(number);
+    backup.has_users_file = listed.contains(folder.users_file(backup).name);
+  }
   return folder;
 }
 
@@ -165,6 +236,7 @@ Status BackupFolder::load_cipher(const std::string& key_file, bool is_new) {
         fmt::format("{}: {}", store_->path_of(kCipherHeaderFile), cipher.status().message()));
   }
   cipher_ = std::make_unique<BackupCipher>(*cipher);
+  cipher_header_ = *std::move(header);
   return {};
 }
 
@@ -248,7 +320,7 @@ void BackupFolder::read_coverage(Backup* backup) const {
 }
 
 Result<std::vector<std::string>> BackupFolder::read_users(const Backup& backup) const {
-  const BlockFile users = file(backup, "users", backup.id + 1);
+  const BlockFile users = users_file(backup);
   if (store_->read(users.name).status().is(StatusCode::kNotFound))
     return Status::not_found(fmt::format("backup {} has no users", backup.number));
   const Result<std::string> bytes = read_block_file(users);
@@ -266,12 +338,12 @@ Status BackupFolder::write_users(const Backup& backup,
                                  const std::vector<std::string>& users) const {
   std::string bytes;
   for (const std::string& line : users) put_sized_bytes(&bytes, line);
-  return bytes.empty() ? Status() : replace_block_file(file(backup, "users", backup.id + 1), bytes);
+  return bytes.empty() ? Status() : replace_block_file(users_file(backup), bytes);
 }
 
-Result<Backup> BackupFolder::begin() {
+Result<Backup> BackupFolder::begin(uint64_t min_number) {
   Backup backup;
-  backup.number = next_number();
+  backup.number = std::max(next_number(), min_number);
   backup.id = new_file_id();
   if (store_->has_expiring_lock()) {
     // The files of this number may be those of a writer that has stalled, and will yet add its manifest.
@@ -353,6 +425,18 @@ Result<uint64_t> BackupFolder::remove_before(uint64_t number) {
   for (; catalog_.lower_bound(number) != catalog_.begin(); ++count) {
     const Status removed = remove(std::prev(catalog_.lower_bound(number))->first);
     if (!removed.ok()) return removed;
+  }
+  if (count == 0) return count;
+  // The files of a backup that has lost its manifest have stayed until now, as the manifest might have returned.
+  const Result<std::vector<std::string>> names = store_->list();
+  if (!names.ok()) return names.status();
+  std::set<uint64_t> orphans;
+  for (const std::string& name : *names) {
+    if (is_data_file(name) && number_of_file(name) < number) orphans.insert(number_of_file(name));
+  }
+  orphans.erase(0);
+  for (const uint64_t orphan : orphans) {
+    if (Status removed = remove(orphan); !removed.ok()) return removed;
   }
   return count;
 }

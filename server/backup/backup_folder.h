@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,12 +29,27 @@ namespace syntropy {
 struct BackupLocation {
   std::string folder;            // a path, or s3://bucket/prefix
   std::string key_file = {};     // empty: the folder isn't encrypted
-  std::string s3_endpoint = {};  // empty: Amazon's
-  BucketWriter writer = {};
+  std::string s3_endpoint = {};  // empty: that of the environment, or Amazon's
+  BackupWriter writer = {};
+
+  /// Whether `folder` begins with a scheme, as "s3://" does. Such a text is never taken for a path.
+  bool is_url() const;
+  /// Touches nothing yet. kInvalidArgument: the scheme is unknown, or the URL or the credentials can't be used.
+  Result<std::unique_ptr<BackupStore>> make_store() const;
+};
+
+/// A file without which some moments can't be restored.
+struct NeededFile {
+  BlockFile file;
+  std::optional<uint64_t> bytes;  // how many of a large file count; unset: it is a small file
+  uint64_t number = 0;            // of its backup
+  bool is_inherited = false;      // the incremental backups that add to that backup need it too
 };
 
 class BackupFolder {
  public:
+  static constexpr char kCipherHeaderFile[] = "backup.encryption";
+
   /// Reads the catalog, damaged entries included. The folder may be a copy whose files are of
   /// different moments: an archive reaches as far as its changes show (server/backup/archive_reach.h).
   /// kNotFound: it holds no backup. kInvalidArgument: the key doesn't fit. Otherwise kIoError.
@@ -43,6 +59,20 @@ class BackupFolder {
   /// What open() would say of the address, the credentials and the key's file. Doesn't touch the folder.
   static Status check(const BackupLocation& location);
 
+  /// Reads only the newest backup, and expects it or its archive to reach that Unix time. kCorruption says why
+  /// the folder can't give that moment: it or a file is missing, the key doesn't fit, or the archive ends
+  /// earlier. kIoError: that isn't known.
+  static Result<Backup> read_newest(const BackupLocation& location, uint64_t time_ms);
+  /// Notes in the folder whether all members of the set see it. Needs no lock. Errors are kIoError.
+  static Status set_shared(const BackupLocation& location, bool is_shared);
+
+  /// kInvalidArgument if a member has noted that not all members see this folder. After a failover, newer
+  /// writes are then in another folder.
+  Status check_shared() const;
+  /// The files of a backup of the catalog. `with_coverage`: also the file that an archiver keeps replacing.
+  std::vector<NeededFile> needed_files(const Backup& backup, bool with_coverage) const;
+  /// What the file kCipherHeaderFile holds. Empty: the folder isn't encrypted.
+  const std::string& cipher_header() const { return cipher_header_; }
   const BackupCatalog& catalog() const { return catalog_; }
   uint64_t next_number() const { return catalog_.empty() ? 1 : catalog_.rbegin()->first + 1; }
   BlockFile rows_file(const Backup& backup) const { return file(backup, "rows", backup.id); }
@@ -58,8 +88,10 @@ class BackupFolder {
   // For the writer. All errors are kIoError.
 
   /// The next backup, with its number, a new id, and the lowest format that this folder allows. First removes
-  /// what failed attempts have left, as far as that is safe.
-  Result<Backup> begin();
+  /// what failed attempts have left, as far as that is safe. The number is at least `min_number`.
+  Result<Backup> begin(uint64_t min_number = 1);
+  /// BackupStore::confirm_lock().
+  Status confirm_lock() const { return store_->confirm_lock(); }
   /// Removes the files of a backup from begin() that was not added.
   Status discard(const Backup& backup);
   /// Before add().
@@ -74,10 +106,13 @@ class BackupFolder {
   Result<uint64_t> remove_before(uint64_t number);
 
  private:
-  static Result<BackupFolder> load(const BackupLocation& location, bool writes);
+  enum class Use : uint8_t { kWrite, kRead, kReadNewest };
+
+  static Result<BackupFolder> load(const BackupLocation& location, Use use);
   Status load_cipher(const std::string& key_file, bool is_new);
   BlockFile manifest_file(uint64_t number) const;
   BlockFile file(const Backup& backup, std::string_view kind, uint64_t seed) const;
+  BlockFile users_file(const Backup& backup) const { return file(backup, "users", backup.id + 1); }
   BlockFile coverage_file(const Backup& backup) const;
   BlockFile part_file(const Backup& backup, size_t part) const;
   void read_parts(Backup* backup) const;
@@ -91,7 +126,9 @@ class BackupFolder {
 
   std::unique_ptr<BackupStore> store_;
   std::unique_ptr<BackupCipher> cipher_;  // null: the folder isn't encrypted
+  std::string cipher_header_;
   BackupCatalog catalog_;
+  bool is_unshared_ = false;
   uint64_t offered_id_ = 0;  // of the backup whose manifest add() has sent last; 0: none
 };
 

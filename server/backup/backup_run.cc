@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "server/backup/archiver.h"
+#include "server/backup/backup_audit.h"
 #include "server/backup/row_copier.h"
 #include "server/system/figure_text.h"
 #include "server/system/steady_time.h"
@@ -35,6 +36,7 @@ class BackupRun {
         pulse_(pulse),
         report_(report),
         source_(source),
+        audit_(options.location),
         wants_full_(options.full) {}
 
   Status run() {
@@ -57,7 +59,11 @@ class BackupRun {
     for (const Status& damage :
          {chain_of(folder_.catalog(), last).status(), last.archive_damage, last.archive_cut}) {
       // A file that can't be read now is no reason for a gap.
-      if (!damage.ok()) return damage.is(StatusCode::kIoError) ? damage : Status();
+      if (damage.is(StatusCode::kIoError)) return damage;
+      if (damage.ok()) continue;
+      report_(
+          fmt::format("the archive of backup {} can't go on: {}", last.number, damage.message()));
+      return {};
     }
     Result<FrozenShards> resumed = source_.resume(last);
     if (resumed.status().is(StatusCode::kNotFound)) return {};
@@ -82,8 +88,19 @@ class BackupRun {
     is_stopped_ = !tended.ok();
     if (is_stopped_ || !current_) return tended;
     tended = current_->tend();
+    if (tended.ok()) tended = audit();
     if (tended.ok() && steady_ms() >= announced_ms_ + options_.announce_ms) announce();
     return tended;
+  }
+
+  Status audit() {
+    const std::optional<BackupAudit::Finding> finding = audit_.tend(folder_);
+    if (!finding) return {};
+    // Without the lock, the files may be a successor's to remove, or the path may lead elsewhere for now.
+    if (Status held = folder_.confirm_lock(); !held.ok()) return held;
+    source_.announce_loss(finding->why, finding->loss);
+    has_lost_newest_ = finding->loss == BackupLoss::kNewest;
+    return has_lost_newest_ ? finding->why : Status();
   }
 
   Status idle() {
@@ -118,7 +135,7 @@ class BackupRun {
     for (uint64_t pause_ms = Archiver::kPollMs; is_backup_wanted();
          pause_ms = std::min(2 * pause_ms, kLongestRetryMs)) {
       const Status taken = take();
-      if (taken.ok() || is_stopped_ || !source_.was_reached()) return taken;
+      if (taken.ok() || is_stopped_ || has_lost_newest_ || !source_.was_reached()) return taken;
       if (taken.is(StatusCode::kCorruption) && !std::exchange(wants_full_, true)) {
         report_(fmt::format("{}; taking a full backup", taken.message()));
         continue;
@@ -154,7 +171,9 @@ class BackupRun {
   Status write(FrozenShards& frozen, Backup* backup, const BackupPulse& pulse) {
     Result<BlockWriter> rows = BlockWriter::create(folder_.rows_file(*backup));
     if (!rows.ok()) return rows.status();
-    const Backup* const parent = wants_full_ ? nullptr : next_parent(folder_.catalog());
+    const bool follows_newest = backup->number == folder_.next_number();
+    const Backup* const parent =
+        wants_full_ || !follows_newest ? nullptr : next_parent(folder_.catalog());
     if (parent != nullptr) backup->parent_id = parent->id;
     const Result<std::vector<std::string>> users = frozen.rows.front()->list_users();
     if (users.status().is(StatusCode::kInvalidArgument))
@@ -166,12 +185,13 @@ class BackupRun {
     backup->rows_bytes = rows->bytes();
     if (done.ok()) done = rows->sync();
     if (done.ok() && users.ok()) done = folder_.write_users(*backup, *users);
+    backup->has_users_file = users.ok() && !users->empty();
     return done.ok() ? verify_backup(folder_, *backup, pulse) : done;
   }
 
   // The former archive goes on until this backup is complete, so a failure leaves no gap.
   Status take() {
-    Result<Backup> begun = folder_.begin();
+    Result<Backup> begun = folder_.begin(options_.min_number);
     if (!begun.ok()) return begun.status();
     if (current_) {
       if (Status tended = tend({}, 0, 0); !tended.ok() || !is_backup_wanted()) return tended;
@@ -247,12 +267,14 @@ class BackupRun {
   const BackupPulse& pulse_;
   const BackupReport& report_;
   BackupSource& source_;
+  BackupAudit audit_;
   std::unique_ptr<Archiver> current_;  // null before the first backup, and unless it archives
   uint64_t number_ = 0;                // of the last backup that it has taken
   uint64_t due_ms_ = 0;                // steady: when the next one is taken
   uint64_t announced_ms_ = 0;          // steady
   bool wants_full_;
   bool is_stopped_ = false;
+  bool has_lost_newest_ = false;  // so the run ends
 };
 
 }  // namespace

@@ -72,6 +72,9 @@ struct FrozenShards {
   std::unique_ptr<ChangeSource> changes;           // null unless the source archives
 };
 
+/// Which moments can't be restored any more, because files are gone or damaged.
+enum class BackupLoss : uint8_t { kNewest, kOlder };
+
 class BackupSource {
  public:
   virtual ~BackupSource() = default;
@@ -83,6 +86,8 @@ class BackupSource {
   virtual Result<FrozenShards> resume(const Backup& /*backup*/) { return Status::not_found(""); }
   /// Tells all nodes that can be reached how far the newest backup and its archive reach.
   virtual void announce(const Backup& newest) = 0;
+  /// Reports the loss. For kNewest, it takes back at all nodes what announce() has told them.
+  virtual void announce_loss(const Status& why, BackupLoss loss) = 0;
   /// Whether any node has ever answered.
   virtual bool was_reached() const { return true; }
 };

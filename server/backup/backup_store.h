@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -17,6 +18,19 @@
 #include "storage/base/status.h"
 
 namespace syntropy {
+
+/// Asked before a request to a bucket is sent again, with the reason, and with none while a request is under
+/// way. False ends the request.
+using RequestWatch = std::function<bool(std::string_view failure)>;
+
+/// Who writes to a folder. A primary takes the lock from an earlier primary of its set, which may be stopped
+/// or cut off, and so may never release it.
+struct BackupWriter {
+  std::string group =
+      {};             // of the writers that may take each other's lock; no white space. Empty: none
+  uint64_t term = 0;  // of a set's primary; 0: the writer is no member of a set
+  RequestWatch watch = {};
+};
 
 class FileAppender {
  public:
@@ -43,6 +57,8 @@ class BackupStore {
   virtual std::string path_of(std::string_view name) const = 0;
   /// Creates the folder, and keeps other writers out while this lives. kUnavailable: it has a writer.
   virtual Status lock() = 0;
+  /// Fails if the lock is lost: another writer has taken it, it was removed, or the path leads elsewhere now.
+  virtual Status confirm_lock() = 0;
   /// Whether a writer that stalls can lose the lock, and go on for a moment beside the next writer.
   virtual bool has_expiring_lock() const = 0;
   /// The names of all small files, and perhaps of others.

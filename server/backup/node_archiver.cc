@@ -4,10 +4,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <filesystem>
 
-#include "server/backup/node_source.h"
 #include "server/cluster/cluster.h"
 #include "server/commands/server/backup_session.h"
 #include "server/config/config_store.h"
@@ -17,6 +15,7 @@
 #include "server/services/replica_feed.h"
 #include "server/system/logger.h"
 #include "storage/base/clock.h"
+#include "storage/base/shell_quote.h"
 #include "storage/base/thread_role.h"
 #include "storage/engine/private_files.h"
 #include "storage/keyspace/keyspace.h"
@@ -25,19 +24,23 @@ namespace syntropy {
 namespace {
 
 using ArchiveRole = ArchiveBoard::Role;
+using FolderSharing = ArchiveBoard::Sharing;
 
 constexpr uint64_t kStandbyRoundMs = 250;
 constexpr uint64_t kMaxRetryMs = 15'000;
 constexpr uint64_t kEndingMs = 3000;  // for the last changes and the lock, if the bucket is slow
 
-bool is_bucket(const std::string& folder) { return folder.starts_with("s3://"); }
-
 BackupLocation location_of(const Config& config) {
   const BackupConfig& backup = config.backup;
-  const char* const endpoint = std::getenv("AWS_ENDPOINT_URL");
-  return {is_bucket(backup.to) ? backup.to : locate_file(config, backup.to),
-          locate_file(config, backup.key_file),
-          backup.s3_endpoint.empty() && endpoint != nullptr ? endpoint : backup.s3_endpoint};
+  BackupLocation location{backup.to, locate_file(config, backup.key_file), backup.s3_endpoint};
+  if (!location.is_url()) location.folder = locate_file(config, backup.to);
+  return location;
+}
+
+bool holds_no_backup(const BackupLocation& location) {
+  std::error_code ignored;
+  if (!location.is_url() && !std::filesystem::exists(location.folder, ignored)) return true;
+  return BackupFolder::open(location).status().is(StatusCode::kNotFound);
 }
 
 // Of the nodes that may take each other's lock. A standalone node may take its own, after a kill.
@@ -82,7 +85,10 @@ Result<std::unique_ptr<NodeArchiver>> NodeArchiver::open(ServerContext& server) 
 }
 
 NodeArchiver::NodeArchiver(ServerContext& server, std::shared_ptr<CommitJournal> journal)
-    : server_(server), journal_(std::move(journal)) {
+    : server_(server),
+      journal_(std::move(journal)),
+      location_(location_of(*server.config.current())),
+      place_(server.engine, location_) {
   server_.health->archive().note_progress(ArchiveRole::kWaiting, now_ms());
 }
 
@@ -118,14 +124,18 @@ void NodeArchiver::run() {
     } else if (now_ms() >= retry_ms) {
       if (board.state().role != ArchiveRole::kArchiving)
         board.note_progress(ArchiveRole::kArchiving, now_ms());
+      const uint64_t end_before_ms = board.state().end_ms;
       const Status ended = archive();
       if (ended.ok() || must_end()) continue;
+      const bool has_saved = board.state().end_ms != end_before_ms;
+      wants_full_ = ended.is(StatusCode::kCorruption) || (wants_full_ && !has_saved);
       board.note_error(std::string(ended.message()));
       // The pause grows with the time for which nothing was saved.
       const uint64_t stalled_ms = now_ms() - board.state().progress_ms;
       retry_ms = now_ms() + std::min(stalled_ms / 4, kMaxRetryMs);
       // A former primary keeps the lock for a moment, and a new one may wait for its term.
       const bool is_usual = ended.is(StatusCode::kUnavailable) && stalled_ms < kEndingMs;
+      has_failed_ = !is_usual && !has_saved;
       if (!is_usual && std::exchange(logged, ended.message()) != ended.message())
         logger().warn("backup: {}; trying again", logged);
     }
@@ -137,10 +147,61 @@ void NodeArchiver::run() {
 
 void NodeArchiver::stand_by() {
   ArchiveBoard& board = server_.health->archive();
-  const std::optional<LogPoint> end = board.state().end;
-  if (end) journal_->discard_up_to(end->offset);
-  const bool can_go_on = end && journal_->cursor_at(*end).ok();
+  source_.reset();
+  wants_full_ = has_failed_ = false;
+  const ArchiveBoard::State told = board.state();
+  if (told.end) journal_->discard_up_to(told.end->offset);
+  const bool can_go_on =
+      told.end && told.sharing == FolderSharing::kProved && journal_->cursor_at(*told.end).ok();
   board.note_progress(can_go_on ? ArchiveRole::kStandby : ArchiveRole::kWaiting, now_ms());
+  if (told.is_newest_lost) {
+    first_missed_ms_ = 0;  // the primary doesn't find the archive either
+  } else if (told.end && now_ms() >= next_proof_ms_) {
+    prove_sharing(told);
+  }
+}
+
+// The primary has saved a moment before it announces it. So only the primary's own folder has that moment
+// already, and only with the right key and credentials.
+Status NodeArchiver::find_announced(const ArchiveBoard::State& told,
+                                    const BackupLocation& location) const {
+  const Result<Backup> newest = BackupFolder::read_newest(location, told.end_ms);
+  if (!newest.ok()) return newest.status();
+  const ReplicationLog* const log = server_.keyspace.replication_log();
+  const std::optional<LogPoint>& end = newest->point;
+  if (end &&
+      (end->lineage == told.end->lineage || (log != nullptr && log->position().contains(*end))))
+    return {};
+  return Status::corruption(location.folder + " has the backups of another writer");
+}
+
+void NodeArchiver::prove_sharing(const ArchiveBoard::State& told) {
+  constexpr uint64_t kProofEveryMs = 5000;
+  constexpr uint64_t kProofRetryMs = 1000;
+  constexpr uint64_t kMaxMissedMs = 10'000;
+  ArchiveBoard& board = server_.health->archive();
+  BackupLocation location = location_;
+  const uint64_t deadline_ms = now_ms() + kMaxMissedMs;
+  location.writer.watch = [this, deadline_ms](std::string_view /*failure*/) {
+    return now_ms() < deadline_ms && !stopping_ && !is_archiving_primary(server_);
+  };
+  const Status found = find_announced(told, location);
+  next_proof_ms_ = now_ms() + (found.ok() ? kProofEveryMs : kProofRetryMs);
+  if (found.ok()) {
+    first_missed_ms_ = 0;
+    place_.remember();
+    return board.set_sharing(FolderSharing::kProved);
+  }
+  if (first_missed_ms_ == 0) first_missed_ms_ = told.end_ms;
+  // A folder that was right, or that can't be read now, may have a trouble that the primary has too. Then the
+  // primary's archive doesn't go on either.
+  const bool may_be_common = place_.is_known() || found.is(StatusCode::kIoError);
+  if (may_be_common && told.end_ms < first_missed_ms_ + kMaxMissedMs) return;
+  board.set_sharing(FolderSharing::kDisproved,
+                    fmt::format("doesn't see the primary's backups: {}", found.message()));
+  // This member may have archived there as the primary, and a restore must not take that for the newest state.
+  if (told.sharing != FolderSharing::kDisproved && place_.is_known() && !holds_no_backup(location))
+    (void)BackupFolder::set_shared(location, false);  // the problem is reported in any case
 }
 
 // After a disaster, an empty set is started with the old options, to be restored. Its first backup would
@@ -148,7 +209,7 @@ void NodeArchiver::stand_by() {
 Status NodeArchiver::check_owner(const BackupLocation& location) const {
   std::error_code ignored;
   if (server_.health->last_backup_ms() != 0) return {};
-  if (!is_bucket(location.folder) && !std::filesystem::exists(location.folder, ignored)) return {};
+  if (!location.is_url() && !std::filesystem::exists(location.folder, ignored)) return {};
   const Result<BackupFolder> folder = BackupFolder::open(location);
   if (!folder.ok()) return folder.status().is(StatusCode::kNotFound) ? Status() : folder.status();
   // The first primary may have failed before it could tell this member.
@@ -158,7 +219,28 @@ Status NodeArchiver::check_owner(const BackupLocation& location) const {
   return Status::invalid_argument(
       location.folder +
       " has the backups of another store. Restore from it first. Then name a new folder in "
-      "'backup-to', or run 'syntropy backup create' on this one once");
+      "'backup-to', or take one backup into this one: syntropy backup create " +
+      shell_quote_path(location.folder));
+}
+
+// Reports what the folder has lost since this node last saw it. Fails if new backups must not go there.
+Status NodeArchiver::check_folder(const BackupLocation& location) {
+  if (!place_.is_known()) return check_owner(location);
+  const Status kept =
+      BackupFolder::read_newest(location, server_.health->archive().state().end_ms).status();
+  if (!kept.is(StatusCode::kCorruption)) return kept;
+  const bool is_bare = !location.is_url() && !place_.is_same() && holds_no_backup(location);
+  if (!is_bare) {
+    source_->announce_loss(kept, BackupLoss::kNewest);
+    return {};
+  }
+  // Backups in a bare mount point would fill the wrong disk, and vanish when the volume returns.
+  const Status unmounted = Status::io_error(fmt::format(
+      "{}, and is not the folder that had the backups. Mount that volume again. If it is gone for "
+      "good, take one backup into the new folder: syntropy backup create {}",
+      kept.message(), shell_quote_path(location.folder)));
+  source_->announce_loss(unmounted, BackupLoss::kNewest);
+  return unmounted;
 }
 
 Status NodeArchiver::archive() {
@@ -166,12 +248,15 @@ Status NodeArchiver::archive() {
   if (!served.ok()) return served;
   const auto config = server_.config.current();
   ArchiveBoard& board = server_.health->archive();
-  BackupOptions options{.location = location_of(*config),
+  if (!source_) source_.emplace(server_, *journal_, stopping_);
+  BackupOptions options{.location = location_,
+                        .full = wants_full_,
                         .archives = true,
                         .every_s = config->backup.every_s,
                         .wait_s = 0,
                         .keep_days = {},
-                        .announce_ms = 1000};
+                        .announce_ms = 1000,
+                        .min_number = source_->announced_number() + 1};
   if (config->backup.keep_days != 0) options.keep_days = config->backup.keep_days;
   std::optional<uint64_t> deadline_ms;
   const auto watch = [&](std::string_view failure) {
@@ -183,15 +268,24 @@ Status NodeArchiver::archive() {
   const Cluster* const cluster = server_.cluster;
   options.location.writer = {writer_group(*config),
                              cluster != nullptr ? cluster->replication().term : 0, watch};
-  if (Status ours = check_owner(options.location); !ours.ok()) return ours;
+  if (Status usable = check_folder(options.location); !usable.ok()) return usable;
+  uint64_t end_ms = board.state().end_ms;
+  bool has_announced = false;
+  FolderSharing noted = FolderSharing::kUnknown;  // in the folder
   const auto pulse = [&](std::string_view work, uint64_t, uint64_t) {
-    // Beside the first backup, no archive shows progress.
-    if (!work.empty()) board.note_progress(ArchiveRole::kArchiving, now_ms());
+    const ArchiveBoard::State state = board.state();
+    if (std::exchange(end_ms, state.end_ms) != state.end_ms) {
+      if (!std::exchange(has_announced, true)) place_.remember();
+      if (state.sharing != noted && state.sharing != FolderSharing::kUnknown &&
+          BackupFolder::set_shared(options.location, state.sharing == FolderSharing::kProved).ok())
+        noted = state.sharing;
+    }
+    // Beside the first backup, no archive shows progress. But a backup that fails again and again is none.
+    if (!work.empty() && !has_failed_) board.note_progress(ArchiveRole::kArchiving, now_ms());
     board.set_journal_bytes(journal_->bytes());
     return must_end() ? Status::unavailable("this node no longer archives") : Status();
   };
-  NodeSource source(server_, *journal_, stopping_);
-  return run_backup(options, source, pulse,
+  return run_backup(options, *source_, pulse,
                     [](const std::string& event) { logger().info("backup: {}", event); });
 }
 

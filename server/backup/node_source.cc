@@ -1,6 +1,10 @@
 #include "server/backup/node_source.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "server/cluster/cluster.h"
@@ -8,6 +12,7 @@
 #include "server/commands/server/last_backup.h"
 #include "server/services/health/cluster_problems.h"
 #include "server/services/health/health_board.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -144,8 +149,8 @@ Result<FrozenShards> NodeSource::resume(const Backup& backup) {
 }
 
 void NodeSource::announce(const Backup& newest) {
-  constexpr std::chrono::milliseconds kNoteTimeout{1000};
   const LogPoint& end = newest.point.value();
+  announced_number_ = std::max(announced_number_, newest.number);
   (void)note_last_backup(server_, newest.last_ms(), end);  // the next note is stored again
   server_.health->archive().note_progress(ArchiveBoard::Role::kArchiving,
                                           server_.clock.monotonic_us() / 1000);
@@ -158,15 +163,54 @@ void NodeSource::announce(const Backup& newest) {
     }
     journal_.discard_up_to(offset);
   }
-  const Result<std::vector<ClusterMember>> members = calls_.members();
-  if (!members.ok()) return;
   RespCommand note = {"BACKUP", "NOTE", std::to_string(newest.last_ms()), ""};
   put_log_point(end, &note.back());
+  send_note(note);
+}
+
+void NodeSource::announce_loss(const Status& why, BackupLoss loss) {
+  ArchiveBoard& board = server_.health->archive();
+  const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
+  if (!board.state().is_newest_lost) logger().error("backup: backups are lost: {}", why.message());
+  board.note_loss(std::string(why.message()), loss == BackupLoss::kNewest, now_ms);
+  if (loss == BackupLoss::kOlder) return;
+  (void)note_last_backup(server_, 0, std::nullopt);  // the next note is stored again
+  send_note({"BACKUP", "NOTE", "0"});
+}
+
+void NodeSource::send_note(const RespCommand& note) {
+  using Sharing = ArchiveBoard::Sharing;
+  constexpr std::chrono::milliseconds kNoteTimeout{1000};
+  const Result<std::vector<ClusterMember>> members = calls_.members();
+  if (!members.ok()) return;
   std::vector<NodeCalls::Question> questions;
   for (const ClusterMember& member : *members) {
     if (!member.myself && can_be_asked(member)) questions.push_back({member, note});
   }
-  calls_.ask_all(questions, kNoteTimeout);
+  const std::vector<Result<RespReply>> answers = calls_.ask_all(questions, kNoteTimeout);
+  // A member that is down keeps its last answer until it has left the set.
+  std::erase_if(blind_, [&](const auto& listed) {
+    return !std::ranges::contains(*members, listed.first, &ClusterMember::id);
+  });
+  bool has_proof = members->size() == 1;
+  bool awaits_proof = false;
+  for (size_t i = 0; i < answers.size(); ++i) {
+    if (!answers[i].ok() || !answers[i]->is_integer()) continue;
+    const ClusterMember& member = questions[i].node;
+    const auto sharing = static_cast<Sharing>(answers[i]->integer);
+    if (sharing == Sharing::kProved) blind_.erase(member.id);
+    if (sharing == Sharing::kDisproved) blind_[member.id] = member.address();
+    has_proof = has_proof || sharing == Sharing::kProved;
+    awaits_proof = awaits_proof || sharing == Sharing::kUnknown;
+  }
+  ArchiveBoard& board = server_.health->archive();
+  if (!blind_.empty()) {
+    board.set_sharing(Sharing::kDisproved,
+                      fmt::format("archives to a folder that is not seen by {}",
+                                  fmt::join(blind_ | std::views::values, ", ")));
+  } else if (has_proof && !awaits_proof) {
+    board.set_sharing(Sharing::kProved);
+  }
 }
 
 }  // namespace syntropy

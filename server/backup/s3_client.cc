@@ -11,6 +11,8 @@
 #include <boost/property_tree/xml_parser.hpp>
 #include <chrono>
 #include <cstdlib>
+#include <map>
+#include <mutex>
 #include <sstream>
 #include <thread>
 
@@ -165,8 +167,47 @@ std::string amazon_host(std::string_view service, const std::string& region) {
                      region.starts_with("cn-") ? ".cn" : "");
 }
 
-// The token of a bucket that is not Amazon's must not go to Amazon.
-Result<WebIdentity> identity_from_environment(const S3Options& options) {
+// The temporary keys of one web identity. Times are steady.
+struct SessionKeys {
+  std::string access_key_id;
+  std::string secret_access_key;
+  std::string session_token;
+  uint64_t renew_ms = 0;    // from then on, a request first asks for new keys
+  uint64_t expires_ms = 0;  // 0: there are no keys
+};
+
+// The keys that this process has. Any thread may use it.
+class SessionKeyCache {
+ public:
+  static SessionKeys get(const WebIdentity& identity) {
+    const std::lock_guard lock(instance().mutex_);
+    return instance().keys_[name_of(identity)];
+  }
+  static void put(const WebIdentity& identity, SessionKeys keys) {
+    const std::lock_guard lock(instance().mutex_);
+    instance().keys_[name_of(identity)] = std::move(keys);
+  }
+  static void set_renewal(const WebIdentity& identity, uint64_t renew_ms) {
+    const std::lock_guard lock(instance().mutex_);
+    instance().keys_[name_of(identity)].renew_ms = renew_ms;
+  }
+
+ private:
+  static SessionKeyCache& instance() {
+    static SessionKeyCache cache;
+    return cache;
+  }
+  static std::string name_of(const WebIdentity& identity) {
+    return fmt::format("{} {} {}", identity.service_url, identity.role, identity.token_file);
+  }
+
+  std::mutex mutex_;
+  std::map<std::string, SessionKeys> keys_;
+};
+
+// `named_endpoint`: as an option gives it. The token of a bucket that is not Amazon's must not go to Amazon.
+Result<WebIdentity> identity_from_environment(const S3Options& options,
+                                              const std::string& named_endpoint) {
   WebIdentity identity{environment_text("AWS_WEB_IDENTITY_TOKEN_FILE"),
                        environment_text("AWS_ROLE_ARN"), environment_text("AWS_ROLE_SESSION_NAME"),
                        environment_text("AWS_ENDPOINT_URL_STS")};
@@ -176,7 +217,10 @@ Result<WebIdentity> identity_from_environment(const S3Options& options) {
         "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN");
   }
   if (identity.session_name.empty()) identity.session_name = "syntropy";
-  if (identity.service_url.empty()) identity.service_url = options.endpoint;
+  for (const std::string& url :
+       {named_endpoint, environment_text("AWS_ENDPOINT_URL"), options.endpoint}) {
+    if (identity.service_url.empty()) identity.service_url = url;
+  }
   if (identity.service_url.empty())
     identity.service_url = "https://" + amazon_host("sts", options.region);
   return identity;
@@ -191,11 +235,17 @@ std::string condition_for(const std::optional<S3Client::Content>& seen) {
 }  // namespace
 
 Result<S3Options> S3Options::from_environment(std::string bucket, std::string endpoint) {
+  const std::string named_endpoint = endpoint;
   S3Options options{std::move(bucket), std::move(endpoint)};
+  for (const char* const name : {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"}) {
+    if (options.endpoint.empty()) options.endpoint = environment_text(name);
+  }
   while (options.endpoint.ends_with('/')) options.endpoint.pop_back();
   if (!options.endpoint.empty() && !options.endpoint.starts_with("http://") &&
       !options.endpoint.starts_with("https://"))
-    return Status::invalid_argument("the S3 endpoint must begin with http:// or https://");
+    return Status::invalid_argument(
+        "the S3 endpoint must begin with http:// or https://, but is '" +
+        printable_line(options.endpoint) + "'");
   for (const char* const name : {"AWS_DEFAULT_REGION", "AWS_REGION"}) {
     if (std::string region = environment_text(name); !region.empty()) options.region = region;
   }
@@ -209,7 +259,7 @@ Result<S3Options> S3Options::from_environment(std::string bucket, std::string en
   options.ca_bundle = environment_text("AWS_CA_BUNDLE");
   if (options.ca_bundle.empty()) options.ca_bundle = system_authorities_file();
   if (!options.access_key_id.empty() && !options.secret_access_key.empty()) return options;
-  Result<WebIdentity> identity = identity_from_environment(options);
+  Result<WebIdentity> identity = identity_from_environment(options, named_endpoint);
   if (!identity.ok()) return identity.status();
   options.identity = *std::move(identity);
   return options;
@@ -278,7 +328,29 @@ S3Client::Response S3Client::transfer(const std::string& url,
 
 // Unset: the keys are good. Otherwise the response stands for that of the request which needed them.
 std::optional<S3Client::Response> S3Client::renew_keys() {
-  if (!options_.identity || steady_ms() < renew_keys_ms_) return std::nullopt;
+  constexpr uint64_t kMaxRetryMs = 30'000;
+  if (!options_.identity) return std::nullopt;
+  const WebIdentity& identity = *options_.identity;
+  SessionKeys keys = SessionKeyCache::get(identity);
+  if (steady_ms() >= keys.renew_ms) {
+    std::optional<Response> failed = exchange_token(steady_ms() < keys.expires_ms);
+    keys = SessionKeyCache::get(identity);
+    const uint64_t now_ms = steady_ms();
+    if (failed && now_ms >= keys.expires_ms) return failed;
+    // The old keys serve meanwhile.
+    if (failed)
+      SessionKeyCache::set_renewal(identity,
+                                   now_ms + std::min((keys.expires_ms - now_ms) / 2, kMaxRetryMs));
+  }
+  options_.access_key_id = std::move(keys.access_key_id);
+  options_.secret_access_key = std::move(keys.secret_access_key);
+  options_.session_token = std::move(keys.session_token);
+  return std::nullopt;
+}
+
+// Unset: the cache has new keys.
+std::optional<S3Client::Response> S3Client::exchange_token(bool has_valid_keys) {
+  constexpr long kEarlyTimeoutMs = 2000;
   const WebIdentity& identity = *options_.identity;
   const Result<std::string> token = read_secret_file(identity.token_file);
   if (!token.ok())
@@ -290,7 +362,9 @@ std::optional<S3Client::Response> S3Client::renew_keys() {
       url_escaped(boost::algorithm::trim_copy(*token)));
   curl_easy_reset(handle_.get());
   curl_easy_setopt(handle_.get(), CURLOPT_POSTFIELDS, form.c_str());
-  Response response = transfer(identity.service_url, {});
+  // A token service that hangs must not hold up a request that needs no new keys.
+  if (has_valid_keys) curl_easy_setopt(handle_.get(), CURLOPT_TIMEOUT_MS, kEarlyTimeoutMs);
+  const Response response = transfer(identity.service_url, {});
   const XmlTree tree = parse_xml(response.body);
   const auto keys = tree.get_child_optional(
       "AssumeRoleWithWebIdentityResponse.AssumeRoleWithWebIdentityResult.Credentials");
@@ -302,11 +376,10 @@ std::optional<S3Client::Response> S3Client::renew_keys() {
                                          identity.service_url, why),
                     .is_final = !error.may_pass()};
   }
-  options_.access_key_id = keys->get("AccessKeyId", "");
-  options_.secret_access_key = keys->get("SecretAccessKey", "");
-  options_.session_token = keys->get("SessionToken", "");
   const uint64_t life_ms = *expires_ms - std::min(*expires_ms, SystemClock().wall_ms());
-  renew_keys_ms_ = steady_ms() + life_ms / 2;
+  SessionKeyCache::put(
+      identity, {keys->get("AccessKeyId", ""), keys->get("SecretAccessKey", ""),
+                 keys->get("SessionToken", ""), steady_ms() + life_ms / 2, steady_ms() + life_ms});
   return std::nullopt;
 }
 
@@ -354,10 +427,12 @@ Result<S3Client::Content> S3Client::perform(Request request) {
     const ServiceError error(response.status, response.body);
     if (error.status == 404 && error.code != "NoSuchBucket" && !request.key.empty())
       return Status::not_found(url_of(request.key) + " is missing");
+    if (error.code == "NoSuchBucket" && request.key.empty())
+      return Status::not_found(url_of({}) + " does not exist (NoSuchBucket)");
     if (error.is_not_implemented() && !std::exchange(request.condition, {}).empty()) continue;
     // The keys of a web identity may end early, or by another clock.
     const bool has_old_keys = options_.identity && error.code == "ExpiredToken";
-    if (has_old_keys) renew_keys_ms_ = 0;
+    if (has_old_keys) SessionKeyCache::put(*options_.identity, {});
     std::string why = error.status == 0 ? response.error : error.text();
     // An endpoint that has never answered is more likely wrong than down.
     const bool has_time =
@@ -365,6 +440,9 @@ Result<S3Client::Content> S3Client::perform(Request request) {
     const bool may_pass = has_old_keys || (error.may_pass() && !response.is_final);
     if (request.may_repeat && may_pass && has_time && wait_to_repeat(options_.watch, why, pause))
       continue;
+    // The service may have withdrawn the keys.
+    if (options_.identity && error.status == 403)
+      SessionKeyCache::set_renewal(*options_.identity, 0);
     if (!response.bucket_region.empty() && response.bucket_region != options_.region)
       why += fmt::format(" (the bucket is in another region: set AWS_REGION={})",
                          response.bucket_region);

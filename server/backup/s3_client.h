@@ -3,26 +3,25 @@
 // A request is sent again if its connection breaks, the service is busy, or it has collided with another
 // request, for up to a minute. Errors name the object and are kIoError, unless a function says otherwise.
 //
+// The keys of a web identity are renewed after half of their life. If the token service fails then, the old keys
+// serve until they expire. All clients of a process share them, so a new client needs no token service either.
+//
 // Thread safety: one thread.
 // Sources: Amazon's "S3 API Reference": PutObject, GetObject, DeleteObject, ListObjectsV2; and its "Security
 // Token Service API Reference": AssumeRoleWithWebIdentity.
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "server/backup/backup_store.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
-
-/// Asked before a request is sent again, with the reason, and with none while a request is under way.
-/// False ends the request.
-using RequestWatch = std::function<bool(std::string_view failure)>;
 
 /// Temporary keys come from a token service, in exchange for the token in a file.
 struct WebIdentity {
@@ -43,7 +42,8 @@ struct S3Options {
   std::optional<WebIdentity> identity = {};  // in place of the keys
   RequestWatch watch = {};                   // may be empty
 
-  /// Takes the region and the credentials from the variables AWS_*. kInvalidArgument: it has none.
+  /// Takes the region and the credentials from the variables AWS_*. If `endpoint` is empty, it takes
+  /// AWS_ENDPOINT_URL_S3, or else AWS_ENDPOINT_URL. kInvalidArgument: a variable is missing or malformed.
   static Result<S3Options> from_environment(std::string bucket, std::string endpoint);
 
   /// The HTTP address of the bucket, without a slash at its end.
@@ -84,6 +84,7 @@ class S3Client {
   /// that ignores the condition would then remove another writer's object. After an error, read it again.
   Status remove_if(const std::string& key, const Content& seen);
   /// The objects whose keys begin with `prefix`. `is_deep`: also those with a '/' behind that.
+  /// kNotFound: the bucket doesn't exist.
   Result<std::vector<Object>> list(const std::string& prefix, bool is_deep);
 
   /// "s3://bucket/key".
@@ -98,13 +99,13 @@ class S3Client {
 
   Response transfer(const std::string& url, const std::vector<std::string>& header_lines);
   std::optional<Response> renew_keys();
+  std::optional<Response> exchange_token(bool has_valid_keys);
   Response send(const Request& request);
   Result<Content> perform(Request request);
 
   S3Options options_;
   const std::unique_ptr<void, HandleCloser> handle_;
   bool was_reached_ = false;
-  uint64_t renew_keys_ms_ = 0;  // steady: when the keys of a web identity are due
 };
 
 }  // namespace syntropy

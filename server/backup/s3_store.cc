@@ -27,7 +27,7 @@ constexpr uint64_t kRenewalMs = 10'000;
 
 class BucketLease {
  public:
-  BucketLease(S3Client& client, std::string key, const BucketWriter& writer)
+  BucketLease(S3Client& client, std::string key, const BackupWriter& writer)
       : client_(client), key_(std::move(key)), group_(writer.group), term_(writer.term) {}
   ~BucketLease() { release(); }
   BucketLease(const BucketLease&) = delete;
@@ -77,7 +77,8 @@ class BucketLease {
 
   Status lose() {
     state_ = State::kLost;
-    return Status::io_error("another 'syntropy backup' has taken over " + client_.url_of(key_));
+    return Status::io_error("another 'syntropy backup' has taken over " + client_.url_of(key_) +
+                            ", or that lock was removed");
   }
   Status write(const std::optional<S3Client::Content>& seen) {
     const uint64_t now_ms = clock_.wall_ms();
@@ -263,7 +264,7 @@ class SegmentSource final : public FileSource {
 
 class S3Store final : public BackupStore {
  public:
-  S3Store(S3Options options, std::string prefix, const BucketWriter& writer)
+  S3Store(S3Options options, std::string prefix, const BackupWriter& writer)
       : client_(std::move(options)),
         prefix_(std::move(prefix)),
         lease_(client_, prefix_ + "backup.lock", writer) {}
@@ -277,6 +278,7 @@ class S3Store final : public BackupStore {
     return Status::unavailable(fmt::format("{}. If it was killed, its lock ends after {} s",
                                            has_another_writer().message(), kLeaseMs / 1000));
   }
+  Status confirm_lock() override { return lease_.confirm(); }
   bool has_expiring_lock() const override { return true; }
   Result<std::vector<std::string>> list() override {
     const Result<std::vector<S3Client::Object>> objects = client_.list(prefix_, /*is_deep=*/false);
@@ -348,7 +350,7 @@ class S3Store final : public BackupStore {
 }  // namespace
 
 Result<std::unique_ptr<BackupStore>> make_s3_store(const std::string& url, std::string endpoint,
-                                                   const BucketWriter& writer) {
+                                                   const BackupWriter& writer) {
   std::string path = url.substr(std::string_view("s3://").size());
   if (!path.ends_with('/')) path += '/';
   const size_t slash = path.find('/');

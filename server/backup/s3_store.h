@@ -19,17 +19,9 @@
 
 namespace syntropy {
 
-struct BucketWriter {
-  /// A writer doesn't wait for the lease of one with the same group, and no higher term. Empty: it waits
-  /// for any lease. It has no white space.
-  std::string group = {};
-  uint64_t term = 0;
-  RequestWatch watch = {};
-};
-
 /// `url` is "s3://bucket[/prefix]", and `endpoint` as in S3Options. Sends nothing yet.
 /// kInvalidArgument: the URL or the credentials can't be used.
 Result<std::unique_ptr<BackupStore>> make_s3_store(const std::string& url, std::string endpoint,
-                                                   const BucketWriter& writer = {});
+                                                   const BackupWriter& writer = {});
 
 }  // namespace syntropy

@@ -132,7 +132,7 @@ class OfASet(BackupToCase):
 
 
 class TokenRequest(http.server.BaseHTTPRequestHandler):
-    """AssumeRoleWithWebIdentity, with keys that last two seconds."""
+    """AssumeRoleWithWebIdentity, with keys that last `life_s`. It fails while `is_down`."""
 
     def log_message(self, *_):
         pass
@@ -141,7 +141,11 @@ class TokenRequest(http.server.BaseHTTPRequestHandler):
         request = self.rfile.read(int(self.headers["Content-Length"]))
         form = dict(urllib.parse.parse_qsl(request.decode()))
         self.server.forms.append(form)
-        expiry = datetime.datetime.fromtimestamp(time.time() + 2, datetime.timezone.utc)
+        if self.server.is_down:
+            self.send_error(503)
+            return
+        expiry = datetime.datetime.fromtimestamp(time.time() + self.server.life_s,
+                                                 datetime.timezone.utc)
         access, secret, _ = buckets.CREDENTIALS.values()
         body = ("<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>"
                 f"<AccessKeyId>{access}</AccessKeyId><SecretAccessKey>{secret}</SecretAccessKey>"
@@ -156,13 +160,47 @@ class TokenRequest(http.server.BaseHTTPRequestHandler):
 
 
 class OfOneNode(BackupToCase):
-    def test_a_web_identity_is_renewed_with_the_present_token(self):
+    def use_web_identity(self, life_s):
         service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), TokenRequest)
         service.forms, token = [], self.temp / "token"
+        service.life_s, service.is_down = life_s, False
         token.write_text("first\n")
         self.use_bucket({"AWS_WEB_IDENTITY_TOKEN_FILE": str(token), "AWS_ROLE_ARN": "arn:role/a",
                          "AWS_ENDPOINT_URL_STS": f"http://127.0.0.1:{buckets.serve(self, service)}",
                          "no_proxy": "*"})
+        return service, token
+
+    def test_valid_keys_serve_while_the_token_service_fails(self):
+        service, _ = self.use_web_identity(life_s=16)
+        client = self.connect(self.start_server("--backup-to", self.folder))
+        wait_until(lambda: "backup_age" in client.text("INFO", "persistence"), SETTLE_TIMEOUT_S,
+                   "the node has a backup")
+        service.is_down, asked = True, len(service.forms)
+        wait_until(lambda: len(service.forms) > asked, SETTLE_TIMEOUT_S, "a renewal fails")
+        run(client, "SET key value")
+        with unittest.mock.patch.dict(os.environ, buckets.CREDENTIALS):
+            self.await_archived()
+
+    def test_the_endpoint_of_s3_comes_before_that_of_all_services(self):
+        other, bucket = buckets.MemoryBucket(self), self.use_bucket(buckets.CREDENTIALS)
+        os.environ.update(AWS_ENDPOINT_URL_S3=f"http://127.0.0.1:{bucket.port}",
+                          AWS_ENDPOINT_URL=f"http://127.0.0.1:{other.port}")
+        source = self.start_server("--backup-to", self.folder)
+        self.await_archived()
+        self.assertEqual(other.requests, 0)
+        self.create(source, "--s3-endpoint", os.environ["AWS_ENDPOINT_URL"])
+        self.assertIn("db/backup-000001.manifest", other.objects)
+
+    def test_the_tool_takes_no_url_for_a_folder(self):
+        port = self.start_server().port
+        for url in ("gs://x", "S3://shop/db", "s3:/shop", "file:///x"):
+            for command in (["backup", "create", url, "-p", port], ["backup", "list", url],
+                            ["restore", url, "-p", port],
+                            ["compare", f"backup:{url}", f"127.0.0.1:{port}"]):
+                self.assertIn("neither a folder nor s3://", self.tool(*command, code=2))
+
+    def test_a_web_identity_is_renewed_with_the_present_token(self):
+        service, token = self.use_web_identity(life_s=2)
         source, target = self.start_server("--backup-to", self.folder), self.start_server()
         run(self.connect(source), "SET key value")
         wait_until(lambda: service.forms, SETTLE_TIMEOUT_S, "the node asks for keys")
@@ -186,6 +224,7 @@ class OfOneNode(BackupToCase):
 
     def test_options_that_cannot_work_stop_the_start(self):
         for options, text in ((["--backup-to", "s3://shop/db"], "AWS_ACCESS_KEY_ID"),
+                              (["--backup-to", "gs://x"], "neither a folder nor s3://"),
                               (["--backup-to", "x", "--cluster-enabled", "yes"], "backup archive"),
                               (["--backup-to", "x", "--backup-encryption-key-file", "no"], "no")):
             done = subprocess.run([server_under_test(), "--check-config", "--port", "0", *options],

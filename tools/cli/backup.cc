@@ -25,8 +25,16 @@ int write_backups(const BackupRequest& request) {
     std::fflush(stdout);
   };
   RemoteSource source(request.address, request.archives, report);
-  const Status done = run_backup(request, source, pulse_until_signal(line), report);
+  Status done = run_backup(request, source, pulse_until_signal(line), report);
   line.clear();
+  // A folder that is gone shows as a failed write. The nodes must not go on reporting its backups.
+  if (!done.ok() && source.announced_ms() != 0) {
+    const Status kept = BackupFolder::read_newest(request.location, source.announced_ms()).status();
+    if (kept.is(StatusCode::kCorruption)) {
+      source.announce_loss(kept, BackupLoss::kNewest);
+      done = kept;
+    }
+  }
   return done.ok() ? kExitOk : report_failure(done);
 }
 
@@ -89,6 +97,10 @@ int list_backups(const BackupLocation& location, bool as_json) {
   const Result<BackupFolder> folder = BackupFolder::open(location);
   if (!folder.ok()) return report_failure(folder.status());
   (as_json ? print_backup_json : print_backup_table)(folder->catalog());
+  if (const Status shared = folder->check_shared(); !shared.ok()) {
+    fmt::print(stderr, "{}\n", shared.message());
+    return kExitUnhealthy;
+  }
   for (const auto& [number, backup] : folder->catalog()) {
     if (!is_whole(folder->catalog(), backup)) return kExitUnhealthy;
   }
@@ -171,10 +183,9 @@ void add_folder_access_options(CLI::App& command, BackupLocation* location) {
       ->envname("SYNTROPY_BACKUP_KEY_FILE")
       ->check(CLI::Validator([](const std::string& path) { return path.empty() ? "is empty" : ""; },
                              ""));
-  command
-      .add_option("--s3-endpoint", location->s3_endpoint,
-                  "URL of the service for s3://, unless it is Amazon's")
-      ->envname("AWS_ENDPOINT_URL");
+  command.add_option(
+      "--s3-endpoint", location->s3_endpoint,
+      "URL of the service for s3:// (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon's)");
 }
 
 void add_folder_options(CLI::App& command, BackupLocation* location) {

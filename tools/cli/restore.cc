@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "server/protocol/resp/quoting.h"
+#include "storage/base/shell_quote.h"
 #include "tools/cli/backup.h"
 #include "tools/cli/backup/restore_state.h"
 #include "tools/cli/backup/restore_target.h"
@@ -171,6 +172,14 @@ Result<int> restore_backup(const RestoreRequest& request) {
   const Result<RestorePoint> point =
       folder.ok() ? choose_restore_point(folder->catalog(), request.choice) : folder.status();
   if (!point.ok()) return point.status();
+  const bool wants_newest =
+      !request.choice.number && !request.choice.moment && !request.choice.before;
+  if (const Status shared = folder->check_shared(); wants_newest && !shared.ok()) {
+    return Status::invalid_argument(
+        fmt::format("{}. Nothing was written. Run 'syntropy backup list' on the folder of each "
+                    "member. If this one reaches furthest, add --at {}",
+                    shared.message(), shell_quote(moment_text(point->time_ms()))));
+  }
   const Result<std::vector<std::string>> users = folder->read_users(*point->backup);
   if (request.users && !users.ok()) return users.status();
   const bool undoes_event = request.missing && !request.new_name &&
@@ -223,8 +232,8 @@ Result<int> restore_backup(const RestoreRequest& request) {
                             : request.replay ? "--replay"
                                              : "--missing";
   return Status::unavailable(
-      fmt::format("{}. The restore is incomplete: run it again with --at '{}' {}",
-                  done.status().message(), moment_text(point->time_ms()), again));
+      fmt::format("{}. The restore is incomplete: run it again with --at {} {}",
+                  done.status().message(), shell_quote(moment_text(point->time_ms())), again));
 }
 
 Status select_slots(RestoreRequest* request) {

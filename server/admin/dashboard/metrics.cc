@@ -84,6 +84,8 @@ constexpr FieldMetric kFieldMetrics[] = {
      "Age of the newest moment that a backup holds; missing if there is none."},
     {"backup_journal_bytes", "syntropy_backup_journal_bytes",
      "Size of the writes that this node keeps until they are archived."},
+    {"backup_losses", "syntropy_backup_losses_total",
+     "Times that files of the backups were found missing or damaged."},
     {"row_cache_hits", "syntropy_row_cache_hits_total", "Rows found in the cache."},
     {"row_cache_misses", "syntropy_row_cache_misses_total", "Rows not found in the cache."},
     {"total_disk_fetches", "syntropy_disk_fetches_total", "Commands that waited for the disk."},

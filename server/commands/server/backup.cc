@@ -1,10 +1,12 @@
 // BACKUP: the node's side of `syntropy backup`. docs/internals/backup-format.md describes the replies.
 #include <string>
+#include <utility>
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/server/backup_session.h"
 #include "server/commands/server/last_backup.h"
+#include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/services/health/health_board.h"
 #include "storage/log/backup_item.h"
@@ -179,7 +181,13 @@ void backup_note_command(Call& call) {
       return call.reply.error("ERR expected a point as BACKUP CHANGES gives it");
   }
   const Status noted = note_last_backup(call.server, *time_ms, point);
-  noted.ok() ? call.reply.ok() : reply_backup_error(call, noted);
+  if (!noted.ok()) return reply_backup_error(call, noted);
+  // A witness never archives, so it needs no folder.
+  if (!point || call.server.config.current()->cluster.is_witness) return call.reply.ok();
+  const ArchiveBoard::State archive = call.server.health->archive().state();
+  const bool lacks_folder = archive.role == ArchiveBoard::Role::kOff;
+  call.reply.integer(
+      std::to_underlying(lacks_folder ? ArchiveBoard::Sharing::kDisproved : archive.sharing));
 }
 
 constexpr CommandSpec backup_step(std::string_view name, int arity, uint32_t flags,

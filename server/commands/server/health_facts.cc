@@ -29,6 +29,21 @@
 namespace syntropy {
 namespace {
 
+void add_archive_facts(const ServerContext& server, HealthFacts* facts) {
+  // A new backup may follow a loss at once. The problem stays until it has become an event.
+  constexpr uint64_t kMinLossReportMs = 10'000;
+  ArchiveBoard::State archive = server.health->archive().state();
+  const uint64_t now_ms = server.clock.monotonic_us() / 1000;
+  if (archive.role == ArchiveBoard::Role::kArchiving) {
+    facts->archive_stall_s = (now_ms - archive.progress_ms) / 1000;
+    facts->archive_error = std::move(archive.error);
+  }
+  if (archive.is_newest_lost ||
+      (archive.losses != 0 && now_ms < archive.loss_ms + kMinLossReportMs))
+    facts->backup_loss = std::move(archive.why_lost);
+  facts->unshared_archive = std::move(archive.why_unshared);
+}
+
 void add_store_facts(const ServerContext& server, HealthFacts* facts) {
   facts->disk_error = server.engine.health().message();
   facts->disk_full = server.disk->is_full();
@@ -263,11 +278,7 @@ HealthFacts health_facts(const ServerContext& server) {
   add_store_facts(server, &facts);
   facts.backup_age_s = server.health->backup_age_s(server.clock.wall_ms()).value_or(0);
   facts.max_backup_age_s = config->monitor.backup_max_age_s;
-  if (ArchiveBoard::State archive = server.health->archive().state();
-      archive.role == ArchiveBoard::Role::kArchiving) {
-    facts.archive_stall_s = (server.clock.monotonic_us() / 1000 - archive.progress_ms) / 1000;
-    facts.archive_error = std::move(archive.error);
-  }
+  add_archive_facts(server, &facts);
   facts.clients = server.clients.size();
   facts.max_clients = config->clients.max_clients;
   facts.proof_interval_s = static_cast<uint64_t>(config->replication.anti_entropy_interval_s);

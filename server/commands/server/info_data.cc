@@ -92,11 +92,12 @@ void info_persistence(const Call& call, InfoSection& out) {
     out.field("backup_last_time_ms", call.server.health->last_backup_ms());
     out.field("backup_age_seconds", *age_s);
   }
-  if (const ArchiveBoard::State archive = call.server.health->archive().state();
-      archive.role != ArchiveBoard::Role::kOff) {
+  const ArchiveBoard::State archive = call.server.health->archive().state();
+  if (archive.role != ArchiveBoard::Role::kOff) {
     out.field("backup_role", ArchiveBoard::role_name(archive.role));
     out.field("backup_journal_bytes", archive.journal_bytes);
   }
+  out.field("backup_losses", archive.losses);
   out.flag("aof_enabled", true);
   const StoreRewriter::Info rewrites = call.server.rewriter->info();
   out.flag("aof_rewrite_in_progress", rewrites.in_progress);

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "server/services/health/health_board.h"
+#include "storage/base/clock.h"
 #include "storage/engine/engine.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -26,7 +27,12 @@ Status note_last_backup(const ServerContext& server, uint64_t time_ms,
   constexpr uint64_t kStoreEveryMs = 30'000;
   const bool is_recent = time_ms / kStoreEveryMs == server.health->last_backup_ms() / kStoreEveryMs;
   server.health->set_last_backup_ms(time_ms);
-  if (point) server.health->archive().set_end(*point);
+  ArchiveBoard& board = server.health->archive();
+  if (time_ms == 0) {
+    board.note_loss({}, /*is_newest=*/true, server.clock.monotonic_us() / 1000);
+  } else {
+    board.note_saved(time_ms, point);
+  }
   // A primary sends a note every second, which would keep an idle disk busy.
   if (point && is_recent) return {};
   const std::unique_ptr<EngineBatch> batch = server.engine.new_batch();

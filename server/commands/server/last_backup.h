@@ -15,8 +15,8 @@ namespace syntropy {
 
 /// Puts what the store remembers on the board.
 void load_last_backup(const ServerContext& server);
-/// `time_ms`: Unix time. `point`: where the archive ends, if a primary with `backup-to` writes it. Errors are
-/// the engine's.
+/// `time_ms`: Unix time; 0: the newest backup is lost. `point`: where the archive ends, if a primary with
+/// `backup-to` writes it. Errors are the engine's.
 Status note_last_backup(const ServerContext& server, uint64_t time_ms,
                         const std::optional<LogPoint>& point);
 

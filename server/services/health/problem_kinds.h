@@ -96,6 +96,11 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "The files of a member disagree with its set, or the member can't take a value of the set."},
     {"certificate-expiry", Severity::kWarning, AlertRule::kAttention,
      "A certificate expires within a week. Once it has expired, the problem is critical."},
+    {"backup-lost", Severity::kWarning, AlertRule::kAttention,
+     "Files of the backups are gone or damaged. It ends ten seconds after the loss, once the "
+     "newest moment can be restored again."},
+    {"backup-not-shared", Severity::kWarning, AlertRule::kAttention,
+     "Not all members see the folder of `backup-to`, so a failover would split the archive."},
     {"backup-failing", Severity::kWarning, AlertRule::kAttention,
      "`backup-to` has saved nothing for ten seconds."},
     {"backup-old", Severity::kWarning, AlertRule::kAttention,

@@ -134,6 +134,19 @@ void ProblemFinder::check_disk() {
 }
 
 void ProblemFinder::check_backups() {
+  if (const std::optional<std::string>& why = facts_.backup_loss) {
+    add_own(Severity::kWarning, "backup-lost",
+            why->empty() ? "was told that the newest backup is lost" : "has lost backups: " + *why,
+            "Find out what has removed or changed the files. 'syntropy backup list' shows what can "
+            "still be restored. With 'backup-to', the primary takes a new backup by itself, unless "
+            "a volume is no longer mounted.");
+  }
+  if (!facts_.unshared_archive.empty()) {
+    add_own(Severity::kWarning, "backup-not-shared", facts_.unshared_archive,
+            "Give all members the same 'backup-to': a bucket, or a folder that all of them have "
+            "mounted, "
+            "with the same key. A relative folder lies in each member's own 'dir'.");
+  }
   if (facts_.archive_stall_s >= kMaxArchiveStallS) {
     add_own(Severity::kWarning, "backup-failing",
             fmt::format("has archived nothing for {} s{}{}", facts_.archive_stall_s,

@@ -75,6 +75,10 @@ struct HealthFacts {
   uint64_t max_backup_age_s = 0;  // 0: no limit
   uint64_t archive_stall_s = 0;   // for so long `backup-to` has saved nothing, as it should have
   std::string archive_error;      // why; empty: it isn't known
+  std::optional<std::string>
+      backup_loss;  // why backups are lost, or were just now; empty: it isn't known
+  std::string
+      unshared_archive;  // how this node knows that the members see different folders; or empty
   uint64_t store_bytes = 0;
   std::optional<uint64_t> free_bytes;
   uint64_t clients = 0;

@@ -5,8 +5,11 @@
 #include <fstream>
 #include <set>
 #include <string>
+#include <thread>
 
 #include "server/backup/archive_reach.h"
+#include "server/backup/backup_audit.h"
+#include "server/backup/local_store.h"
 #include "storage/base/slot.h"
 #include "tests/support/temp_dir.h"
 #include "tools/cli/backup/restore_state.h"
@@ -94,12 +97,76 @@ class ArchiveCopyTest : public ::testing::Test {
     return done.ok() ? point->time_ms() : 0;
   }
 
+  /// What the next rounds of the audit find.
+  std::optional<BackupAudit::Finding> audit() {
+    std::optional<BackupAudit::Finding> finding;
+    for (const uint64_t goal = audit_.rounds() + 2; !finding && audit_.rounds() < goal;
+         std::this_thread::yield())
+      finding = audit_.tend(folder_);
+    return finding;
+  }
+
   testing::TempDir dir_;
   BackupFolder folder_ = *BackupFolder::open_for_writing({dir_.path()});
+  BackupAudit audit_{{dir_.path()}, BackupAudit::Pace{0, 1 << 20}};
   BlockWriter changes_;
   Keys keys_;
   size_t shortfalls_ = 0;
 };
+
+TEST_F(ArchiveCopyTest, AuditFindsChangesThatWereCutAndThenAppendedTo) {
+  commit(1100, "{b}1");
+  cover(1100);
+  EXPECT_FALSE(audit());
+  cut("1.changes", 5);
+  commit(1200, "{b}2");
+  cover(1200);
+  const auto finding = audit();
+  ASSERT_TRUE(finding);
+  EXPECT_EQ(finding->loss, BackupLoss::kNewest);
+}
+
+TEST_F(ArchiveCopyTest, AuditFindsWrongBytesInTheRowsOfAParent) {
+  add_backup(2, 2000, "{b}later");
+  std::fstream(file("1.rows"), std::ios::in | std::ios::out).seekp(20) << "wrong";
+  const auto finding = audit();
+  ASSERT_TRUE(finding);
+  EXPECT_EQ(finding->loss, BackupLoss::kNewest);
+}
+
+TEST_F(ArchiveCopyTest, AuditReportsTheLostArchiveOfAnOlderBackupOnce) {
+  commit(1100, "{b}1");
+  cover(1100);
+  add_backup(2, 2000, "{b}later");
+  std::filesystem::remove(file("1.changes"));
+  const auto finding = audit();
+  ASSERT_TRUE(finding);
+  EXPECT_EQ(finding->loss, BackupLoss::kOlder);
+  EXPECT_FALSE(audit());
+}
+
+TEST_F(ArchiveCopyTest, FolderThatEndsBeforeTheAnnouncedMomentIsNoProof) {
+  cover(1100);
+  EXPECT_TRUE(BackupFolder::read_newest({dir_.path()}, 1100).ok());
+  EXPECT_EQ(BackupFolder::read_newest({dir_.path()}, 1101).status().code(),
+            StatusCode::kCorruption);
+}
+
+TEST(LocalStoreTest, OnlyALaterPrimaryOfTheSetTakesTheLockAndTheFormerOneThenChangesNothing) {
+  const testing::TempDir dir;
+  const auto former = make_local_store(dir.path(), {"set", 2});
+  ASSERT_TRUE(former->lock().ok());
+  for (const BackupWriter& other :
+       {BackupWriter{}, BackupWriter{"set", 1}, BackupWriter{"other", 3}})
+    EXPECT_EQ(make_local_store(dir.path(), other)->lock().code(), StatusCode::kUnavailable);
+  const auto later = make_local_store(dir.path(), {"set", 3});
+  ASSERT_TRUE(later->lock().ok());
+  ASSERT_TRUE(later->add("file", "later").ok());
+  EXPECT_FALSE(later->add("file", "again").ok());
+  EXPECT_FALSE(former->replace("file", "former").ok());
+  EXPECT_FALSE(former->remove("file").ok());
+  EXPECT_EQ(*later->read("file"), "later");
+}
 
 TEST_F(ArchiveCopyTest, TornChangesRestoreTheMomentThatAllShardsHave) {
   commit(1100, "{b}1");

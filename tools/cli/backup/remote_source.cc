@@ -95,12 +95,20 @@ Result<FrozenShards> RemoteSource::freeze(uint64_t number) {
       records_ ? std::make_unique<RemoteChanges>(frozen, number, report_) : nullptr};
 }
 
-void RemoteSource::announce(const Backup& newest) {
+void RemoteSource::announce(const Backup& newest) { send_note(newest.last_ms()); }
+
+void RemoteSource::announce_loss(const Status& why, BackupLoss loss) {
+  if (loss == BackupLoss::kNewest) return send_note(0);
+  report_(std::string(why.message()));
+}
+
+void RemoteSource::send_note(uint64_t time_ms) {
+  announced_ms_ = time_ms;
   const Result<Topology> topology = finder_.find();
   if (!topology.ok()) return;
   for (const NodeAddress& node : topology->all_nodes()) {
     const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(impatient(node));
-    if (link.ok()) (void)(*link)->ask({"BACKUP", "NOTE", std::to_string(newest.last_ms())});
+    if (link.ok()) (void)(*link)->ask({"BACKUP", "NOTE", std::to_string(time_ms)});
   }
 }
 

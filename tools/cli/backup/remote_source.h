@@ -23,12 +23,18 @@ class RemoteSource final : public BackupSource {
 
   Result<FrozenShards> freeze(uint64_t number) override;
   void announce(const Backup& newest) override;
+  void announce_loss(const Status& why, BackupLoss loss) override;
   bool was_reached() const override { return finder_.was_reached(); }
+  /// The Unix time that the nodes were last told; 0: none, or that the backups are lost.
+  uint64_t announced_ms() const { return announced_ms_; }
 
  private:
+  void send_note(uint64_t time_ms);
+
   TopologyFinder finder_;
   const bool records_;
   const BackupReport report_;
+  uint64_t announced_ms_ = 0;
 };
 
 }  // namespace syntropy

@@ -91,7 +91,9 @@ function risk(cluster) {
   if (danger) return ['critical', 'Yes', `${danger.title}.`];
   const shards = cluster.shards.filter((shard) => shard.count);
   const age = backupAge(cluster);
-  const backup = age == null ? 'There is no backup.' : `The last backup is ${duration(age)} old.`;
+  const trouble = problemOf(cluster, 'backup-lost', 'backup-not-shared');
+  const known = age == null ? 'There is no backup.' : `The last backup is ${duration(age)} old.`;
+  const backup = trouble ? `${trouble.title}.` : known;
   const isCopy = (peer) => peer.kind === 'core' && peer.state === 'following';
   if (!shards.length && cluster.site?.peers.some(isCopy))
     return ['notice', 'The newest writes', 'Other sites have copies, but get each write a moment later.'];
@@ -107,9 +109,9 @@ function risk(cluster) {
         : `No second copy is in sync for shard ${weak.map((shard) => shard.name).join(', ')}. ${backup}`,
     ];
   const copies = `Each key has at least ${Math.min(...shards.map((shard) => shard.copies))} copies.`;
-  if (age == null)
+  if (age == null && !trouble)
     return ['notice', 'Only from a mistake', `${copies} ${backup} A deleted key is gone for good.`];
-  const isLate = problemOf(cluster, 'backup-failing', 'backup-old');
+  const isLate = trouble || problemOf(cluster, 'backup-failing', 'backup-old');
   return isLate
     ? ['warning', 'Only from a mistake', `${copies} ${backup}`]
     : ['good', 'No', `${copies} ${backup}`];
