@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <iconv.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,60 +27,37 @@ std::string_view leading_end(std::string_view text, const Ends& ends) {
   return {};
 }
 
-struct WideEncoding {
-  std::size_t unit_bytes;
-  bool is_big_endian;
-
-  uint32_t unit_at(std::string_view bytes, std::size_t at) const {
-    uint32_t unit = 0;
-    for (std::size_t i = 0; i < unit_bytes; ++i) {
-      unit = unit << 8 | static_cast<uint8_t>(bytes[at + (is_big_endian ? i : unit_bytes - 1 - i)]);
-    }
-    return unit;
-  }
-
-  /// Whether `bytes` begin with a byte order mark or with two ASCII characters.
-  bool begins(std::string_view bytes) const {
-    const auto is_ascii = [&](std::size_t at) {
-      return unit_at(bytes, at) != 0 && unit_at(bytes, at) < 0x80;
-    };
-    if (bytes.size() >= unit_bytes && unit_at(bytes, 0) == 0xFEFF) return true;
-    return bytes.size() >= 2 * unit_bytes && is_ascii(0) && is_ascii(unit_bytes);
-  }
+struct MarkedEncoding {
+  std::string_view mark;  // the byte order mark
+  const char* name;       // as iconv knows it
 };
 
-// The mark of UTF-32 begins with that of UTF-16, so it is tried first.
-constexpr WideEncoding kWideEncodings[] = {{4, false}, {4, true}, {2, false}, {2, true}};
+// The mark of UTF-32LE begins with that of UTF-16LE, so it comes first.
+constexpr std::array<MarkedEncoding, 4> kMarkedEncodings = {{{{"\xff\xfe\0\0", 4}, "UTF-32LE"},
+                                                             {{"\0\0\xfe\xff", 4}, "UTF-32BE"},
+                                                             {"\xff\xfe", "UTF-16LE"},
+                                                             {"\xfe\xff", "UTF-16BE"}}};
 
-void append_utf8(uint32_t code, std::string* text) {
-  constexpr std::array<uint32_t, 4> kLeadBits = {0x00, 0xC0, 0xE0, 0xF0};
-  std::size_t more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  text->push_back(static_cast<char>(kLeadBits[more] | code >> (6 * more)));
-  while (more-- > 0) text->push_back(static_cast<char>(0x80 | (code >> (6 * more) & 0x3F)));
-}
-
-Result<std::string> decode_wide(std::string_view bytes, const WideEncoding& encoding) {
-  const std::size_t step = encoding.unit_bytes;
-  const auto ill_formed = [step](std::size_t at) {
-    return Status::invalid_argument(fmt::format(
-        "the text begins as UTF-{}, but is ill-formed at byte {}: save it as UTF-8", 8 * step, at));
-  };
-  if (bytes.size() % step != 0) return ill_formed(bytes.size() - 1);
-  std::string text;
-  for (std::size_t at = 0; at < bytes.size(); at += step) {
-    uint32_t code = encoding.unit_at(bytes, at);
-    if (step == 2 && code >> 10 == 0xD800 >> 10 && at + step < bytes.size()) {
-      const uint32_t low = encoding.unit_at(bytes, at += step);
-      if (low >> 10 != 0xDC00 >> 10) return ill_formed(at);
-      code = 0x10000 + ((code & 0x3FF) << 10 | (low & 0x3FF));
-    }
-    if (code > 0x10FFFF || code >> 11 == 0xD800 >> 11) return ill_formed(at);
-    append_utf8(code, &text);
+Result<std::string> convert_to_utf8(std::string bytes, const char* encoding) {
+  iconv_t converter = ::iconv_open("UTF-8", encoding);
+  if (reinterpret_cast<intptr_t>(converter) == -1) {
+    return Status::invalid_argument(
+        fmt::format("the text is {}, which this system can't convert: save it as UTF-8", encoding));
   }
+  std::string text(2 * bytes.size(), '\0');  // two bytes of UTF-16 become at most three
+  char* in = bytes.data();
+  char* out = text.data();
+  std::size_t in_left = bytes.size();
+  std::size_t out_left = text.size();
+  ::iconv(converter, &in, &in_left, &out, &out_left);
+  ::iconv_close(converter);
+  text.resize(text.size() - out_left);
   // A line that a shell has appended in ASCII must not pass for the rest of a comment.
   const bool ends_in_ascii = bytes.ends_with('\n') && !text.ends_with('\n');
-  if (ends_in_ascii) return ill_formed(bytes.size() - 1);
-  return text;
+  if (in_left == 0 && !ends_in_ascii) return text;
+  return Status::invalid_argument(
+      fmt::format("the text begins as {}, but is ill-formed at byte {}: save it as UTF-8", encoding,
+                  bytes.size() - std::max<std::size_t>(in_left, 1)));
 }
 
 }  // namespace
@@ -107,8 +85,15 @@ Result<std::string> read_file_bytes(const std::string& path, std::size_t max_byt
 }
 
 Result<std::string> decode_text(std::string_view bytes) {
-  for (const WideEncoding& encoding : kWideEncodings) {
-    if (encoding.begins(bytes)) return decode_wide(bytes, encoding);
+  for (const MarkedEncoding& encoding : kMarkedEncodings) {
+    if (bytes.starts_with(encoding.mark)) return convert_to_utf8(std::string(bytes), encoding.name);
+  }
+  // No text in UTF-8 and no random secret has so many. Read as bytes, a password would be another one.
+  const auto zeros = static_cast<std::size_t>(std::ranges::count(bytes, '\0'));
+  if (zeros > 1 && zeros >= bytes.size() / 4) {
+    return Status::invalid_argument(
+        "the text is full of NUL bytes, as is UTF-16 or UTF-32 without a byte order mark: save it "
+        "as UTF-8");
   }
   return std::string(bytes);
 }

@@ -1,7 +1,7 @@
 // Text files as people save them: the one reader of configuration, ACL and secret files.
 //
-// Encodings. UTF-16 and UTF-32 are recognized by their byte order mark, or by the zero bytes of a first
-// ASCII character, and become UTF-8. All other bytes stay as they are.
+// Encodings. A text with the byte order mark of UTF-16 or UTF-32 becomes UTF-8, by iconv. Without a
+// mark no encoding is guessed: the bytes stay as they are, or are refused if a quarter of them are NUL.
 //
 // Lines end in LF, CRLF or CR. The other line ends of Unicode (VT, FF, NEL, LS, PS) can be bytes of a
 // password. They end a line only if it is a comment, if they have ended a comment before, or if the
@@ -24,8 +24,8 @@ inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 /// kInvalidArgument if it has more than `max_bytes`.
 Result<std::string> read_file_bytes(const std::string& path, std::size_t max_bytes);
 
-/// `bytes` as UTF-8, with its byte order mark if it has one. kInvalidArgument: ill-formed UTF-16 or
-/// UTF-32.
+/// `bytes` as UTF-8, with its byte order mark if it has one. kInvalidArgument: UTF-16 or UTF-32 that
+/// is ill-formed or has no mark. The message names the encoding.
 Result<std::string> decode_text(std::string_view bytes);
 
 struct TextLine {

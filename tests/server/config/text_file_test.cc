@@ -36,7 +36,6 @@ std::vector<std::string> ways_to_save(const std::vector<std::string>& lines) {
     const std::u32string wide(text.begin(), text.end());
     for (const size_t unit_bytes : {2, 4}) {
       for (const bool is_big_endian : {false, true}) {
-        files.push_back(widened(wide, unit_bytes, is_big_endian));
         files.push_back(widened(U"\uFEFF" + wide, unit_bytes, is_big_endian));
       }
     }
@@ -78,6 +77,20 @@ TEST(TextFile, IllFormedWideTextIsRefused) {
   const std::string comment = widened(U"\uFEFF# ours", 2, false);
   for (const char* rest : {"x", "\nrequirepass pw\n", "\x01\xd8", "\x01\xd8xx", "\x01\xdcxx"}) {
     EXPECT_THAT(password_of(comment + rest), ::testing::HasSubstr("save it as UTF-8")) << rest;
+  }
+}
+
+TEST(TextFile, WideTextWithoutAMarkIsRefusedByItsName) {
+  const TempDir dir;
+  const auto names_the_encoding =
+      ::testing::HasSubstr("UTF-16 or UTF-32 without a byte order mark");
+  for (const size_t unit_bytes : {2, 4}) {
+    for (const bool is_big_endian : {false, true}) {
+      EXPECT_THAT(password_of(widened(U"# ours\nrequirepass pw\n", unit_bytes, is_big_endian)),
+                  names_the_encoding);
+      const std::string secret = dir.write("a", widened(U"\u00e4pfel", unit_bytes, is_big_endian));
+      EXPECT_THAT(std::string(read_secret_file(secret).status().message()), names_the_encoding);
+    }
   }
 }
 
