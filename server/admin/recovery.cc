@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cassert>
 
+#include "storage/base/shell_quote.h"
+
 namespace syntropy {
 namespace {
 
@@ -143,8 +145,8 @@ std::vector<std::string> work_after_recovery(NodeCaller& nodes, const LostMajori
                   name,
                   info.contains("replica_set")
                       ? ""
-                      : ". Without seeds, add each with 'syntropy cluster add NODE --replica-of " +
-                            primary.address() + "'"));
+                      : ". Without seeds, add each with: syntropy cluster add NODE --replica-of " +
+                            shell_quote(primary.address())));
   return lines;
 }
 

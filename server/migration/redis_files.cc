@@ -10,6 +10,7 @@
 #include "server/config/config_store.h"
 #include "server/protocol/resp/quoting.h"
 #include "server/system/logger.h"
+#include "storage/base/shell_quote.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -151,12 +152,10 @@ void suggest_import(const ServerContext& server) {
   const Path folder = std::filesystem::absolute(server.config.current()->storage.dir, error);
   const uint16_t port = server.port;
   for (const Path& data : redis_data_in(folder.lexically_normal())) {
-    const std::string name = data.string();
-    const bool is_plain = name.find_first_of(" \t\n\"'\\") == std::string::npos;
     logger().warn(
         "this node is empty: it does not load {0}, which holds data of Redis. To load it, run: "
         "syntropy import {0}{1}",
-        is_plain ? name : quote_arg(name), port == 0 ? "" : fmt::format(" -p {}", port));
+        shell_quote_path(data.string()), port == 0 ? "" : fmt::format(" -p {}", port));
   }
 }
 

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "membership/machines/forecast.h"
+#include "storage/base/shell_quote.h"
 
 namespace syntropy {
 namespace {
@@ -33,9 +34,10 @@ void add_silent(const MachineReport& report, std::vector<HealthProblem>* found) 
         Severity::kWarning, "machine-silent", machine.address,
         fmt::format("The machine {} is silent. {}", machine.address,
                     fate_of_copies(report, machine.state, *machine.silent_since)),
-        fmt::format("Start it. If it is gone for good, start another machine, and run 'syntropy "
-                    "cluster remove {}'. Only that gives up a member of a shard that merges.",
-                    machine.address)));
+        fmt::format(
+            "Start it. If it is gone for good, start another machine, and remove the silent "
+            "one. Only that gives up a member of a shard that merges: syntropy cluster remove {}",
+            shell_quote(machine.address))));
   }
   for (const MachineLayout::Shard& shard : layout.shards) {
     for (const MachineLayout::Node& node : shard.members) {

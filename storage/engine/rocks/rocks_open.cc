@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/base/shell_quote.h"
 #include "storage/engine/logged/logged_engine.h"
 #include "storage/engine/rocks/deferred_deletion.h"
 #include "storage/engine/rocks/page_cache_reads.h"
@@ -26,9 +27,9 @@ namespace syntropy {
 namespace {
 
 std::string advice(const std::string& dir) {
-  return "Run 'syntropy salvage " + dir +
-         "', which keeps what is left, or restore the directory from a snapshot; a node that has "
-         "replicas recovers the lost data from them";
+  return "Restore the directory from a snapshot, or keep what is left; a node that has replicas "
+         "recovers the lost data from them. To keep what is left, run: syntropy salvage " +
+         shell_quote_path(dir);
 }
 
 // As explain_open(), with what can be done.
