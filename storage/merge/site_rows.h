@@ -23,8 +23,9 @@ Status write_site_list(Tick& tick, const SiteList& list);
 /// that no write is that old, so other sites would take them for purged.
 inline Status refuse_foreign_rows() {
   return Status::invalid_argument(
-      "a site takes keys only as new writes: repair it key by key, with its address as "
-      "redis://HOST:PORT");
+      "this is a linked site, and sites are repaired only by their merge: bring their links up, "
+      "and "
+      "run 'syntropy site compare'");
 }
 
 /// The marks as the tick has them.

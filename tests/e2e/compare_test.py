@@ -259,10 +259,14 @@ class Options(CompareTest):
         for name, sides in (("A", (url(redis, "reader:pw@"), url(server))),
                             ("B", (url(redis), url(server, "reader:pw@"))),
                             ("A", (url(redis, "reader:pw@"), url(server, "reader:pw@")))):
-            databases, functions = self.assert_equal(*sides)["skipped"]
+            code, report = self.compare(*sides)
+            self.assertEqual((code, report["equal"], self.found(report)), (1, False, {}))
+            self.assert_equal(*sides, "--db", 0)
+            self.assertNotEqual(cli("repair", *sides)[0], 0)
+            databases, functions = report["skipped"]
             self.assertRegex(databases, f"^databases 1, 2, .*the user of {name} needs .select")
             self.assertEqual(functions, f"functions: the user of {name} needs +function|list")
-            self.assertIn("skipped        functions", cli("compare", *sides)[1])
+            self.assertRegex(cli("compare", *sides)[1], "skipped +functions.*\nINCOMPLETE")
             self.assertEqual(cli("compare", *sides, "--all-databases")[0], 2)
             self.assertEqual(cli("compare", *sides, "--db", 3)[0], 2)
         self.connect(server).text("SET", "k", "w")

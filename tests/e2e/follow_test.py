@@ -16,6 +16,7 @@ from backup_test import change_all_types, run, write_all_types
 from harness.case import main, wait_until
 from harness.cli import CLI, CompareCase, fill, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
+from harness.contents import LIBRARY
 from harness.quick import heavy
 from harness.resp import Connection, ConnectionClosed
 from harness.server import SANITIZER, find_redis_server, free_port
@@ -239,6 +240,16 @@ class FromOneServer(FollowCase):
         change_all_types(client)
         self.await_equal(source, target)
         self.switch(source, target, "--to-redis")
+
+    def test_a_library_of_the_target_is_deleted_only_with_replace(self):
+        source, target = self.start_redis(), self.start_server()
+        self.connect(target).text("FUNCTION", "LOAD", LIBRARY.format("theirs"))
+        self.assert_ends(self.follow(source, target), 2, 'the library of functions "theirs"')
+        self.assertEqual(len(self.connect(target).call("FUNCTION", "LIST")[1]), 1)
+        self.switch(source, target, "--replace")
+        # The source would acknowledge writes again that the target never gets.
+        until = self.log.read_text().split("stay paused until\n")[1]
+        self.assertGreater(int(until[:4]), time.gmtime().tm_year)
 
     def test_refusals_say_why(self):
         source, target = self.start_redis(), self.start_server("--databases", 2)

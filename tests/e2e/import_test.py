@@ -91,6 +91,19 @@ class ImportTest(CompareCase):
         self.assertEqual(self.run_import(server, self.dump(), "--replace")[0], 0)
         self.assertEqual(target.call("GET", "a"), ("$", b"new"))
 
+    def test_the_part_of_a_large_key_that_a_killed_import_leaves_is_no_success(self):
+        for number in range(20):
+            text = b"%d" % number + bytes(1_000_000)
+            self.source.pipeline([("RPUSH", "list", text), ("ZADD", "zset", number, text)])
+        server, dump = self.start_server(), self.dump()
+        for said in ("2 keys written", "2 already existed"):
+            code, text, _ = self.run_import(server, dump)
+            self.assertEqual(code, 0, text)
+            self.assertIn(said, text)
+        self.connect(server).pipeline([("RPOP", "list"), ("ZPOPMAX", "zset")])
+        code, text, _ = self.run_import(server, dump)
+        self.assertEqual((code, text.count("only 19 of 20 elements")), (1, 2), text)
+
     def test_other_types_are_counted_and_stop_it_unless_told_to_skip(self):
         self.fill_with_strings()
         for command in OTHERS:

@@ -446,12 +446,13 @@ class BadInput(SitesCase):
         said = us.do("rejoin", "-", "--discard", given=eu.do("invite", "us"))
         saved = said.split("saved in ")[1].split(".\n")[0]
         self.assertEqual(self.client(us).keys(), ["new"])
-        old, new = f"127.0.0.1:{self.start_server(directory=saved).port}", f"127.0.0.1:{us.port}"
+        former = self.start_server(directory=saved)
+        old, new = f"127.0.0.1:{former.port}", f"127.0.0.1:{us.port}"
         code, _, error = cli("repair", old, new, "--direction", "push")
         self.assertEqual((code, us.text("DBSIZE")), (2, "1"))
-        self.assertIn("key by key", error)
-        code, _, error = cli("repair", f"redis://{old}", new, "--match", "unsent")
-        self.assertEqual(code, 0, error)
+        self.assertIn("is a linked site", error)
+        self.assertEqual(cli("repair", f"redis://{old}", new, "--match", "unsent")[0], 2)
+        us.text("SET", "unsent", self.connect(former).text("GET", "unsent"))
         await_writes(eu, us)
         self.assertEqual(sorted(self.client(eu).keys()), ["new", "unsent"])
         self.assertEqual(cli("compare", f"127.0.0.1:{eu.port}", new)[0], 0)

@@ -121,7 +121,7 @@ def one_hash(options: Options) -> None:
             clients[number % 2].hset(KEY, field, "changed")
         began = time.monotonic()
         report = json.loads(subprocess.check_output(
-            [os.path.join(os.path.dirname(binary), "syntropy"), "repair", "--output", "json",
+            [os.path.join(os.path.dirname(binary), "syntropy"), "repair", "--yes", "--output=json",
              f"{HOST}:{server.port}", f"{HOST}:{other.port}"]))
         print(f"100 changes repaired: {time.monotonic() - began:.2f} s, "
               f"{report['bytes_b']:,} bytes to and from the second node")

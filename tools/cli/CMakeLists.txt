@@ -10,6 +10,9 @@ add_library(
   compare/endpoint.cc
   compare/key_repair.cc
   compare/node_side.cc
+  guards/confirmation.cc
+  guards/linked_site.cc
+  compare/side_options.cc
   node_status.cc
   node_status_format.cc
   node_options.cc

@@ -1,11 +1,8 @@
 // `syntropy cluster`: makes a cluster of nodes, and changes who is in it and who owns what.
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <functional>
-#include <iostream>
 #include <map>
 #include <memory>
 #include <set>
@@ -13,9 +10,11 @@
 
 #include "server/admin/recovery.h"
 #include "server/admin/step_runner.h"
+#include "storage/base/shell_quote.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/endpoint.h"
+#include "tools/cli/guards/confirmation.h"
 #include "tools/cli/machines.h"
 #include "tools/cli/progress.h"
 
@@ -76,17 +75,13 @@ void print_members(const std::vector<ClusterMember>& members,
   std::printf("%u of %u slots have an owner\n", covered, unsigned{kSlotCount});
 }
 
-/// Whether to go on. Asks whoever sits at the terminal.
-Result<bool> confirmed(const ClusterOptions& options) {
-  if (options.yes) return true;
-  if (isatty(STDIN_FILENO) == 0) {
+/// Ok: go on. Asks whoever sits at the terminal.
+Status confirmed(const ClusterOptions& options) {
+  if (options.yes) return {};
+  if (!is_interactive()) {
     return Status::invalid_argument("confirmation is required: without a terminal, pass --yes");
   }
-  std::printf("Do it? [y/N] ");
-  std::fflush(stdout);
-  std::string answer;
-  std::getline(std::cin, answer);
-  return answer == "y" || answer == "Y" || answer == "yes";
+  return confirm("Do it?");
 }
 
 // Prints those that need attention. False if there is none.
@@ -213,12 +208,7 @@ Status check_unchanged(ClusterClient& cluster, const ClusterMembers& planned_for
 /// a node that is in the cluster afterwards.
 int carry_out(const ClusterOptions& options, const ClusterMembers& planned_for,
               const ClusterMember& watched, const OperationSteps& steps) {
-  const auto yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  if (!*yes) {
-    std::puts("nothing was changed");
-    return kExitOk;
-  }
+  if (const Status yes = confirmed(options); !yes.ok()) return report_failure(yes);
   std::fflush(stdout);
   ClusterClient cluster(options.entry);
   if (!planned_for.empty()) cluster.learn_ports();
@@ -330,8 +320,9 @@ int replace_shard(const ClusterOptions& options, const ClusterMembers& members,
     std::printf("remove node %s, and give up its data\n", node.id.substr(0, 8).c_str());
   std::puts("stop the archiver first, or its newest backup will have these slots empty");
   steps->push_back({.kind = OperationStep::Kind::kNote,
-                    .text = "next: syntropy restore FOLDER -h " + added.host + " -p " +
-                            std::to_string(added.port) + " --slots " + slots + " --missing"});
+                    .text = "next: syntropy restore FOLDER -h " + shell_quote(added.host) +
+                            " -p " + std::to_string(added.port) + " --slots " + slots +
+                            " --missing"});
   return carry_out(options, members, ClusterClient::entry(), *steps);
 }
 
@@ -399,12 +390,7 @@ int empty_machine(const ClusterOptions& options, const ClusterMembers& members) 
   std::printf(
       "%sremove the machine %s%s\n", placement_text(*plan, SIZE_MAX).c_str(), address.c_str(),
       state == "silent" || state == "lost" ? ", and give up the writes that only it has" : "");
-  const Result<bool> yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  if (!*yes) {
-    std::puts("nothing was changed");
-    return kExitOk;
-  }
+  if (const Status yes = confirmed(options); !yes.ok()) return report_failure(yes);
   std::fflush(stdout);
   cluster.learn_ports();
   if (const Status removed = remove_machine(cluster, members, *plan); !removed.ok())
@@ -516,12 +502,7 @@ int recover_majority(const ClusterOptions& options) {
   for (const LostMajority& shard : *shards) {
     for (const std::string& line : describe_recovery(shard)) std::puts(line.c_str());
   }
-  const auto yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  if (!*yes) {
-    std::puts("nothing was changed");
-    return kExitOk;
-  }
+  if (const Status yes = confirmed(options); !yes.ok()) return report_failure(yes);
   std::fflush(stdout);
   const OperationSteps steps = recover_operation(*shards);
   Status done = options.yes ? Status() : check_still_lost(cluster, steps);

@@ -23,7 +23,9 @@ constexpr char kCompareFooter[] =
     "trees and takes a few round trips. With a redis:// side, or --match, --db, --ignore-ttl,\n"
     "--ttl-tolerance or --delete, all keys are scanned and compared by type, value and expiry.\n"
     "That covers all databases and the functions, unless a URL or --db names one database.\n"
-    "What the user may not read of those is skipped with a notice.\n\n"
+    "If the user may not read one of those, the rest is compared, and the exit code is 1.\n\n"
+    "--tls is for the sides that are written as HOST:PORT; a URL has TLS if it begins with\n"
+    "rediss://. The options that end in -a or -b turn on TLS for that side alone.\n\n"
     "A key that seems to differ is checked again, so that writes in flight cause no false\n"
     "alarms. Differences are reported as\n"
     "  only in B       missing from A\n"
@@ -33,7 +35,7 @@ constexpr char kCompareFooter[] =
     "  changing        changed between two checks\n"
     "The first keys of each kind come with their values, the elements that differ, who wrote\n"
     "them and when, and what 'syntropy repair' would do.\n\n"
-    "Exit code: 0 equal, 1 different, 2 could not be compared.\n\n"
+    "Exit code: 0 equal, 1 different or compared only in part, 2 could not be compared.\n\n"
     "Examples:\n"
     "  syntropy compare one:7379 other:7379                check a replica\n"
     "  syntropy compare \"$(syntropy snapshot)\" other:7379  check a snapshot\n"
@@ -45,7 +47,9 @@ constexpr char kCompareFooter[] =
     "  syntropy compare redis://old new:7379 --limit-bytes-per-second 10MB";
 
 constexpr char kRepairFooter[] =
-    "Compares as 'syntropy compare' does, and repairs the differences.\n\n"
+    "Compares as 'syntropy compare' does, and repairs the differences. At a terminal, it first\n"
+    "shows its plan and asks, unless --yes is given. It never writes to a linked site: sites are\n"
+    "repaired by their merge, which 'syntropy site compare' starts.\n\n"
     "Between nodes and directories, row by row: the newer write of each key or element wins,\n"
     "and counters add up. Only a cluster node passes on that a key was deleted. A flush is never\n"
     "passed on. Both sides may take writes meanwhile. Afterwards they are compared again.\n"
@@ -59,10 +63,10 @@ constexpr char kRepairFooter[] =
     "                      differ are skipped, because it is unknown which is newer\n"
     "Nothing is deleted without --delete. With it, only one database is repaired: 0, or the one\n"
     "that is named. --all-databases extends it to all databases and the functions.\n"
-    "A key that is written at the target while it is being copied loses that write: let only one\n"
-    "side take writes, or none.\n\n"
+    "Keys have no versions here, so push and pull replace every value that differs, even if the\n"
+    "target's is newer. --direction both is for a target that takes writes of its own.\n\n"
     "Exit code: 0 no differences remain, 1 some remain (with --dry-run: something would\n"
-    "be done), 2 failed.\n\n"
+    "be done) or a part could not be read, 2 failed or not confirmed.\n\n"
     "Examples:\n"
     "  syntropy repair one:7379 other:7379                    make two nodes equal\n"
     "  syntropy repair /backup/today/ db1:7379 --direction push   bring back what db1 lost\n"
@@ -106,6 +110,7 @@ void add_repair_command(CLI::App& app, int* exit_code) {
                     "Delete keys that the other side does not have, in one database");
   command->add_flag("--dry-run", options->repair->dry_run,
                     "Show what would be done, without changing anything");
+  command->add_flag("-y,--yes", options->yes, "Don't show the plan and ask at a terminal");
   add_backup_side_options(*command, options.get());
   command->footer(kRepairFooter);
   command->callback([options, exit_code] {

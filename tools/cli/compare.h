@@ -14,21 +14,17 @@
 #include "tools/cli/compare/comparison.h"
 #include "tools/cli/compare/comparison_report.h"
 #include "tools/cli/compare/endpoint.h"
+#include "tools/cli/compare/explain/row_explanation.h"
 #include "tools/cli/compare/key_repair.h"
 #include "tools/cli/compare/resp_key_server.h"
+#include "tools/cli/compare/side_options.h"
 #include "tools/cli/node_options.h"
 
 namespace syntropy {
 
 struct CompareOptions {
-  struct Side {
-    std::string text;  // as it was written; parse_endpoint() knows what it says
-    std::string user;  // these two go before those of a URL
-    std::string password;
-  };
-
-  Side a;
-  Side b;
+  SideOptions a;
+  SideOptions b;
   std::string slots;  // "0-100,200"; empty: all
   ScanOptions scan;
   uint32_t database = 0;         // where a URL names none
@@ -44,10 +40,11 @@ struct CompareOptions {
   RestoreChoice moment;
   std::string temp_dir = "/var/tmp";
   bool json = false;
-  TlsOptions tls;  // `enabled` is left to the URLs
+  TlsOptions tls;  // of both sides (tools/cli/compare/side_options.h)
   double timeout_s = 5;
   std::optional<RepairOptions> repair;  // empty: compare only
   bool direction_chosen = false;        // of the repair; else it is that which the way suggests
+  bool yes = false;                     // repair without a question, also at a terminal
 };
 
 /// Declares all of them, but for those of a repair.
@@ -69,6 +66,9 @@ int run_compare(const CompareOptions& options);
 /// Compares and repairs row by row, and adds to the report. Neither side is a redis:// URL.
 Status compare_rows(const Endpoint& a, const Endpoint& b, const CompareOptions& options,
                     ComparisonReport* report);
+/// The sides that a repair row by row writes to.
+WrittenSides sides_written_by_rows(const Endpoint& a, const Endpoint& b,
+                                   const CompareOptions& options);
 /// Whether the libraries of functions are compared by compare_rows(). Each shard has its own.
 bool compares_libraries_by_rows(const Endpoint& a, const Endpoint& b,
                                 const CompareOptions& options);

@@ -9,8 +9,11 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/comparison_report.h"
 #include "tools/cli/compare/endpoint.h"
+#include "tools/cli/compare/server_survey.h"
+#include "tools/cli/compare/side_options.h"
 #include "tools/cli/follow/left_behind.h"
 #include "tools/cli/follow/switch_over.h"
+#include "tools/cli/guards/linked_site.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -18,6 +21,8 @@ namespace {
 
 constexpr char kFollowFooter[] =
     "SOURCE and TARGET are HOST:PORT or redis://[USER:PASSWORD@]HOST[:PORT]; rediss:// over TLS.\n"
+    "--tls is for a side that is written as HOST:PORT. The options that end in -source or -target\n"
+    "turn on TLS for that side alone.\n"
     "SOURCE is a redis-server, a Sentinel, or any node of a Redis or Valkey Cluster.\n"
     "TARGET is a Syntropy node, or any member of a replica set or cluster. It must be empty.\n"
     "Let no client write to it before the switch. With --to-redis, the data move the other way.\n"
@@ -32,45 +37,35 @@ constexpr char kFollowFooter[] =
     "Examples:\n"
     "  syntropy follow redis://old:6379 new:7379\n"
     "  syntropy follow redis://old:6379 new:7379 --switch\n"
+    "  syntropy follow redis://old:6379 new:7443 --tls --cacert ca.crt\n"
     "  syntropy follow redis://sentinel:26379 new:7379 --sentinel-master shop\n"
     "  syntropy follow new:7379 redis://old:6379 --to-redis --replace --switch";
 
-struct FollowRequest {
-  struct End {
-    std::string text;
-    std::string user;
-    std::string password;
-  };
+// When the pause ends, the source acknowledges writes that the target never gets. So by default the
+// pause outlasts any change-over: it lasts for a year.
+constexpr uint64_t kMaxHoldS = 31'622'400;
 
-  End source;
-  End target;
+struct FollowRequest {
+  SideOptions source;
+  SideOptions target;
   std::string sentinel_name;
   std::string state_path;
-  TlsOptions tls;
-  double timeout_s = 30;
-  uint64_t hold_s = 3600;
+  NodeAddress shared;  // only the timeout and TLS
+  uint64_t hold_s = kMaxHoldS;
   bool switches = false;
   bool replaces = false;
   bool to_redis = false;
   bool leaves_out = false;
 };
 
-Result<NodeAddress> address_of_end(const FollowRequest::End& end, const FollowRequest& request) {
-  const Result<Endpoint> endpoint = parse_endpoint(end.text);
-  if (!endpoint.ok()) return endpoint.status();
-  if ((endpoint->kind != Endpoint::Kind::kNode && endpoint->kind != Endpoint::Kind::kRedis) ||
-      endpoint->database.value_or(0) != 0) {
-    return Status::invalid_argument("'" + endpoint->text() +
+Result<NodeAddress> address_of_end(const Endpoint& end) {
+  if ((end.kind != Endpoint::Kind::kNode && end.kind != Endpoint::Kind::kRedis) ||
+      end.database.value_or(0) != 0) {
+    return Status::invalid_argument("'" + end.text() +
                                     "' is not a server: write HOST:PORT, or a redis:// URL without "
                                     "a database. All databases are moved");
   }
-  NodeAddress address = endpoint->address;
-  if (!end.user.empty()) address.user = end.user;
-  if (!end.password.empty()) address.password = end.password;
-  address.timeout_s = request.timeout_s;
-  address.tls = request.tls;
-  address.tls.enabled |= endpoint->address.tls.enabled;
-  return address;
+  return end.address;
 }
 
 // Shows events on the standard output, and the progress on the terminal or now and then as a line.
@@ -133,18 +128,51 @@ Status check_ends(MoveEnd& source, MoveEnd& target, bool to_redis) {
   return {};
 }
 
+// A site may be filled from another store. To overwrite its keys, or to fill it from a site, would be
+// a repair beside the merge of the sites.
+Status check_site_target(const MoveEnd& source, const MoveEnd& target, bool overwrites) {
+  const Result<bool> is_from_site = is_linked_site(source.topology().shards.front().primary);
+  if (!is_from_site.ok() || (!overwrites && !*is_from_site)) return is_from_site.status();
+  return check_not_linked_site(target.topology().shards.front().primary);
+}
+
+// The move gives the target the source's libraries of functions, and deletes all others.
+Status check_no_library_is_lost(MoveEnd& source, MoveEnd& target) {
+  const auto libraries_of = [](MoveEnd& end) {
+    const Result<RespKeyServer*> server = end.database(0);
+    return server.ok() ? load_libraries((*server)->router()) : server.status();
+  };
+  const auto present = libraries_of(target);
+  const auto wanted = present.ok() ? libraries_of(source) : present;
+  if (!wanted.ok()) return wanted.status();
+  for (const auto& [name, code] : *present) {
+    if (wanted->contains(name) && wanted->at(name) == code) continue;
+    return Status::invalid_argument(
+        "the target is not empty: it has the library of functions " + quoted_key(name) +
+        ", which the source lacks or has with other code. --replace makes the target equal to the "
+        "source");
+  }
+  return {};
+}
+
 // Where the move begins. It is saved at once, because the target won't stay empty.
 Result<FollowCheckpoint> first_checkpoint(const FollowRequest& request, const FollowState& state,
-                                          MoveEnd& target) {
+                                          MoveEnd& source, MoveEnd& target) {
   Result<std::optional<FollowCheckpoint>> saved = state.load();
   if (!saved.ok()) return saved.status();
   const Result<std::set<uint32_t>> used = target.used_databases();
   if (!used.ok()) return used.status();
-  if (!used->empty() && *saved && !request.replaces) return **std::move(saved);
+  const bool resumes = *saved && !request.replaces;
+  if (Status allowed = check_site_target(source, target, !used->empty() && !resumes); !allowed.ok())
+    return allowed;
+  if (!used->empty() && resumes) return **std::move(saved);
   if (!used->empty() && !request.replaces) {
     return Status::invalid_argument(
         "the target is not empty, and there is no " + state.path() +
         " to resume from. --replace makes it equal to the source, and deletes its other keys");
+  }
+  if (!resumes && !request.replaces) {
+    if (Status harmless = check_no_library_is_lost(source, target); !harmless.ok()) return harmless;
   }
   const FollowCheckpoint unchecked{.unchecked = SlotRanges::all()};
   if (Status written = state.save(unchecked); !written.ok()) return written;
@@ -174,8 +202,9 @@ int report_switch(const SwitchReport& report, const FollowRequest& request, size
 
 // The exit code.
 Result<int> follow_source(const FollowRequest& request) {
-  const Result<NodeAddress> from = address_of_end(request.source, request);
-  const Result<NodeAddress> to = from.ok() ? address_of_end(request.target, request) : from;
+  const auto ends = resolve_sides(request.source, request.target, request.shared);
+  const Result<NodeAddress> from = ends.ok() ? address_of_end(ends->first) : ends.status();
+  const Result<NodeAddress> to = from.ok() ? address_of_end(ends->second) : from;
   if (!to.ok()) return to.status();
   MoveEnd source("source", *from,
                  {.wants_primary = request.switches, .sentinel_name = request.sentinel_name});
@@ -185,7 +214,7 @@ Result<int> follow_source(const FollowRequest& request) {
   const Result<FollowState> state = FollowState::open(
       name.empty() ? request.state_path : FollowState::default_path(name), name, request.switches);
   Result<FollowCheckpoint> checkpoint =
-      state.ok() ? first_checkpoint(request, *state, target) : state.status();
+      state.ok() ? first_checkpoint(request, *state, source, target) : state.status();
   if (!checkpoint.ok()) return checkpoint.status();
   FollowDisplay display;
   const auto tell = [&](const std::string& event) { display.tell(event); };
@@ -218,16 +247,11 @@ Result<int> follow_source(const FollowRequest& request) {
   return kExitOk;
 }
 
-void add_end_options(CLI::App& command, const std::string& side, FollowRequest::End* end) {
-  add_password_options(command, &end->password, side);
-  command.add_option("--user-" + CLI::detail::to_lower(side), end->user,
-                     "User to authenticate as at " + side);
-}
-
 }  // namespace
 
 void add_follow_command(CLI::App& app, int* exit_code) {
   const auto request = std::make_shared<FollowRequest>();
+  request->shared.timeout_s = 30;
   CLI::App* const command = app.add_subcommand(
       "follow", "Move the data of a running Redis, Valkey or cluster here, or back");
   command->set_help_flag("--help", "Print help and exit");
@@ -241,7 +265,7 @@ void add_follow_command(CLI::App& app, int* exit_code) {
       ->add_option("--hold", request->hold_s,
                    "Seconds for which the writers stay paused after that")
       ->capture_default_str()
-      ->check(CLI::Range(60, 31'622'400));
+      ->check(CLI::Range(uint64_t{60}, kMaxHoldS));
   command->add_option("--sentinel-master", request->sentinel_name,
                       "Name of the primary, if SOURCE is a Sentinel that watches several");
   command->add_option("--state", request->state_path,
@@ -251,10 +275,11 @@ void add_follow_command(CLI::App& app, int* exit_code) {
   command->add_flag("--to-redis", request->to_redis,
                     "TARGET is a Redis or Valkey, or a cluster of them");
   command->add_flag("--leave-out", request->leaves_out, "Skip keys that the target can't hold");
-  add_end_options(*command, "SOURCE", &request->source);
-  add_end_options(*command, "TARGET", &request->target);
-  add_tls_options(*command, &request->tls);
-  command->add_option("--timeout", request->timeout_s, "Seconds to wait for a server's answers")
+  add_side_options(*command, "SOURCE", &request->source);
+  add_side_options(*command, "TARGET", &request->target);
+  add_tls_options(*command, &request->shared.tls);
+  command
+      ->add_option("--timeout", request->shared.timeout_s, "Seconds to wait for a server's answers")
       ->capture_default_str()
       ->check(CLI::Range(0.1, 100.0));
   command->footer(kFollowFooter);

@@ -12,6 +12,7 @@
 #include "server/migration/redis_files.h"
 #include "storage/base/clock.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/guards/linked_site.h"
 #include "tools/cli/import/aof_conversion.h"
 #include "tools/cli/import/rdb_import.h"
 #include "tools/cli/progress.h"
@@ -205,6 +206,9 @@ int import_dump(const ImportOptions& options) {
     return report_failure(Status::invalid_argument("--continue-at: " + options.dump + " has only " +
                                                    std::to_string(survey->keys()) + " keys"));
   }
+  // Nothing tells whether the dump is that of another site, whose changes are still to be merged.
+  const Status allowed = options.replace ? check_not_linked_site(options.address) : Status();
+  if (!allowed.ok()) return report_failure(allowed);
   Databases databases(options.address);
   // All that can't be opened is found before the first write.
   for (const auto& [database, keys] : survey->databases) {
@@ -244,7 +248,7 @@ void add_import_command(CLI::App& app, int* exit_code) {
   add_address_options(*command, &options->address);
   command->add_flag("--skip-types", options->skip_types,
                     "Skip keys of unsupported types instead of stopping");
-  command->add_flag("--replace", options->replace, "Overwrite existing keys");
+  command->add_flag("--replace", options->replace, "Overwrite existing keys; not at a linked site");
   command->add_option("--continue-at", options->done,
                       "Number of keys to skip, as printed by an interrupted import");
   command->add_flag("--dry-run", options->dry_run, "Only show what the dump contains");

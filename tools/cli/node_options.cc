@@ -58,18 +58,24 @@ void add_password_options(CLI::App& command, std::string* password, const std::s
       "Ask for the password" + of + " at the terminal");
 }
 
-void add_tls_options(CLI::App& command, TlsOptions* tls) {
-  command.add_flag("--tls", tls->enabled, "Connect with TLS");
-  command.add_option("--cacert", tls->ca_cert, "TLS: file of the authorities to trust")
+void add_tls_options(CLI::App& command, TlsOptions* tls, const std::string& side) {
+  const std::string suffix = side.empty() ? "" : "-" + CLI::detail::to_lower(side);
+  const std::string label = side.empty() ? "TLS: " : "TLS to " + side + ": ";
+  command.add_flag("--tls" + suffix, tls->enabled,
+                   side.empty() ? "Connect with TLS" : "Connect to " + side + " with TLS");
+  command.add_option("--cacert" + suffix, tls->ca_cert, label + "file of the authorities to trust")
       ->check(CLI::ExistingFile);
   CLI::Option* const cert =
-      command.add_option("--cert", tls->cert, "TLS: client certificate")->check(CLI::ExistingFile);
+      command.add_option("--cert" + suffix, tls->cert, label + "client certificate")
+          ->check(CLI::ExistingFile);
   CLI::Option* const key =
-      command.add_option("--key", tls->key, "TLS: private key of the client certificate")
+      command
+          .add_option("--key" + suffix, tls->key, label + "private key of the client certificate")
           ->check(CLI::ExistingFile);
   cert->needs(key);
   key->needs(cert);
-  command.add_flag("--insecure", tls->insecure, "TLS: don't check the server's certificate");
+  command.add_flag("--insecure" + suffix, tls->insecure,
+                   label + "don't check the server's certificate");
 }
 
 void add_address_options(CLI::App& command, NodeAddress* address) {

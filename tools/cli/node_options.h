@@ -11,8 +11,9 @@
 
 namespace syntropy {
 
-/// Declares --tls, --cacert, --cert, --key and --insecure.
-void add_tls_options(CLI::App& command, TlsOptions* tls);
+/// Declares --tls, --cacert, --cert, --key and --insecure. With a `side`, such as "A", their names end
+/// with it: --tls-a.
+void add_tls_options(CLI::App& command, TlsOptions* tls, const std::string& side = {});
 /// Declares the options that name a node: -h, -p, -s, and those of add_login_options().
 void add_address_options(CLI::App& command, NodeAddress* address);
 /// Declares the options of a password and of TLS, --user and --timeout.

@@ -12,10 +12,12 @@
 #include "server/cluster/state_store.h"
 #include "storage/base/clock.h"
 #include "storage/base/random.h"
+#include "storage/base/shell_quote.h"
 #include "storage/engine/rocks/rocks_salvage.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/upkeep/derived_records.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/guards/confirmation.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -31,22 +33,25 @@ void print_line(std::string_view label, const std::string& text) {
   std::fflush(stdout);
 }
 
+/// A name for a copy that lies outside `dir`, also if that is "." or ends with a slash.
+std::string copy_beside(const std::string& dir) {
+  std::error_code error;
+  const std::filesystem::path whole = std::filesystem::canonical(dir, error);
+  return (error ? dir : whole.string()) + ".copy";
+}
+
 /// Ok: it may be changed.
 Status ask(const SalvageOptions& options) {
   if (options.yes) return {};
   std::printf(
       "Unreadable data is lost, older versions of it may come back, and the directory is\n"
       "changed permanently. If there is space, make a copy first:\n"
-      "  cp -a %s %s.copy\n",
-      options.dir.c_str(), options.dir.c_str());
-  if (::isatty(STDIN_FILENO) == 0) {
+      "  cp -a %s %s\n",
+      shell_quote_path(options.dir).c_str(), shell_quote_path(copy_beside(options.dir)).c_str());
+  if (!is_interactive()) {
     return Status::invalid_argument("nothing was changed: pass --yes to continue");
   }
-  std::printf("Go on? [y/N] ");
-  std::fflush(stdout);
-  const int answer = std::getchar();
-  if (answer == 'y' || answer == 'Y') return {};
-  return Status::invalid_argument("nothing was changed");
+  return confirm("Go on?");
 }
 
 /// A node could not read the files that root has made, if root's umask is strict.

@@ -10,9 +10,11 @@
 #include <vector>
 
 #include "server/protocol/resp/quoting.h"
+#include "storage/base/shell_quote.h"
 #include "storage/base/slot.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/guards/confirmation.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -22,6 +24,7 @@ struct SetAsideOptions {
   NodeAddress address;
   std::vector<std::string> ids;
   bool all = false;
+  bool yes = false;
 };
 
 // The places in a transaction of CLUSTER GETSETASIDE, and in a row.
@@ -159,7 +162,7 @@ class SetAside {
       fmt::print("  reply now:   {}\n", reply_words(*reply));
       is_same = is_same && reply_words(*reply) == first_reply_of(unit);
     }
-    fmt::print("The entry stays until 'syntropy set-aside drop {}'.\n", id);
+    fmt::print("The entry stays until you run: syntropy set-aside drop {}\n", shell_quote(id));
     return is_same;
   }
 
@@ -264,6 +267,10 @@ class SetAside {
 
 using SetAsideAction = Result<bool> (SetAside::*)(const std::string& id);
 
+bool changes_data(SetAsideAction action) {
+  return action == &SetAside::replay || action == &SetAside::drop;
+}
+
 int run_set_aside(const SetAsideOptions& options, SetAsideAction action) {
   if (action != &SetAside::list && options.ids.empty() && !options.all) {
     return report_failure(Status::invalid_argument("name the ids of entries, or give --all"));
@@ -276,6 +283,13 @@ int run_set_aside(const SetAsideOptions& options, SetAsideAction action) {
     const Status listed = set_aside.for_each_entry(
         [&](const ClusterMember&, const auto& fields) { ids.push_back(fields[0].text); });
     if (!listed.ok()) return report_failure(listed);
+  }
+  if (changes_data(action) && !ids.empty()) {
+    const Status agreed = confirm_if_interactive(
+        options.yes,
+        fmt::format("{} {} {}?", action == &SetAside::drop ? "Remove for good" : "Run again",
+                    ids.size(), ids.size() == 1 ? "entry" : "entries"));
+    if (!agreed.ok()) return report_failure(agreed);
   }
   bool is_well = true;
   for (const std::string& id : ids) {
@@ -310,6 +324,7 @@ void add_set_aside_command(CLI::App& app, int* exit_code) {
       sub->add_flag("--all", options->all, "All entries of all shards")
           ->excludes(sub->add_option("id", options->ids, "Entries, as 'list' names them"));
     }
+    if (changes_data(action)) sub->add_flag("-y,--yes", options->yes, "Don't ask at a terminal");
     sub->callback([options, action, exit_code] { *exit_code = run_set_aside(*options, action); });
   };
   add("list", "List the entries of all shards", &SetAside::list);

@@ -1,14 +1,12 @@
 // `syntropy site`: links stores that all take writes (docs/sites.md).
-#include <unistd.h>
-
 #include <functional>
-#include <iostream>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "server/config/text_file.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/guards/confirmation.h"
 #include "tools/cli/site_admin.h"
 
 namespace syntropy {
@@ -89,9 +87,9 @@ class SiteCommands {
     return command;
   }
 
-  /// For a command that destroys data and asks nothing. Scripts pass --yes to all such commands.
+  /// For a command that asks at a terminal.
   void accept_yes(CLI::App& command) const {
-    command.add_flag("--yes", arguments_->is_confirmed, "Accepted for scripts; nothing is asked");
+    command.add_flag("--yes", arguments_->is_confirmed, "Don't ask at a terminal");
   }
 
  private:
@@ -125,11 +123,24 @@ void add_invite_command(const SiteCommands& commands) {
     option->needs(edge);
 }
 
+Result<bool> retire_site(SiteAdmin& admin, const SiteArguments& given) {
+  const Status agreed = confirm_if_interactive(
+      given.is_confirmed,
+      "Remove the site '" + given.name +
+          "' from the group for good, without its writes that have not arrived?");
+  return agreed.ok() ? admin.retire(given.name, given.is_forced) : agreed;
+}
+
+Result<bool> leave_group(SiteAdmin& admin, const SiteArguments& given) {
+  const Status agreed = confirm_if_interactive(
+      given.is_confirmed,
+      "Take this site out of its group? It can join again only when it is empty.");
+  return agreed.ok() ? admin.leave(given.is_forced) : agreed;
+}
+
 void add_retire_command(const SiteCommands& commands) {
-  CLI::App* const retire = commands.add("retire", "Remove another site from the group for good",
-                                        [](SiteAdmin& admin, const auto& given) {
-                                          return admin.retire(given.name, given.is_forced);
-                                        });
+  CLI::App* const retire =
+      commands.add("retire", "Remove another site from the group for good", retire_site);
   retire
       ->add_option("name", commands.arguments().name,
                    "The site; its writes that have not arrived stay there")
@@ -139,21 +150,19 @@ void add_retire_command(const SiteCommands& commands) {
   commands.accept_yes(*retire);
 }
 
-// A script is asked nothing.
-bool agrees_to_merge(const SiteArguments& given) {
-  if (given.is_confirmed || given.file == "-" || ::isatty(STDIN_FILENO) == 0) return true;
-  std::cout << "Merge these changes into the group? Type 'yes': " << std::flush;
-  std::string answer;
-  return std::getline(std::cin, answer) && answer == "yes";
-}
-
 Result<bool> rejoin_site(SiteAdmin& admin, const std::string& invitation,
                          const SiteArguments& given) {
   // A node that can't list its work says why when it is asked to rejoin.
   const Result<bool> has_no_work = admin.unsent();
   if (given.is_dry_run) return has_no_work.ok() ? Result<bool>(true) : has_no_work;
-  if (has_no_work.ok() && !*has_no_work && !given.discards && !agrees_to_merge(given))
-    return Status::invalid_argument("nothing was changed; --discard rejoins without these changes");
+  if (has_no_work.ok() && !*has_no_work) {
+    // The standard input can't give both the invitation and the answer.
+    const Status agreed = confirm_if_interactive(
+        given.is_confirmed || given.file == "-",
+        given.discards ? "Rejoin without these changes?"
+                       : "Merge these changes into the group? --discard rejoins without them.");
+    if (!agreed.ok()) return agreed;
+  }
   return admin.rejoin(invitation, !given.no_wait, !given.discards);
 }
 
@@ -163,13 +172,12 @@ void add_rejoin_command(const SiteCommands& commands) {
       "rejoin", "Bring a retired node back, with what it has changed meanwhile", rejoin_site);
   rejoin->add_flag("--dry-run", arguments.is_dry_run, "Only list the changed keys");
   rejoin->add_flag("--discard", arguments.discards, "Leave those changes in the saved store");
-  rejoin->add_flag("--yes", arguments.is_confirmed, "Don't ask before the changes are merged");
+  commands.accept_yes(*rejoin);
 }
 
 void add_leave_command(const SiteCommands& commands) {
-  CLI::App* const leave = commands.add(
-      "leave", "Take this site out of its group; it keeps its keys",
-      [](SiteAdmin& admin, const auto& given) { return admin.leave(given.is_forced); });
+  CLI::App* const leave =
+      commands.add("leave", "Take this site out of its group; it keeps its keys", leave_group);
   leave->add_flag("--force", commands.arguments().is_forced,
                   "Also if a peer doesn't answer; then retire this site there");
   commands.accept_yes(*leave);

@@ -8,10 +8,12 @@
 #include <memory>
 
 #include "server/cluster/trees/tree_verifier.h"
+#include "storage/base/shell_quote.h"
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/directory_store.h"
 #include "tools/cli/compare/endpoint.h"
+#include "tools/cli/compare/side_options.h"
 #include "tools/cli/node_options.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/verify/store_check.h"
@@ -21,8 +23,8 @@ namespace syntropy {
 namespace {
 
 struct VerifyOptions {
-  std::string target;
-  std::string mend_from;
+  SideOptions target;
+  SideOptions mend_from;
   size_t max_problems = 20;
   NodeAddress login;  // all but the host and the port
 };
@@ -51,6 +53,8 @@ class Verification {
     check_trees();
     return problems_;
   }
+  /// After run(): not ok if the trees were not checked for a reason outside the store.
+  const Status& hindrance() const { return hindrance_; }
 
  private:
   void problem(const std::string& text) {
@@ -110,9 +114,10 @@ class Verification {
   /// Holds the trees that the node has saved against the rows.
   void check_trees() {
     std::error_code ignored;
-    if (!std::filesystem::exists(options_.target + "/trees/sums", ignored)) return;
-    const auto opened = DirectoryStore::over(store_.engine(), options_.target);
+    if (!std::filesystem::exists(options_.target.text + "/trees/sums", ignored)) return;
+    const auto opened = DirectoryStore::over(store_.engine(), options_.target.text);
     if (!opened.ok()) {
+      if (opened.status().is(StatusCode::kIoError)) hindrance_ = opened.status();
       return print_store_line("trees", "not checked: " + std::string(opened.status().message()));
     }
     RowTrees& trees = (*opened)->trees();
@@ -160,61 +165,60 @@ class Verification {
   const VerifyOptions& options_;
   Progress progress_;
   uint64_t problems_ = 0;
+  Status hindrance_;
 };
 
 std::string advice(const std::string& dir) {
-  return "Restore the directory from a snapshot; or, if files are missing or cannot be read, let "
-         "'syntropy salvage " +
-         dir + "' rebuild the store from what is left";
+  return "Restore the directory from a snapshot. Or, if files are missing or cannot be read, rebuild "
+         "the store from what is left: syntropy salvage " +
+         shell_quote_path(dir);
 }
 
 int verify_directory(const VerifyOptions& options) {
   const auto started = std::chrono::steady_clock::now();
-  Result<std::unique_ptr<RocksInspection>> store = RocksInspection::open(options.target);
+  Result<std::unique_ptr<RocksInspection>> store = RocksInspection::open(options.target.text);
   if (!store.ok()) {
     const bool damaged = store.status().is(StatusCode::kCorruption);
     const int failed = report_failure(store.status());
     if (!damaged) return failed;
-    std::fprintf(stderr, "%s\n", advice(options.target).c_str());
+    std::fprintf(stderr, "%s\n", advice(options.target.text).c_str());
     return kExitUnhealthy;
   }
-  std::printf("%s\n", options.target.c_str());
-  const uint64_t problems = Verification(**store, options).run();
+  std::printf("%s\n", options.target.text.c_str());
+  Verification verification(**store, options);
+  const uint64_t problems = verification.run();
+  if (problems == 0 && !verification.hindrance().ok())
+    return report_failure(verification.hindrance());
   const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - started;
   if (problems == 0) {
     std::printf("sound: no problems found in %.1f s\n", elapsed.count());
     return kExitOk;
   }
   std::printf("DAMAGED: %s problems found in %.1f s. %s\n", with_separators(problems).c_str(),
-              elapsed.count(), advice(options.target).c_str());
+              elapsed.count(), advice(options.target.text).c_str());
   return kExitUnhealthy;
 }
 
 int verify(const VerifyOptions& options) {
   std::error_code ignored;
-  const Result<Endpoint> endpoint = parse_endpoint(options.target);
-  if (std::filesystem::exists(options.target, ignored) || !endpoint.ok() ||
+  const Result<Endpoint> endpoint = parse_endpoint(options.target.text);
+  if (std::filesystem::exists(options.target.text, ignored) || !endpoint.ok() ||
       endpoint->kind != Endpoint::Kind::kNode) {
-    if (options.mend_from.empty()) return verify_directory(options);
+    if (options.mend_from.text.empty()) return verify_directory(options);
     return report_failure(Status::invalid_argument(
-        "--mend-from is for running nodes: start the one on " + options.target + " first"));
+        "--mend-from is for running nodes: start the one on " + options.target.text + " first"));
   }
-  const auto address_of = [&](const Endpoint& of) {
-    NodeAddress address = options.login;
-    address.host = of.address.host;
-    address.port = of.address.port;
-    return address;
-  };
-  const NodeAddress address = address_of(*endpoint);
-  if (options.mend_from.empty()) return verify_node(address, options.max_problems, nullptr);
-  const Result<Endpoint> source = parse_endpoint(options.mend_from);
-  if (!source.ok()) return report_failure(source.status());
-  if (source->kind != Endpoint::Kind::kNode) {
+  // Without --mend-from, the node is both sides.
+  const bool mends = !options.mend_from.text.empty();
+  const auto sides =
+      resolve_sides(options.target, mends ? options.mend_from : options.target, options.login);
+  if (!sides.ok()) return report_failure(sides.status());
+  if (sides->second.kind != Endpoint::Kind::kNode) {
     return report_failure(
         Status::invalid_argument("--mend-from takes HOST:PORT of a Syntropy node"));
   }
-  const NodeAddress source_address = address_of(*source);
-  return verify_node(address, options.max_problems, &source_address);
+  return verify_node(sides->first.address, options.max_problems,
+                     mends ? &sides->second.address : nullptr);
 }
 
 }  // namespace
@@ -224,23 +228,26 @@ void add_verify_command(CLI::App& app, int* exit_code) {
   CLI::App* const command =
       app.add_subcommand("verify", "Check the data of a node, running or not, or a snapshot");
   command
-      ->add_option("TARGET", options->target,
+      ->add_option("TARGET", options->target.text,
                    "A directory (a node's 'dir', or a snapshot), or a running node's HOST:PORT")
       ->required();
-  command->add_option("--mend-from", options->mend_from,
-                      "HOST:PORT of a node from which to restore corrupt or lost rows");
+  command->add_option("--mend-from", options->mend_from.text,
+                      "SOURCE: HOST:PORT of a node from which to restore corrupt or lost rows");
   command
       ->add_option("--max-problems", options->max_problems, "Maximum number of bad records listed")
       ->capture_default_str();
   options->login.timeout_s = 60;
   add_login_options(*command, &options->login);
+  add_side_options(*command, "TARGET", &options->target);
+  add_side_options(*command, "SOURCE", &options->mend_from);
   command->footer(
       "For a directory it reads everything: compares each block of the table files with its\n"
       "checksum, decodes each record, recounts the keys of each database, compares the expiry\n"
       "index with the rows, and the rows with the node's trees, if it has saved them. Changes\n"
       "nothing; while it runs, no node can start on the directory.\n\n"
       "A running node checks all rows against its trees, which record what was written, and keeps\n"
-      "serving. With --mend-from, corrupt or lost rows are restored from another node.\n\n"
+      "serving. With --mend-from, corrupt or lost rows are restored from another node. The\n"
+      "options that end in -target or -source hold for only one of the two.\n\n"
       "Exit code: 0 sound, 1 damaged (see the PROBLEM lines), 2 could not be checked\n"
       "(no store, a node is running on it, no node answers).\n\n"
       "Examples:\n"

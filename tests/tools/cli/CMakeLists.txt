@@ -10,6 +10,7 @@ syntropy_test(
     node_status_test.cc
     progress_test.cc
     row_comparison_test.cc
+    side_options_test.cc
     store_check_test.cc
     tree_problems_test.cc
     ${PROJECT_SOURCE_DIR}/tests/server/cluster/trees/tree_node.cc

@@ -6,12 +6,6 @@
 namespace syntropy {
 namespace {
 
-void add_side_options(CLI::App& command, const std::string& name, const std::string& letter,
-                      CompareOptions::Side* side) {
-  add_password_options(command, &side->password, name);
-  command.add_option("--user-" + letter, side->user, "User to authenticate as at " + name);
-}
-
 void add_selection_options(CLI::App& command, CompareOptions* options) {
   command.add_option("--slots", options->slots, "Only keys of these slots: 0-100,200")
       ->check([](const std::string& text) {
@@ -107,8 +101,8 @@ void add_compare_options(CLI::App& command, CompareOptions* options) {
       ->check(CLI::IsMember({"text", "json"}))
       ->default_str("text")
       ->each([options](const std::string& form) { options->json = form == "json"; });
-  add_side_options(command, "A", "a", &options->a);
-  add_side_options(command, "B", "b", &options->b);
+  add_side_options(command, "A", &options->a);
+  add_side_options(command, "B", &options->b);
   add_tls_options(command, &options->tls);
   command.add_option("--timeout", options->timeout_s, "Seconds to wait for a server's answers")
       ->capture_default_str()

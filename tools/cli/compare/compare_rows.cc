@@ -225,6 +225,11 @@ Status compare_shards(const Endpoint& a, const Endpoint& b, const CompareOptions
 
 }  // namespace
 
+WrittenSides sides_written_by_rows(const Endpoint& a, const Endpoint& b,
+                                   const CompareOptions& options) {
+  return plan_of(a, b, options).explained_sides;
+}
+
 bool compares_libraries_by_rows(const Endpoint& a, const Endpoint& b,
                                 const CompareOptions& options) {
   return !options.whole_clusters || a.kind == Endpoint::Kind::kDirectory ||

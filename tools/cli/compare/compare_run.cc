@@ -18,6 +18,8 @@
 #include "tools/cli/compare/explain/key_explanation.h"
 #include "tools/cli/compare/server_survey.h"
 #include "tools/cli/compare/text_server.h"
+#include "tools/cli/guards/confirmation.h"
+#include "tools/cli/guards/linked_site.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/topology.h"
 
@@ -58,19 +60,6 @@ class KeyHost final : public ComparisonHost {
   const uint64_t started_us_;
   Progress progress_;
 };
-
-Result<Endpoint> endpoint_of(const CompareOptions::Side& side, const CompareOptions& options) {
-  Result<Endpoint> endpoint = parse_endpoint(side.text);
-  if (!endpoint.ok()) return endpoint;
-  NodeAddress& address = endpoint->address;
-  if (!side.user.empty()) address.user = side.user;
-  if (!side.password.empty()) address.password = side.password;
-  address.timeout_s = options.timeout_s;
-  const bool tls = address.tls.enabled;
-  address.tls = options.tls;
-  address.tls.enabled |= tls;
-  return endpoint;
-}
 
 /// What a page takes of a second at the limit, so that the limit holds in the small as well.
 ScanOptions scan_of(const CompareOptions& options) {
@@ -201,6 +190,7 @@ class KeyRun {
       if (!status.ok()) return status;
     }
     for (const auto& [side, numbers] : forbidden) {
+      report_.is_partial = true;
       report_.skipped.push_back(fmt::format("database{} {}: the user of {} needs +select",
                                             numbers.size() == 1 ? "" : "s",
                                             fmt::join(numbers, ", "), side));
@@ -213,6 +203,7 @@ class KeyRun {
       const Status listed = load_libraries(side->server->router()).status();
       if (listed.ok()) continue;
       if (is_skipped(listed)) {
+        report_.is_partial = true;
         report_.skipped.push_back(
             fmt::format("functions: the user of {} needs +function|list", side->name));
         return {};
@@ -331,6 +322,78 @@ Status compare_sides(const Endpoint& a, const Endpoint& b, CompareWay way, Compa
   return KeyRun(options, a, b, report).run(/*has_keys=*/false);
 }
 
+/// The servers among the sides that a repair writes to. A directory is checked when it is opened.
+std::vector<NodeAddress> written_servers(const Endpoint& a, const Endpoint& b, CompareWay way,
+                                         const CompareOptions& options) {
+  const Direction direction = options.repair.value_or(RepairOptions{}).direction;
+  const WrittenSides written =
+      way == CompareWay::kRows
+          ? sides_written_by_rows(a, b, options)
+          : WrittenSides{direction != Direction::kPush, direction != Direction::kPull};
+  std::vector<NodeAddress> servers;
+  for (const auto& [side, is_written] : {std::pair(&a, written.a), std::pair(&b, written.b)}) {
+    if (is_written && (side->kind == Endpoint::Kind::kNode || side->kind == Endpoint::Kind::kRedis))
+      servers.push_back(side->address);
+  }
+  return servers;
+}
+
+/// A comparison must not tell of a repair that would be refused.
+void withdraw_repair_of_sites(const std::vector<NodeAddress>& written, ComparisonReport* report) {
+  report->is_of_site = std::ranges::any_of(written, [](const NodeAddress& server) {
+    const Result<bool> is_site = is_linked_site(impatient(server));
+    return is_site.ok() && *is_site;
+  });
+  if (!report->is_of_site) return;
+  for (auto& [kind, differences] : report->first) {
+    for (Difference& difference : differences) {
+      if (!difference.explanation) continue;
+      difference.explanation->step = RepairStep::kNone;
+      for (ElementDifference& element : difference.explanation->elements)
+        element.step = RepairStep::kNone;
+    }
+  }
+}
+
+/// Makes a dry run, shows it, and asks. False: there is nothing to change, and `report` has the
+/// findings. kInvalidArgument also if the user declines.
+Result<bool> confirm_repair(const Endpoint& a, const Endpoint& b, CompareWay way,
+                            const CompareOptions& options, ComparisonReport* report) {
+  CompareOptions planning = options;
+  planning.repair->dry_run = true;
+  planning.json = true;  // no line for each of millions of keys: the plan names the first ones
+  ComparisonReport plan = *report;
+  if (Status planned = compare_sides(a, b, way, planning, &plan); !planned.ok()) return planned;
+  const uint64_t changes = plan.repair ? plan.repair->mended() + plan.repair->by_version : 0;
+  if (changes == 0) {
+    *report = std::move(plan);
+    return false;
+  }
+  std::fputs(plan_text(plan).c_str(), terminal_output());
+  const Status agreed =
+      confirm(fmt::format("Change {} {}?", with_separators(changes), changes == 1 ? "key" : "keys"));
+  return agreed.ok() ? Result<bool>(true) : agreed;
+}
+
+/// compare_sides(), and for a repair the checks and the question that go before it.
+Status compare_or_repair(const Endpoint& a, const Endpoint& b, CompareWay way,
+                         const CompareOptions& options, ComparisonReport* report) {
+  const std::vector<NodeAddress> written = written_servers(a, b, way, options);
+  if (!options.repair) {
+    const Status compared = compare_sides(a, b, way, options, report);
+    if (compared.ok() && report->counts.total() != 0) withdraw_repair_of_sites(written, report);
+    return compared;
+  }
+  for (const NodeAddress& server : written) {
+    if (Status allowed = check_not_linked_site(server); !allowed.ok()) return allowed;
+  }
+  if (!options.repair->dry_run && !options.yes && is_interactive()) {
+    const Result<bool> goes_on = confirm_repair(a, b, way, options, report);
+    if (!goes_on.ok() || !*goes_on) return goes_on.status();
+  }
+  return compare_sides(a, b, way, options, report);
+}
+
 /// Two nodes that serve different slots were probably meant to stand for their clusters.
 void suggest_whole_clusters(const Endpoint& a, const Endpoint& b) {
   const auto slots_of = [](const Endpoint& side) {
@@ -352,24 +415,27 @@ void suggest_whole_clusters(const Endpoint& a, const Endpoint& b) {
 
 int run_compare(const CompareOptions& given) {
   CompareOptions options = given;
-  Result<Endpoint> a = endpoint_of(options.a, options);
-  if (!a.ok()) return report_failure(a.status());
-  Result<Endpoint> b = endpoint_of(options.b, options);
-  if (!b.ok()) return report_failure(b.status());
+  NodeAddress shared;
+  shared.timeout_s = options.timeout_s;
+  shared.tls = options.tls;
+  Result<std::pair<Endpoint, Endpoint>> sides = resolve_sides(options.a, options.b, shared);
+  if (!sides.ok()) return report_failure(sides.status());
+  Endpoint* const a = &sides->first;
+  Endpoint* const b = &sides->second;
   const Result<CompareWay> way = way_of(*a, *b, options);
   const Status usable = way.ok() ? spare_backups(*a, *b, &options) : way.status();
   if (!usable.ok()) return report_failure(usable);
   // A front has no keys of its own, so its address can only mean its cluster.
-  for (const Endpoint* side : {&*a, &*b}) {
+  for (const Endpoint* side : {a, b}) {
     options.whole_clusters |=
         side->kind == Endpoint::Kind::kNode && is_front_of_machine(impatient(side->address));
   }
   ComparisonReport report;
-  const Result<std::unique_ptr<BackupNode>> backup_a = serve_backup(options, &*a, &report.a);
+  const Result<std::unique_ptr<BackupNode>> backup_a = serve_backup(options, a, &report.a);
   if (!backup_a.ok()) return report_failure(backup_a.status());
-  const Result<std::unique_ptr<BackupNode>> backup_b = serve_backup(options, &*b, &report.b);
+  const Result<std::unique_ptr<BackupNode>> backup_b = serve_backup(options, b, &report.b);
   if (!backup_b.ok()) return report_failure(backup_b.status());
-  const Status status = compare_sides(*a, *b, *way, options, &report);
+  const Status status = compare_or_repair(*a, *b, *way, options, &report);
   if (!status.ok()) {
     // What had been mended until then stays so, and is worth knowing.
     if (report.repair && report.repair->mended() != 0 && !report.dry_run) {

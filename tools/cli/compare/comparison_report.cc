@@ -132,6 +132,12 @@ void add_proof(const ComparisonReport& report, std::string* out) {
 std::string verdict(const ComparisonReport& report) {
   const uint64_t total = report.counts.total();
   if (total == 0 && report.good()) return "equal\n";
+  const bool has_none_left = total == 0 || (report.repair && !report.dry_run &&
+                                            report.repair->left + report.repair->failed == 0);
+  if (report.is_partial && has_none_left) {
+    return "INCOMPLETE: the skipped parts may differ. Give the user those rights, or name one "
+           "database with --db\n";
+  }
   if (total == 0) return "NOT PROVEN: no key was found to differ\n";
   const std::string found = with_separators(total) + (total == 1 ? " key" : " keys");
   if (!report.repair) return "DIFFERENT: " + found + "\n";
@@ -153,7 +159,9 @@ nlohmann::json proof_json(const RowProof& proof) {
 
 }  // namespace
 
-bool ComparisonReport::sure() const { return !proof || proof->proven || proof->in_use; }
+bool ComparisonReport::sure() const {
+  return !is_partial && (!proof || proof->proven || proof->in_use);
+}
 
 bool ComparisonReport::good() const {
   if (!sure()) return false;
@@ -216,7 +224,7 @@ std::string_view mending_text(Mending mending) {
   return "leave";
 }
 
-std::string report_text(const ComparisonReport& report) {
+std::string plan_text(const ComparisonReport& report) {
   std::string out = "A " + report.a + "\nB " + report.b + "\n";
   add_line("compared",
            fmt::format("{} {} in {}", with_separators(report.counts.compared),
@@ -234,7 +242,17 @@ std::string report_text(const ComparisonReport& report) {
   if (report.repair) {
     add_repair(*report.repair, report.dry_run, report.proof.has_value(), &out);
   }
-  return out + verdict(report);
+  if (report.is_of_site) {
+    add_line("sites",
+             "only their merge repairs linked sites: bring the links up, and run 'syntropy site "
+             "compare'",
+             &out);
+  }
+  return out;
+}
+
+std::string report_text(const ComparisonReport& report) {
+  return plan_text(report) + verdict(report);
 }
 
 nlohmann::json report_json(const ComparisonReport& report) {

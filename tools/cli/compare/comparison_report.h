@@ -35,6 +35,8 @@ struct ComparisonReport {
   ComparisonCounts counts;
   std::map<Difference::Kind, std::vector<Difference>> first;  // of each kind, the first of them
   std::vector<std::string> skipped;  // what was not compared though nobody excluded it, and why
+  bool is_partial = false;           // the user may not read a part that was to be compared
+  bool is_of_site = false;           // a repair would write to a linked site, so there is none
   WireTraffic traffic_a;
   WireTraffic traffic_b;
   uint64_t elapsed_us = 0;
@@ -60,6 +62,8 @@ std::string in_database(uint32_t db, std::string_view why);
 /// "copy to B" and so on.
 std::string_view mending_text(Mending mending);
 
+/// What a dry run has found, and what the repair would do; without a verdict.
+std::string plan_text(const ComparisonReport& report);
 std::string report_text(const ComparisonReport& report);
 nlohmann::json report_json(const ComparisonReport& report);
 

@@ -17,6 +17,7 @@
 #include "storage/keyspace/store_home.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_records.h"
+#include "tools/cli/guards/linked_site.h"
 
 namespace syntropy {
 namespace {
@@ -40,6 +41,22 @@ Result<uint32_t> databases_of(Engine& engine) {
   const Result<std::vector<uint16_t>> mapped = decode_database_map(record);
   if (mapped.ok()) databases = std::max(databases, static_cast<uint32_t>(mapped->size()));
   return databases;
+}
+
+/// Refuses a store whose rows are decided together with other nodes.
+Status check_repairable(Engine& engine, const std::string& dir) {
+  SiteState site;
+  if (Status loaded = site.load(engine); !loaded.ok()) return loaded;
+  if (site.is_linked()) return linked_site_refusal(dir);
+  const Result<std::optional<StateStore::Stored>> stored = StateStore(engine).load();
+  if (!stored.ok() || !stored->has_value()) return stored.status();
+  const MembershipState& member = (*stored)->membership;
+  if (member.others.empty() || member.shard.config.mode == Consistency::kMerge) return {};
+  return Status::invalid_argument(
+      dir +
+      " is the store of a member of a replica set or a cluster, so nothing was changed. When the "
+      "member starts, it takes its primary's data, and would drop the repaired keys. Repair at the "
+      "running primary");
 }
 
 }  // namespace
@@ -123,7 +140,8 @@ Result<std::unique_ptr<DirectoryStore>> DirectoryStore::open_for_writing(const s
   Result<std::unique_ptr<Engine>> engine = open_rocks_engine(options, &store->purge_);
   if (!engine.ok()) return engine.status();
   store->engine_ = std::move(*engine);
-  Status begun = store->begin(*store->engine_, dir + "/trees");
+  Status begun = check_repairable(*store->engine_, dir);
+  if (begun.ok()) begun = store->begin(*store->engine_, dir + "/trees");
   if (begun.ok()) begun = store->lead();
   if (begun.ok()) begun = SpoolApplier(*store->keyspace_).finish();
   if (!begun.ok()) return begun;

@@ -376,7 +376,9 @@ Result<std::vector<std::string>> RespKeyServer::write(std::span<const KeyCopy> k
   if (!replies.ok()) return replies.status();
   for (size_t i = 0; i < sent.size(); ++i) {
     RespReply& reply = (*replies)[i];
-    if (reply.is_error() && !(only_absent && reply.is_error("BUSYKEY"))) {
+    if (only_absent && (reply.is_nil() || reply.is_error("BUSYKEY"))) {
+      *sent[i] = "the key was written at the target meanwhile";
+    } else if (reply.is_error()) {
       *sent[i] = std::move(reply.text);
     }
   }

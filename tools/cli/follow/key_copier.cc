@@ -264,7 +264,7 @@ Status KeyCopier::copy_libraries() {
 }
 
 // Each connection is asked, because a node that has restarted would answer on a new one.
-Result<bool> KeyCopier::is_durable() {
+Result<KeyCopier::Durability> KeyCopier::durability() {
   bool is_replicated = true;
   for (const auto& [db, server] : target_.open_databases()) {
     RespRouter& router = server->router();
@@ -282,12 +282,11 @@ Result<bool> KeyCopier::is_durable() {
       if (!held.ok()) return Status::unavailable(std::string(held.status().message()));
       if (held->is_error() || held->elements.size() != (syncs ? 2 : 0))
         return Status::unavailable("the target answers " + wait[0] + " with: " + held->text);
-      is_replicated &= syncs
-                           ? held->elements[0].integer == 1 && held->elements[1].integer >= replicas
-                           : held->integer >= replicas;
+      if (syncs && held->elements[0].integer != 1) return Durability::kUnsynced;
+      is_replicated &= (syncs ? held->elements[1].integer : held->integer) >= replicas;
     }
   }
-  return is_replicated;
+  return is_replicated ? Durability::kOnReplicas : Durability::kOnPrimaries;
 }
 
 }  // namespace syntropy

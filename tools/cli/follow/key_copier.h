@@ -40,9 +40,14 @@ class KeyCopier {
   Status catch_up(bool is_urgent, const StreamOfId& stream_of_id);
   /// Gives the target's primaries the source's libraries of functions, and no others.
   Status copy_libraries();
-  /// Whether all that was sent is on the disks of the target's primaries, and on their replicas. A Redis may
-  /// keep no data on disk, so there only the replicas count.
-  Result<bool> is_durable();
+  /// How far all that was sent has come.
+  enum class Durability : uint8_t {
+    kUnsynced,     // a primary of the target has yet to write it to its disk
+    kOnPrimaries,  // a replica lacks some of it
+    kOnReplicas,   // the primaries and all their replicas have it
+  };
+  /// A Redis may keep no data on disk, so it is never kUnsynced.
+  Result<Durability> durability();
 
   /// `what` names it for people. kInvalidArgument unless it may be left out.
   Status leave_out(const DatabaseKey& key, const std::string& what);

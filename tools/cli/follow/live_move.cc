@@ -261,12 +261,16 @@ Status LiveMove::copy() {
 Result<bool> LiveMove::save() {
   tried_to_save_ms_ = steady_ms();
   if (is_broken_) return false;
-  const Result<bool> is_durable = copier_.is_durable();
-  if (!is_durable.ok()) {
-    const Status survived = survive(is_durable.status());
+  using Durability = KeyCopier::Durability;
+  const Result<Durability> durability = copier_.durability();
+  if (!durability.ok()) {
+    const Status survived = survive(durability.status());
     return survived.ok() ? Result<bool>(false) : survived;
   }
-  if (!*is_durable && steady_ms() < saved_ms_ + kLaggingReplicaMs) return false;
+  // A lagging replica is waited for only so long. The disk of a primary is always waited for.
+  if (*durability == Durability::kUnsynced) return false;
+  if (*durability == Durability::kOnPrimaries && steady_ms() < saved_ms_ + kLaggingReplicaMs)
+    return false;
   tracker_.confirm();
   FollowCheckpoint checkpoint{.stale = tracker_.stale_keys(), .unchecked = unchecked_};
   checkpoint.unchecked.add(being_checked_);

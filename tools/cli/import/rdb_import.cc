@@ -19,6 +19,25 @@ bool expired(const RdbReader::Entry& entry, int64_t now_ms) {
   return entry.expires_at_ms && *entry.expires_at_ms <= now_ms;
 }
 
+const char* length_command(ValueShape shape) {
+  switch (shape) {
+    case ValueShape::kHash:
+      return "HLEN";
+    case ValueShape::kSet:
+      return "SCARD";
+    case ValueShape::kList:
+      return "LLEN";
+    case ValueShape::kSortedSet:
+      return "ZCARD";
+    case ValueShape::kStream:
+      return "XLEN";
+    case ValueShape::kString:
+    case ValueShape::kJson:
+      break;  // these never come in pieces
+  }
+  return "EXISTS";
+}
+
 // Calls `visit` with each event that is about a key, or what isn't one, until it fails.
 template <class Visit>
 Status read_dump(std::istream& dump, RdbReader& reader, const RdbImport::Progress& progress,
@@ -87,7 +106,7 @@ Status RdbImport::run(std::istream& dump, const Progress& progress) {
         return Status();
       });
   if (read.ok()) return write_batch();
-  if (large_key_ == LargeKey::kNone) return read;
+  if (large_key_ != LargeKey::kWriting) return read;
   return {read.code(), std::string(read.message()) + "; only a part of the key " +
                            reader.entry().description() + " may have arrived: delete it first"};
 }
@@ -117,6 +136,10 @@ Status RdbImport::take_piece(Event event, const RdbReader::Entry& entry) {
     if (event == Event::kOther) ++counts_.left_out;
     Status written = event == Event::kOther ? drop_large_key(entry) : write_piece(entry);
     if (!written.ok()) return written;
+  } else if (large_key_ == LargeKey::kKept) {
+    if (event == Event::kOther) ++counts_.kept;
+    Status counted = event == Event::kOther ? Status() : count_kept_piece(entry);
+    if (!counted.ok()) return counted;
   }
   if (!entry.is_last) return {};
   large_key_ = LargeKey::kNone;
@@ -128,10 +151,35 @@ Status RdbImport::write_piece(const RdbReader::Entry& entry) {
   large_key_ = LargeKey::kWriting;
   const Result<RespReply> reply = ask(entry.database, restore_command_of(entry, options_.replace));
   if (!reply.ok()) return reply.status();
+  if (entry.is_first && reply->is_error("BUSYKEY")) {
+    large_key_ = LargeKey::kKept;
+    kept_elements_ = 0;
+    return count_kept_piece(entry);
+  }
   if (reply->is_error() || entry.is_last) count_reply(entry.key, *reply);
   if (!reply->is_error()) return {};
   if (!entry.is_first) return drop_large_key(entry);
   large_key_ = LargeKey::kNone;
+  return {};
+}
+
+Status RdbImport::count_kept_piece(const RdbReader::Entry& entry) {
+  // A field that expires may be gone from a whole copy too.
+  kept_elements_ +=
+      std::ranges::count(entry.value.elements, uint64_t{0}, &ValueElement::expires_at_ms) +
+      std::ssize(entry.value.stream.entries);
+  if (!entry.is_last) return {};
+  const Result<RespReply> present =
+      ask(entry.database, {length_command(entry.value.type), entry.key});
+  if (!present.ok()) return present.status();
+  if (!present->is_integer() || present->integer >= kept_elements_) {
+    ++counts_.kept;
+  } else if (++counts_.failed <= kMostFailures) {
+    counts_.failures.push_back(quote_arg(entry.key) + ": it exists with only " +
+                               std::to_string(present->integer) + " of " +
+                               std::to_string(kept_elements_) +
+                               " elements. If an import was killed, delete the key and import again");
+  }
   return {};
 }
 

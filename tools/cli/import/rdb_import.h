@@ -5,7 +5,8 @@
 // has to say that they may be left out.
 //
 // A large collection is sent in pieces, by RESTORE with the option APPEND. If a piece is refused, the
-// key is deleted, so that no part is taken for the whole.
+// key is deleted, so that no part is taken for the whole. An import that is killed does leave a part.
+// So a large key that exists is counted as failed if it has fewer elements than the dump.
 //
 // Thread safety: one thread.
 #pragma once
@@ -85,11 +86,13 @@ class RdbImport {
   enum class LargeKey : uint8_t {
     kNone,     // there is none, or its pieces are dropped
     kWriting,  // the server has a part of it
+    kKept,     // the server had the key, and the elements of its pieces are only counted
   };
 
   Status take(RdbReader::Event event, const RdbReader::Entry& entry);
   Status take_piece(RdbReader::Event event, const RdbReader::Entry& entry);
   Status write_piece(const RdbReader::Entry& entry);
+  Status count_kept_piece(const RdbReader::Entry& entry);
   Status drop_large_key(const RdbReader::Entry& entry);
   Result<RespReply> ask(uint32_t database, RespCommand command);
   void count_reply(const std::string& key, const RespReply& reply);
@@ -103,6 +106,7 @@ class RdbImport {
   std::vector<RespCommand> batch_;
   uint64_t batch_bytes_ = 0;
   LargeKey large_key_ = LargeKey::kNone;
+  int64_t kept_elements_ = 0;  // of the dump's pieces so far, while `large_key_` is kKept
 };
 
 }  // namespace syntropy

@@ -14,6 +14,7 @@
 #include "tools/cli/compare/comparison_report.h"
 #include "tools/cli/compare/node_side.h"
 #include "tools/cli/compare/row_comparison.h"
+#include "tools/cli/guards/linked_site.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/verify/tree_problems.h"
 
@@ -147,10 +148,12 @@ int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddre
   }
   const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - started;
   if (found.sound() && !broken.empty()) {
-    std::printf(
-        "DAMAGED: found in %.1f s. 'syntropy repair' restores these strings from a node or a "
-        "snapshot that has them\n",
-        elapsed.count());
+    const Result<bool> is_site = is_linked_site(address);
+    std::printf("DAMAGED: found in %.1f s. %s\n", elapsed.count(),
+                is_site.ok() && *is_site
+                    ? "If 'syntropy site compare' doesn't restore these strings, write them again"
+                    : "'syntropy repair' restores these strings from a node or a snapshot that has "
+                      "them");
     return kExitUnhealthy;
   }
   if (found.sound()) {
