@@ -105,6 +105,7 @@ syntropy_library(
     json/document_query.cc
     json/json_arrays.cc
     json/json_reads.cc
+    json/json_replies.cc
     json/json_scalars.cc
     json/json_writes.cc
   LINK syntropy_sites syntropy_execution syntropy_services syntropy_feed syntropy_protocol syntropy_config

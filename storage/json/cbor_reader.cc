@@ -9,6 +9,8 @@
 #include <string>
 #include <utility>
 
+#include "storage/base/request_budget.h"
+#include "storage/json/json_floats.h"
 #include "storage/json/json_parser.h"
 
 namespace syntropy {
@@ -110,21 +112,23 @@ JsonValue typed_item(ItemFormat format, std::string_view bytes) {
     case ItemFormat::Kind::kSigned:
       return {static_cast<int64_t>(bits << unused_bits) >> unused_bits};
     case ItemFormat::Kind::kHalf:
-      return json_float(double_of_half(bits));
+      return json_float(shortest_decimal(double_of_half(bits), FloatFormat::kHalf));
     case ItemFormat::Kind::kBrainFloat:
-      return json_float(std::bit_cast<float>(static_cast<uint32_t>(bits << 16)));
+      return json_float(shortest_decimal(std::bit_cast<float>(static_cast<uint32_t>(bits << 16)),
+                                         FloatFormat::kBrainFloat));
     case ItemFormat::Kind::kFloat:
-      return json_float(std::bit_cast<float>(static_cast<uint32_t>(bits)));
+      return json_float(
+          shortest_decimal(std::bit_cast<float>(static_cast<uint32_t>(bits)), FloatFormat::kFloat));
     case ItemFormat::Kind::kDouble:
       break;
   }
   return json_float(std::bit_cast<double>(bits));
 }
 
-// It reserves nothing by a declared length, so its memory follows the bytes that are there.
+// All declared lengths together are at most the bytes that are there, so its memory follows those bytes.
 class CborReader {
  public:
-  explicit CborReader(std::string_view bytes) : rest_(bytes) {}
+  explicit CborReader(std::string_view bytes) : rest_(bytes), undeclared_(bytes.size()) {}
 
   bool is_at_end() const { return rest_.empty(); }
 
@@ -158,10 +162,25 @@ class CborReader {
                                                         rest_.size(), &kCallbacks, &token);
     if (step.status != CBOR_DECODER_FINISHED) return {};
     rest_.remove_prefix(step.read);
+    const auto* const text = token.scalar.as<std::string>();
+    if (text != nullptr && !budget_.take_bytes(json_string_memory(*text))) return {};
     return token;
   }
 
+  template <class Child>
+  bool reserve(uint64_t count, std::vector<Child>* children) {
+    constexpr uint64_t kStepsPerChild = 4;
+    if (count > undeclared_ || !budget_.take_steps(kStepsPerChild * count) ||
+        !budget_.take_bytes(json_container_memory(count, sizeof(Child)))) {
+      return false;
+    }
+    undeclared_ -= count;
+    children->reserve(count);
+    return true;
+  }
+
   bool read_items(uint64_t count, size_t room, JsonArray* array) {
+    if (!reserve(count, array)) return false;
     for (; count > 0; --count) {
       if (!read(room, &array->emplace_back())) return false;
     }
@@ -169,6 +188,7 @@ class CborReader {
   }
 
   bool read_members(uint64_t count, size_t room, JsonObject* object) {
+    if (!reserve(count, object)) return false;
     for (; count > 0; --count) {
       CborToken name = next();
       if (name.scalar.type() != JsonType::kString) return false;
@@ -184,22 +204,26 @@ class CborReader {
     const CborToken items = next();
     if (!format || items.kind != CborToken::Kind::kBytes || items.bytes.size() % format->bytes != 0)
       return false;
+    if (!reserve(items.bytes.size() / format->bytes, array)) return false;
     for (size_t at = 0; at < items.bytes.size(); at += format->bytes)
       array->push_back(typed_item(*format, items.bytes.substr(at)));
     return true;
   }
 
   std::string_view rest_;
+  uint64_t undeclared_;  // how many more items and members the bytes could hold
+  RequestBudget& budget_ = RequestBudget::current();
 };
 
 }  // namespace
 
 Result<JsonValue> read_cbor_as_json(std::string_view bytes) {
+  allow_for_json_tree(bytes, bytes.size());
   CborReader reader(bytes);
   JsonValue value;
-  if (!reader.read(kMaxJsonNesting, &value) || !reader.is_at_end())
-    return Status::corruption("a JSON document has invalid CBOR, or more than 128 levels");
-  return value;
+  if (reader.read(kMaxJsonNesting, &value) && reader.is_at_end()) return value;
+  if (RequestBudget::current().is_exceeded()) return RequestBudget::current().status();
+  return Status::corruption("a JSON document has invalid CBOR, or more than 128 levels");
 }
 
 }  // namespace syntropy

@@ -2,9 +2,10 @@
 
 #include <simdjson.h>
 
-#include <optional>
+#include <algorithm>
 #include <utility>
 
+#include "storage/base/request_budget.h"
 #include "storage/json/json_syntax.h"
 
 namespace syntropy {
@@ -12,89 +13,195 @@ namespace {
 
 namespace dom = simdjson::dom;
 
-// `room`: how many more levels may follow. False: the value has more.
-bool build_tree(dom::element element, size_t room, JsonValue* value);
+// A parser takes up to fourteen times the size of its longest text, and keeps that memory.
+constexpr size_t kMaxKeptTextBytes = size_t{256} << 10;
 
-bool build_array(dom::array items, size_t room, JsonArray* array) {
-  array->reserve(items.size());
-  for (const dom::element item : items) {
-    if (!build_tree(item, room, &array->emplace_back())) return false;
+// Each function returns false if the budget is exceeded, or if the value has more than `room` levels.
+class TreeBuilder {
+ public:
+  bool build_focus(dom::element element, JsonFocus focus, size_t room, JsonValue* value) {
+    if (focus.empty()) return build(element, room, value);
+    if (!element.is_object()) {
+      value->content = nullptr;
+      return true;
+    }
+    auto& object = value->content.emplace<JsonObject>();
+    dom::element member;
+    if (element.at_key(focus.front()).get(member) != simdjson::SUCCESS) return true;
+    object.push_back({focus.front(), {}});
+    return room > 0 && build_focus(member, focus.subspan(1), room - 1, &object.front().value);
   }
-  return true;
-}
 
-bool build_object(dom::object members, size_t room, JsonObject* object) {
-  object->reserve(members.size());
-  for (const dom::key_value_pair member : members) {
-    object->push_back({std::string(member.key), {}});
-    if (!build_tree(member.value, room, &object->back().value)) return false;
+ private:
+  // simdjson stops counting at 2^24 - 1.
+  template <class Container>
+  static size_t count_children(Container children) {
+    constexpr size_t kSaturated = 0xFFFFFF;
+    if (children.size() < kSaturated) return children.size();
+    size_t count = 0;
+    for (auto child = children.begin(); child != children.end(); ++child) ++count;
+    return count;
   }
-  merge_equal_names(object);
-  return true;
-}
 
-bool build_tree(dom::element element, size_t room, JsonValue* value) {
-  auto& content = value->content;
-  if (element.is_string()) {
-    content.emplace<std::string>(element.get_string().value_unsafe());
-  } else if (element.is_array()) {
-    return room > 0 &&
-           build_array(element.get_array().value_unsafe(), room - 1, &content.emplace<JsonArray>());
-  } else if (element.is_object()) {
-    return room > 0 && build_object(element.get_object().value_unsafe(), room - 1,
-                                    &content.emplace<JsonObject>());
-  } else if (element.is_int64()) {
-    content = element.get_int64().value_unsafe();
-  } else if (element.is_uint64()) {
-    content = element.get_uint64().value_unsafe();
-  } else if (element.is_double()) {
-    content = element.get_double().value_unsafe();
-  } else if (element.is_bool()) {
-    content = element.get_bool().value_unsafe();
-  } else {
-    content = nullptr;
-  }
-  return true;
-}
-
-bool build_focus(dom::element element, JsonFocus focus, size_t room, JsonValue* value) {
-  if (focus.empty()) return build_tree(element, room, value);
-  if (!element.is_object()) {
-    value->content = nullptr;
+  template <class Child>
+  bool reserve(size_t count, std::vector<Child>* children) {
+    if (!budget_.take_steps(count) ||
+        !budget_.take_bytes(json_container_memory(count, sizeof(Child)))) {
+      return false;
+    }
+    children->reserve(count);
     return true;
   }
-  auto& object = value->content.emplace<JsonObject>();
-  dom::element member;
-  if (element.at_key(focus.front()).get(member) != simdjson::SUCCESS) return true;
-  object.push_back({focus.front(), {}});
-  return room > 0 && build_focus(member, focus.subspan(1), room - 1, &object.front().value);
+
+  bool build_array(dom::array items, size_t room, JsonArray* array) {
+    if (!reserve(count_children(items), array)) return false;
+    for (const dom::element item : items) {
+      if (!build(item, room, &array->emplace_back())) return false;
+    }
+    return true;
+  }
+
+  bool build_object(dom::object members, size_t room, JsonObject* object) {
+    if (!reserve(count_children(members), object)) return false;
+    for (const dom::key_value_pair member : members) {
+      if (!budget_.take_steps(1) || !budget_.take_bytes(json_string_memory(member.key)))
+        return false;
+      object->push_back({std::string(member.key), {}});
+      if (!build(member.value, room, &object->back().value)) return false;
+    }
+    merge_equal_names(object);
+    return true;
+  }
+
+  bool build(dom::element element, size_t room, JsonValue* value) {
+    auto& content = value->content;
+    if (element.is_string()) {
+      const std::string_view text = element.get_string().value_unsafe();
+      if (!budget_.take_bytes(json_string_memory(text))) return false;
+      content.emplace<std::string>(text);
+    } else if (element.is_array()) {
+      return room > 0 && build_array(element.get_array().value_unsafe(), room - 1,
+                                     &content.emplace<JsonArray>());
+    } else if (element.is_object()) {
+      return room > 0 && build_object(element.get_object().value_unsafe(), room - 1,
+                                      &content.emplace<JsonObject>());
+    } else if (element.is_int64()) {
+      content = element.get_int64().value_unsafe();
+    } else if (element.is_uint64()) {
+      content = element.get_uint64().value_unsafe();
+    } else if (element.is_double()) {
+      content = element.get_double().value_unsafe();
+    } else if (element.is_bool()) {
+      content = element.get_bool().value_unsafe();
+    } else {
+      content = nullptr;
+    }
+    return true;
+  }
+
+  RequestBudget& budget_ = RequestBudget::current();
+};
+
+// At least the number of values and names in the text.
+uint64_t count_json_tokens(std::string_view text) {
+  uint64_t tokens = 1;
+  bool is_in_string = false;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '"') {
+      is_in_string = !is_in_string;
+    } else if (is_in_string) {
+      if (c == '\\') ++i;
+    } else if (c == ',' || c == ':' || c == '[' || c == '{' || c == ']' || c == '}') {
+      ++tokens;
+    }
+  }
+  return tokens;
 }
 
-std::optional<JsonValue> try_parse(std::string_view text, JsonFocus focus) {
-  // A parser takes about fourteen times the size of its longest text, and keeps that memory.
-  constexpr size_t kMaxKeptTextBytes = size_t{256} << 10;
+// Pays for a run of simdjson. `memory` holds its buffers: a copy of the text, the strings, and the tape.
+bool afford_simdjson(std::string_view text, bool builds_all, RequestBudget::Hold* memory) {
+  constexpr uint64_t kTextBytesPerStep = 32;
+  constexpr uint64_t kTapeBytesPerToken = 24;
+  RequestBudget& budget = *memory->budget();
+  if (!budget.take_steps(2 + (text.size() / kTextBytesPerStep))) return false;
+  if (text.size() <= kMaxKeptTextBytes) return true;
+  const uint64_t tokens = count_json_tokens(text);
+  allow_for_json_tree(text, tokens);
+  const uint64_t buffers = (2 * text.size()) + (kTapeBytesPerToken * tokens);
+  // If the tree won't fit, the refusal comes before the buffers are filled.
+  const uint64_t least_tree = builds_all ? tokens / 2 * sizeof(JsonValue) : 0;
+  return budget.take_steps(tokens / 4) && memory->resize(buffers + least_tree) &&
+         memory->resize(buffers);
+}
+
+// False: the budget is exceeded, simdjson refuses the text, or `use` has returned false.
+template <class Use>
+bool with_simdjson(std::string_view text, bool builds_all, const Use& use) {
+  RequestBudget::Hold memory(&RequestBudget::current());
+  if (text.empty() || !afford_simdjson(text, builds_all, &memory)) return false;
   thread_local dom::parser kept;
   dom::parser own;
   dom::parser& parser = text.size() <= kMaxKeptTextBytes ? kept : own;
   dom::element root;
-  JsonValue value;
-  if (text.empty() || parser.parse(text.data(), text.size()).get(root) != simdjson::SUCCESS ||
-      !build_focus(root, focus, kMaxJsonNesting, &value)) {
-    return std::nullopt;
-  }
-  return value;
+  return parser.parse(text.data(), text.size()).get(root) == simdjson::SUCCESS && use(root);
+}
+
+// The syntax checker finds the error, or widens the integers that simdjson has refused.
+template <class Use>
+Status parse_and_use(std::string_view text, bool builds_all, const Use& use) {
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  if (with_simdjson(text, builds_all, use)) return {};
+  const Result<std::string> widened = check_json_syntax(text);
+  if (!widened.ok()) return widened.status();
+  if (with_simdjson(*widened, builds_all, use)) return {};
+  if (RequestBudget::current().is_exceeded()) return RequestBudget::current().status();
+  return Status::invalid_argument("the JSON text is too large to parse, or one of its numbers is");
 }
 
 }  // namespace
 
 Result<JsonValue> parse_json(std::string_view text, JsonFocus focus) {
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  if (std::optional<JsonValue> value = try_parse(text, focus)) return *std::move(value);
-  const Result<std::string> widened = check_json_syntax(text);
-  if (!widened.ok()) return widened.status();
-  if (std::optional<JsonValue> value = try_parse(*widened, focus)) return *std::move(value);
-  return Status::invalid_argument("the JSON text is too large to parse, or one of its numbers is");
+  JsonValue value;
+  const Status parsed = parse_and_use(text, focus.empty(), [&](dom::element root) {
+    return TreeBuilder().build_focus(root, focus, kMaxJsonNesting, &value);
+  });
+  if (!parsed.ok()) return parsed;
+  return value;
+}
+
+Status check_json(std::string_view text) {
+  // simdjson is many times faster, but may need fourteen times the memory.
+  constexpr size_t kMaxQuickBytes = size_t{4} << 20;
+  const RequestBudget::Frame frame(RequestBudget::current());
+  if (text.size() > kMaxQuickBytes) return check_json_syntax(text).status();
+  return parse_and_use(text, /*builds_all=*/false, [](dom::element) { return true; });
+}
+
+Result<bool> has_json_member(std::string_view text,
+                             const std::function<bool(std::string_view name)>& is_wanted) {
+  bool is_found = false;
+  const Status parsed = parse_and_use(text, /*builds_all=*/false, [&](dom::element root) {
+    if (!root.is_object()) return true;
+    const dom::object members = root.get_object().value_unsafe();
+    for (auto member = members.begin(); member != members.end() && !is_found; ++member)
+      is_found = is_wanted(member.key());
+    return true;
+  });
+  if (!parsed.ok()) return parsed;
+  return is_found;
+}
+
+void allow_for_json_tree(std::string_view encoded, uint64_t values) {
+  if (encoded.size() <= kMaxKeptTextBytes) return;
+  // A value takes about 80 bytes: in the tree, on simdjson's tape, and in the text that is written.
+  constexpr uint64_t kInputPerValue = 80 / RequestBudget::kBytesPerInputByte;
+  constexpr uint64_t kMaxFactor = 3;
+  const uint64_t size = encoded.size();
+  RequestBudget::current().add_stored_input(
+      std::hash<std::string_view>()(encoded),
+      std::min(size + (kInputPerValue * values), kMaxFactor * size));
 }
 
 bool is_utf8(std::string_view text) { return simdjson::validate_utf8(text.data(), text.size()); }

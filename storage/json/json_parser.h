@@ -2,11 +2,14 @@
 // into 64 bits becomes a double. Of two members with one name, the last counts.
 //
 // Errors are kInvalidArgument, with line and column: wrong syntax, invalid UTF-8, a lone surrogate, a number
-// that no double holds, or nesting beyond kMaxJsonNesting.
+// that no double holds, or nesting beyond kMaxJsonNesting. Or the error is that of the current RequestBudget, from
+// which the work and the tree's memory are taken.
 //
-// Thread safety: pure functions. Each thread keeps the buffers for short texts.
+// Thread safety: functions of the caller's data. Each thread keeps the buffers for short texts.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,6 +25,19 @@ using JsonFocus = std::span<const std::string>;
 /// Builds only what lies in `focus`. An object on the way there keeps at most the named member. Any other
 /// value on the way becomes null.
 Result<JsonValue> parse_json(std::string_view text, JsonFocus focus = {});
+
+/// Checks the syntax, and builds no tree. It needs about as much memory as the text has.
+Status check_json(std::string_view text);
+
+/// The members of the object in `text` are offered to `is_wanted` until it returns true. False: none was
+/// wanted, or the text has no object.
+Result<bool> has_json_member(std::string_view text,
+                             const std::function<bool(std::string_view name)>& is_wanted);
+
+/// For the reader of a large document in any encoding. The tree of an ordinary document takes more memory than
+/// the current RequestBudget allows for that much input, so this counts the document as up to four times its size.
+/// `values`: about how many the document has.
+void allow_for_json_tree(std::string_view encoded, uint64_t values);
 
 bool is_utf8(std::string_view text);
 

@@ -1,15 +1,21 @@
-// JsonPath: a parsed path, in RedisJSON's dialect of JSONPath (RFC 9535).
+// JsonPath: a parsed path. The language is JSONPath (RFC 9535), with what RedisJSON 8.8 adds to it.
 //
 //   path     := "$" segment*
 //   segment  := ("." | "..") (name | "*") | ("." | "..")? "[" selector ("," selector)* "]"
 //   selector := string | integer | integer? ":" integer? (":" integer?)? | "*" | "?" any
 //   any      := all ("||" all)*                all := test ("&&" test)*
-//   test     := "!" test | "(" any ")" | operand (("==" | "!=" | "<" | "<=" | ">" | ">=" | "=~") operand)?
-//   operand  := ("@" | "$") segment* | string | number | "true" | "false" | "null"
+//   test     := "!" test | "(" any ")" | query | ("match" | "search") "(" single "," single ")"
+//             | operand ("==" | "!=" | "<" | "<=" | ">" | ">=" | "=~") operand
+//   operand  := query | string | number | "true" | "false" | "null"
+//             | "length(" single ")" | "count(" query ")" | "value(" query ")"
+//   query    := ("@" | "$") segment*           single := an operand that stands for at most one value
 //
-// A string has single or double quotes. In it, a backslash escapes only that quote or a backslash. Blanks may
-// stand between the parts in brackets. Any other path is a *legacy* path: it is read as if it began with "$" or
-// "$.", and commands answer it with one value.
+// A name consists of ASCII letters and digits, the signs _-`~+#%$^/: and visible characters beyond ASCII. A string
+// has single or double quotes, and the escapes of JSON. Blanks, tabs and line breaks may stand before a segment,
+// and between the parts in brackets. The parser refuses all else: it never takes unknown text for a name.
+//
+// A path that doesn't begin with "$" and a segment is a *legacy* path: it is read as if it began with "$" or "$.",
+// and commands answer it with one value.
 //
 // Thread safety: values and pure functions.
 #pragma once
@@ -17,6 +23,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,9 +43,11 @@ struct JsonSelector {
 
   Kind kind = Kind::kAll;
   std::string name = {};
-  int64_t index = 0;  // also where a slice begins. Negative: counted from the end
-  int64_t slice_end = INT64_MAX;
-  int64_t slice_step = 1;  // positive
+  // A negative position is counted from the end.
+  int64_t index = 0;
+  std::optional<int64_t> slice_start = {};  // unset: the end of the array at which the step begins
+  std::optional<int64_t> slice_end = {};    // unset: beyond the other end
+  int64_t slice_step = 1;                   // negative: backwards. 0 selects nothing
   std::shared_ptr<JsonFilter> filter = nullptr;
 };
 
@@ -51,12 +61,25 @@ struct JsonSegment {
   }
 };
 
+/// Whether the segments have only single names and indexes, so that they name one place.
+bool is_singular(std::span<const JsonSegment> segments);
+
 struct JsonOperand {
-  enum class Source : uint8_t { kLiteral, kCurrent, kRoot };
+  enum class Source : uint8_t {
+    kLiteral,
+    kCurrent,  // `segments`, from the value that the filter tests
+    kRoot,     // `segments`, from the root
+    kLength,   // of the argument's string, array or object
+    kCount,    // of the argument's values
+    kValue,    // the argument's value, if it has exactly one
+  };
 
   Source source = Source::kLiteral;
   JsonValue literal = {};
   std::vector<JsonSegment> segments = {};
+  std::shared_ptr<JsonOperand> argument = nullptr;
+
+  bool is_query() const { return source == Source::kCurrent || source == Source::kRoot; }
 };
 
 struct JsonFilter {
@@ -71,7 +94,10 @@ struct JsonFilter {
     kLessOrEqual,
     kGreater,
     kGreaterOrEqual,
-    kMatches,  // `right` is a regular expression that occurs in `left`
+    // `right` is a regular expression.
+    kMatches,         // "=~": it occurs in `left`
+    kSearchFunction,  // it occurs in `left`, and its "." matches no line break (RFC 9485)
+    kMatchFunction,   // it matches all of `left`, and its "." matches no line break
   };
 
   Kind kind = Kind::kExists;
@@ -88,15 +114,13 @@ struct JsonPath {
   std::vector<std::string> focus = {};
 
   bool is_root() const { return segments.empty(); }
-  /// Whether it has only single names and indexes, so that it names one place.
-  bool is_static() const;
 };
 
 /// kInvalidArgument names the position of the error. Or the path has more than kMaxJsonPathBytes, or more
-/// than kMaxJsonNesting levels of brackets.
+/// than kMaxJsonNesting levels of brackets, or it exceeds the current RequestBudget.
 Result<JsonPath> parse_json_path(std::string_view text);
 
-/// Appends the segment that selects the member with that name.
+/// Appends the segment that selects the member with that name. The segment has no control character of ASCII.
 void append_json_member(std::string* path, std::string_view name);
 
 }  // namespace syntropy

@@ -5,6 +5,7 @@
 #include <cassert>
 #include <charconv>
 #include <cmath>
+#include <utility>
 
 namespace syntropy {
 namespace {
@@ -46,8 +47,20 @@ void append_json_escape(std::string* out, char c) {
 
 }  // namespace
 
+// Pays for what was appended so far, and for `bytes` that are about to follow.
+bool JsonPrinter::afford(size_t bytes) {
+  const size_t size = out_.size() + bytes;
+  const size_t unpaid = size > paid_bytes_ ? size - std::exchange(paid_bytes_, size) : 0;
+  // While a string grows, it holds its text twice.
+  return budget_.take_pass(unpaid) && budget_.take_bytes(2 * unpaid);
+}
+
+void JsonPrinter::append(std::string_view text) {
+  if (!text.empty() && afford(text.size())) out_.append(text);
+}
+
 void JsonPrinter::print(const JsonValue& value) {
-  if (is_too_long()) return;
+  if (!afford(0)) return;
   switch (value.type()) {
     case JsonType::kNone:
       assert(false && "an absent value has no text");
@@ -69,6 +82,7 @@ void JsonPrinter::print(const JsonValue& value) {
     case JsonType::kArray:
       open('[');
       for (const JsonValue& item : *value.as<JsonArray>()) {
+        if (budget_.is_exceeded()) break;
         begin_item();
         print(item);
       }
@@ -76,6 +90,7 @@ void JsonPrinter::print(const JsonValue& value) {
     case JsonType::kObject:
       open('{');
       for (const JsonMember& member : *value.as<JsonObject>()) {
+        if (budget_.is_exceeded()) break;
         begin_member(member.name);
         print(member.value);
       }
@@ -96,11 +111,10 @@ void JsonPrinter::begin_item() {
 }
 
 void JsonPrinter::begin_member(std::string_view name) {
-  if (is_too_long()) return;
   begin_item();
   print_string(name);
   out_.push_back(':');
-  if (!style_.space.empty()) out_.append(style_.space);
+  append(style_.space);
 }
 
 void JsonPrinter::close(char bracket) {
@@ -113,9 +127,10 @@ void JsonPrinter::close(char bracket) {
 
 void JsonPrinter::print_string(std::string_view text) {
   out_.push_back('"');
-  while (true) {
+  while (!budget_.is_exceeded()) {
     const auto plain =
         static_cast<size_t>(std::ranges::find_if(text, needs_json_escape) - text.begin());
+    if (!afford(plain)) return;
     out_.append(text.substr(0, plain));
     if (plain == text.size()) break;
     append_json_escape(&out_, text[plain]);
@@ -125,9 +140,9 @@ void JsonPrinter::print_string(std::string_view text) {
 }
 
 void JsonPrinter::break_line() {
-  if (style_.is_compact() || is_too_long()) return;
-  out_.append(style_.newline);
-  for (size_t i = 0; i < level_ && !is_too_long(); ++i) out_.append(style_.indent);
+  append(style_.newline);
+  if (style_.indent.empty() || !afford(level_ * style_.indent.size())) return;
+  for (size_t i = 0; i < level_; ++i) out_.append(style_.indent);
 }
 
 std::string json_text(const JsonValue& value) {

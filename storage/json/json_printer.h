@@ -1,6 +1,8 @@
 // JsonPrinter: writes JSON text as RedisJSON does. A double has its shortest digits, and always a point or
 // an exponent. Only quotes, backslashes and control characters are escaped.
 //
+// Work and memory are taken from the current RequestBudget. Once that is exceeded, the text is incomplete.
+//
 // Thread safety: one thread.
 #pragma once
 
@@ -9,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/base/request_budget.h"
 #include "storage/json/json_value.h"
 
 namespace syntropy {
@@ -24,12 +27,9 @@ struct JsonStyle {
 
 class JsonPrinter {
  public:
-  /// Appends to `out`, which must outlive this. It stops soon after `out` has exceeded `max_bytes`.
-  explicit JsonPrinter(std::string* out, JsonStyle style = {}, size_t max_bytes = SIZE_MAX)
-      : out_(*out), style_(style), max_bytes_(max_bytes) {}
-
-  /// Whether the text is incomplete, or longer than `max_bytes`.
-  bool is_too_long() const { return out_.size() > max_bytes_; }
+  /// Appends to `out`, which must outlive this.
+  explicit JsonPrinter(std::string* out, JsonStyle style = {})
+      : out_(*out), style_(style), paid_bytes_(out->size()) {}
 
   /// `value` holds nothing that is kNone.
   void print(const JsonValue& value);
@@ -41,17 +41,20 @@ class JsonPrinter {
   void close(char bracket);
 
  private:
+  bool afford(size_t bytes);
+  void append(std::string_view text);
   void print_string(std::string_view text);
   void break_line();
 
   std::string& out_;
   const JsonStyle style_;
-  const size_t max_bytes_;
+  RequestBudget& budget_ = RequestBudget::current();
+  size_t paid_bytes_;  // the size up to which out_ may grow without asking the budget
   size_t level_ = 0;
   bool is_empty_ = true;  // the innermost open bracket has nothing behind it
 };
 
-/// The compact text.
+/// The compact text. It is incomplete if the current RequestBudget is exceeded.
 std::string json_text(const JsonValue& value);
 
 }  // namespace syntropy

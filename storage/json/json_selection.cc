@@ -1,19 +1,17 @@
 #include "storage/json/json_selection.h"
 
-#include <re2/re2.h>
-
 #include <algorithm>
 #include <compare>
 #include <map>
-#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "storage/base/request_budget.h"
+#include "storage/json/json_pattern.h"
+
 namespace syntropy {
 namespace {
-
-// Bytes of a string, or members of an object, that take about as long to pass as a visit.
-constexpr uint64_t kStepsPerVisit = 16;
 
 std::partial_ordering compare_scalars(const JsonValue& a, const JsonValue& b) {
   if (a.is_number() && b.is_number()) return json_number(a) <=> json_number(b);
@@ -23,119 +21,172 @@ std::partial_ordering compare_scalars(const JsonValue& a, const JsonValue& b) {
   return std::partial_ordering::unordered;
 }
 
-// One segment after the other, so that only filters and ".." recurse.
+uint64_t string_bytes(const JsonValue& value) {
+  const auto* const text = value.as<std::string>();
+  return text != nullptr ? text->size() : 0;
+}
+
+// JsonType::kNone: the value has no length.
+JsonValue length_of(const JsonValue& value) {
+  if (const auto* const array = value.as<JsonArray>()) return json_unsigned(array->size());
+  if (const auto* const object = value.as<JsonObject>()) return json_unsigned(object->size());
+  const auto* const text = value.as<std::string>();
+  if (text == nullptr) return {};
+  const auto begins_character = [](char c) { return (static_cast<uint8_t>(c) & 0xC0) != 0x80; };
+  return {int64_t{std::ranges::count_if(*text, begins_character)}};
+}
+
+// What an operand stands for: values of the document, or one other value, or nothing.
+struct OperandValues {
+  JsonMatches matches = {};
+  const JsonValue* literal = nullptr;
+  JsonValue computed = {};
+
+  // Null: there is none.
+  const JsonValue* first() const {
+    if (!matches.empty()) return matches.front();
+    return computed.is_none() ? literal : &computed;
+  }
+
+  template <class Test>
+  bool any(const Test& test) const {
+    if (matches.empty()) return first() != nullptr && test(*first());
+    return std::ranges::any_of(matches, [&](const JsonValue* match) { return test(*match); });
+  }
+};
+
+// One segment after the other, so that only filters and ".." recurse. After a failure, each loop ends at once.
 class PathEvaluator {
  public:
-  explicit PathEvaluator(JsonValue& root) : root_(root) {}
+  PathEvaluator(JsonValue& root, const std::function<bool()>& may_take_long)
+      : root_(root), may_take_long_(may_take_long) {}
 
-  const Status& status() const { return status_; }
+  Status status() const { return budget_.is_exceeded() ? budget_.status() : status_; }
 
   JsonMatches select(std::span<const JsonSegment> path, JsonValue& start) {
     JsonMatches matches = {&start};
     for (const JsonSegment& segment : path) {
       if (matches.empty()) break;
-      JsonMatches sources;
-      if (segment.descends) {
-        for (JsonValue* const value : matches) add_with_descendants(*value, &sources);
-        matches.clear();
-      } else {
-        sources.swap(matches);
-      }
-      for (JsonValue* const source : sources) {
-        for (const JsonSelector& selector : segment.selectors) {
-          if (!spend(1)) return {};
-          apply(selector, *source, &matches);
-        }
+      for (JsonValue* const source : std::exchange(matches, {})) {
+        if (!apply(segment, *source, &matches)) return {};
       }
     }
     return matches;
   }
 
-  /// A command works through each match, and a short path can select a large value a million times.
-  void spend_on(const JsonMatches& matches) {
-    for (const JsonValue* const match : matches) {
-      if (!spend(count_json_values(*match))) return;
-    }
-  }
-
  private:
-  // False: the evaluation has failed. Few paths come so far that the document must be counted.
-  bool spend(uint64_t visits) {
-    visits_ += visits;
-    if (visits_ > max_visits_ && max_visits_ == kMaxJsonVisits)
-      max_visits_ += kJsonVisitsPerValue * count_json_values(root_);
-    if (visits_ > max_visits_ && status_.ok()) {
-      status_ = Status::invalid_argument("the JSON Path visits more than " +
-                                         std::to_string(max_visits_) + " values");
-    }
+  // False: the evaluation has failed.
+  bool spend(uint64_t steps) {
+    constexpr uint64_t kLongSteps = 200'000;  // some milliseconds
+    if (!status_.ok() || !budget_.take_steps(steps)) return false;
+    const bool was_long = steps_ > kLongSteps;
+    steps_ += steps;
+    if (!was_long && steps_ > kLongSteps && may_take_long_ && !may_take_long_())
+      status_ = Status::incomplete("the JSON Path takes too long to run on this thread");
     return status_.ok();
   }
+  bool spend_on_bytes(uint64_t bytes) { return spend(1 + (bytes / RequestBudget::kBytesPerStep)); }
 
-  void add_with_descendants(JsonValue& value, JsonMatches* values) {
-    if (!spend(1)) return;
-    values->push_back(&value);
-    for_each_child(value, [&](JsonValue& child) { add_with_descendants(child, values); });
+  // With the slack of the vector.
+  bool add(JsonValue& match, JsonMatches* matches) {
+    if (!spend(1) || !budget_.take_bytes(2 * sizeof(JsonValue*))) return false;
+    matches->push_back(&match);
+    return true;
+  }
+
+  bool apply(const JsonSegment& segment, JsonValue& source, JsonMatches* matches) {
+    for (const JsonSelector& selector : segment.selectors) {
+      if (!spend(1)) return false;
+      apply(selector, source, matches);
+    }
+    bool goes_on = true;
+    if (segment.descends) {
+      for_each_child(
+          source, [&](JsonValue& child) { goes_on = goes_on && apply(segment, child, matches); });
+    }
+    return goes_on;
   }
 
   void apply(const JsonSelector& selector, JsonValue& source, JsonMatches* matches) {
+    auto* const array = source.as<JsonArray>();
     switch (selector.kind) {
       case JsonSelector::Kind::kName:
-        if (auto* const object = source.as<JsonObject>()) {
-          spend(object->size() / kStepsPerVisit);
-          const auto found = std::ranges::find(*object, selector.name, &JsonMember::name);
-          if (found != object->end()) matches->push_back(&found->value);
-        }
+        if (auto* const object = source.as<JsonObject>()) add_named(selector, *object, matches);
         return;
       case JsonSelector::Kind::kIndex:
+        if (array != nullptr) add_item(selector.index, *array, matches);
+        return;
       case JsonSelector::Kind::kSlice:
-        if (auto* const array = source.as<JsonArray>()) add_items(selector, *array, matches);
+        if (array != nullptr) add_slice(selector, *array, matches);
         return;
       case JsonSelector::Kind::kAll:
       case JsonSelector::Kind::kFilter:
         for_each_child(source, [&](JsonValue& child) {
-          if (spend(1) && (!selector.filter || passes(*selector.filter, child)))
-            matches->push_back(&child);
+          if (!selector.filter || passes(*selector.filter, child)) add(child, matches);
         });
     }
   }
 
-  void add_items(const JsonSelector& selector, JsonArray& array, JsonMatches* matches) {
-    const auto size = static_cast<int64_t>(array.size());
-    const auto from_front = [size](int64_t index) { return index < 0 ? index + size : index; };
-    const int64_t first = from_front(selector.index);
-    if (selector.kind == JsonSelector::Kind::kIndex) {
-      if (first >= 0 && first < size) matches->push_back(&array[static_cast<size_t>(first)]);
-      return;
+  void add_named(const JsonSelector& selector, JsonObject& object, JsonMatches* matches) {
+    // Most names differ in their length or their first bytes, but all may have a long beginning in common.
+    if (!spend_on_bytes(object.size() * (8 + (selector.name.size() / 8)))) return;
+    const auto found = std::ranges::find(object, selector.name, &JsonMember::name);
+    if (found != object.end()) add(found->value, matches);
+  }
+
+  void add_item(int64_t index, JsonArray& array, JsonMatches* matches) {
+    if (index < 0) index += std::ssize(array);
+    if (index >= 0 && index < std::ssize(array)) add(array[static_cast<size_t>(index)], matches);
+  }
+
+  // RFC 9535, section 2.3.4.2.2.
+  void add_slice(const JsonSelector& slice, JsonArray& array, JsonMatches* matches) {
+    const int64_t size = std::ssize(array);
+    // A longer step selects the same, and could overflow.
+    const int64_t step = std::clamp(slice.slice_step, -size, size);
+    if (step == 0) return;
+    const bool is_forward = step > 0;
+    const int64_t lowest = is_forward ? 0 : -1;
+    const int64_t highest = lowest + size;
+    const auto bound = [&](std::optional<int64_t> given, int64_t otherwise) {
+      return given ? std::clamp(*given < 0 ? *given + size : *given, lowest, highest) : otherwise;
+    };
+    const int64_t end = bound(slice.slice_end, is_forward ? highest : lowest);
+    for (int64_t i = bound(slice.slice_start, is_forward ? lowest : highest);
+         is_forward ? i < end : i > end; i += step) {
+      if (!add(array[static_cast<size_t>(i)], matches)) return;
     }
-    const int64_t end = std::min(from_front(selector.slice_end), size);
-    const int64_t step = std::min(selector.slice_step, size);
-    for (int64_t i = std::max<int64_t>(first, 0); i < end && spend(1); i += step)
-      matches->push_back(&array[static_cast<size_t>(i)]);
   }
 
-  JsonMatches select(const JsonOperand& operand, JsonValue& current) {
-    return select(operand.segments, operand.source == JsonOperand::Source::kRoot ? root_ : current);
-  }
-
-  // Null: the operand stands for no single value.
-  const JsonValue* value_of(const JsonOperand& operand, JsonValue& current) {
-    if (operand.source == JsonOperand::Source::kLiteral) return &operand.literal;
-    const JsonMatches matches = select(operand, current);
-    return matches.size() == 1 ? matches.front() : nullptr;
-  }
-
-  // Unordered if a value is missing, or if the two differ and have no order.
-  std::partial_ordering compare(const JsonFilter& filter, JsonValue& current) {
-    const JsonValue* const left = value_of(filter.left, current);
-    const JsonValue* const right = value_of(filter.right, current);
-    if (left == nullptr || right == nullptr) return std::partial_ordering::unordered;
-    return are_equal(*left, *right, &visits_) ? std::partial_ordering::equivalent
-                                              : compare_scalars(*left, *right);
+  OperandValues evaluate(const JsonOperand& operand, JsonValue& current) {
+    using Source = JsonOperand::Source;
+    if (!spend(1)) return {};
+    OperandValues argument;
+    if (operand.argument) argument = evaluate(*operand.argument, current);
+    switch (operand.source) {
+      case Source::kLiteral:
+        return {.literal = &operand.literal};
+      case Source::kCurrent:
+        return {select(operand.segments, current)};
+      case Source::kRoot:
+        return {select(operand.segments, root_)};
+      case Source::kCount:
+        return {.computed = json_unsigned(argument.matches.size())};
+      case Source::kValue:
+        if (argument.matches.size() != 1) return {};
+        return argument;
+      case Source::kLength:
+        break;
+    }
+    const JsonValue* const measured = argument.first();
+    if (measured == nullptr || !spend_on_bytes(string_bytes(*measured))) return {};
+    return {.computed = length_of(*measured)};
   }
 
   bool passes(const JsonFilter& filter, JsonValue& current) {
     const auto part_passes = [&](const JsonFilter& part) { return passes(part, current); };
-    if (!spend(filter.parts.empty() ? 1 : 0)) return false;
+    const RequestBudget::Frame operands(budget_);
+    if (!spend(filter.kind == JsonFilter::Kind::kNot ? 1 : 0)) return false;
     switch (filter.kind) {
       case JsonFilter::Kind::kAny:
         return std::ranges::any_of(filter.parts, part_passes);
@@ -144,62 +195,85 @@ class PathEvaluator {
       case JsonFilter::Kind::kNot:
         return std::ranges::none_of(filter.parts, part_passes);
       case JsonFilter::Kind::kExists:
-        return !select(filter.left, current).empty();
+        return !evaluate(filter.left, current).matches.empty();
       case JsonFilter::Kind::kEqual:
-        return std::is_eq(compare(filter, current));
+        return has_order(filter, current, [](auto order) { return std::is_eq(order); });
       case JsonFilter::Kind::kNotEqual:
-        return std::is_neq(compare(filter, current));
+        return !has_order(filter, current, [](auto order) { return std::is_eq(order); });
       case JsonFilter::Kind::kLess:
-        return std::is_lt(compare(filter, current));
+        return has_order(filter, current, [](auto order) { return std::is_lt(order); });
       case JsonFilter::Kind::kLessOrEqual:
-        return std::is_lteq(compare(filter, current));
+        return has_order(filter, current, [](auto order) { return std::is_lteq(order); });
       case JsonFilter::Kind::kGreater:
-        return std::is_gt(compare(filter, current));
+        return has_order(filter, current, [](auto order) { return std::is_gt(order); });
       case JsonFilter::Kind::kGreaterOrEqual:
-        return std::is_gteq(compare(filter, current));
+        return has_order(filter, current, [](auto order) { return std::is_gteq(order); });
       case JsonFilter::Kind::kMatches:
+      case JsonFilter::Kind::kSearchFunction:
+      case JsonFilter::Kind::kMatchFunction:
         break;
     }
     return matches_pattern(filter, current);
   }
 
-  bool matches_pattern(const JsonFilter& filter, JsonValue& current) {
-    const auto string_of = [&](const JsonOperand& operand) {
-      const JsonValue* const value = value_of(operand, current);
-      return value != nullptr ? value->as<std::string>() : nullptr;
-    };
-    const std::string* const subject = string_of(filter.left);
-    const std::string* const pattern = string_of(filter.right);
-    if (subject == nullptr || pattern == nullptr) return false;
-    const RE2& compiled = compile(filter, *pattern);
-    // A pattern from the document is data, and an invalid one matches nothing.
-    if (!compiled.ok() && filter.right.source == JsonOperand::Source::kLiteral && status_.ok())
-      status_ = Status::invalid_argument("invalid regular expression: " + compiled.error());
-    return compiled.ok() && spend((subject->size() + pattern->size()) / kStepsPerVisit) &&
-           RE2::PartialMatch(*subject, compiled);
+  bool has_order(const JsonFilter& filter, JsonValue& current,
+                 bool (*is_wanted)(std::partial_ordering)) {
+    const OperandValues left = evaluate(filter.left, current);
+    const OperandValues right = evaluate(filter.right, current);
+    // In RFC 9535, two absent values are equal. Two empty lists have no values that could be equal.
+    if (left.first() == nullptr && right.first() == nullptr) {
+      return is_singular(filter.left.segments) && is_singular(filter.right.segments) &&
+             is_wanted(std::partial_ordering::equivalent);
+    }
+    return left.any([&](const JsonValue& a) {
+      return right.any([&](const JsonValue& b) {
+        if (!spend_on_bytes(std::min(string_bytes(a), string_bytes(b)))) return true;
+        return is_wanted(are_equal(a, b, JsonNumbers::kByValue) ? std::partial_ordering::equivalent
+                                                                : compare_scalars(a, b));
+      });
+    });
   }
 
-  // Each filter keeps its last pattern.
-  const RE2& compile(const JsonFilter& filter, const std::string& pattern) {
-    std::unique_ptr<RE2>& compiled = patterns_[&filter];
-    if (compiled != nullptr && compiled->pattern() == pattern) return *compiled;
-    constexpr int64_t kMaxPatternMemoryBytes = int64_t{1} << 20;
-    constexpr uint64_t kVisitsPerInstruction = 32;
-    RE2::Options options(RE2::Quiet);
-    options.set_max_mem(kMaxPatternMemoryBytes);
-    compiled = std::make_unique<RE2>(pattern, options);
-    // A pattern may have failed only when its program had filled that memory.
-    const int64_t instructions =
-        compiled->ok() ? compiled->ProgramSize() : kMaxPatternMemoryBytes / 1024;
-    spend(kVisitsPerInstruction * static_cast<uint64_t>(instructions));
-    return *compiled;
+  bool matches_pattern(const JsonFilter& filter, JsonValue& current) {
+    const OperandValues subjects = evaluate(filter.left, current);
+    return evaluate(filter.right, current).any([&](const JsonValue& text) {
+      const JsonPattern* const pattern = compile(filter, text);
+      return pattern != nullptr && subjects.any([&](const JsonValue& value) {
+        const auto* const subject = value.as<std::string>();
+        if (!spend(1 + (subject != nullptr ? pattern->match_steps(*subject) : 0))) return true;
+        return subject != nullptr && pattern->matches(*subject);
+      });
+    });
+  }
+
+  // Null: `value` is no pattern, or the evaluation has failed. Each filter keeps its last pattern.
+  const JsonPattern* compile(const JsonFilter& filter, const JsonValue& value) {
+    const auto* const text = value.as<std::string>();
+    if (text == nullptr || !spend_on_bytes(text->size())) return nullptr;
+    std::optional<JsonPattern>& pattern = patterns_[&filter];
+    if (!pattern || pattern->text() != *text) {
+      if (!pattern_memory_.add((pattern ? 0 : JsonPattern::kMaxBytes) +
+                               JsonPattern::parse_bytes(*text))) {
+        return nullptr;
+      }
+      if (!spend(JsonPattern::parse_steps(*text))) return nullptr;
+      if (pattern)
+        pattern_memory_.resize(pattern_memory_.bytes() - JsonPattern::parse_bytes(pattern->text()));
+      pattern.emplace(filter.kind, *text);
+      if (!spend(pattern->compile_steps())) return nullptr;
+      // A pattern from the document is data, and an invalid one matches nothing.
+      if (filter.right.source == JsonOperand::Source::kLiteral) status_ = pattern->status();
+    }
+    return pattern->is_valid() ? &*pattern : nullptr;
   }
 
   JsonValue& root_;
-  uint64_t visits_ = 0;
-  uint64_t max_visits_ = kMaxJsonVisits;
+  const std::function<bool()>& may_take_long_;
+  RequestBudget& budget_ = RequestBudget::current();
+  uint64_t steps_ = 0;
   Status status_;
-  std::map<const JsonFilter*, std::unique_ptr<RE2>> patterns_;
+  std::map<const JsonFilter*, std::optional<JsonPattern>> patterns_;
+  RequestBudget::Hold pattern_memory_{&budget_};
 };
 
 // `sorted`: by address.
@@ -210,11 +284,11 @@ void add_outermost(JsonValue& value, const JsonMatches& sorted, JsonMatches* out
 
 }  // namespace
 
-Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonValue& root) {
-  PathEvaluator evaluator(root);
+Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonValue& root,
+                                const std::function<bool()>& may_take_long) {
+  PathEvaluator evaluator(root, may_take_long);
   JsonMatches matches = evaluator.select(path, root);
-  if (matches.size() > 1) evaluator.spend_on(matches);
-  if (!evaluator.status().ok()) return evaluator.status();
+  if (Status status = evaluator.status(); !status.ok()) return status;
   return matches;
 }
 

@@ -1,13 +1,17 @@
-// The values of a document that a path selects.
+// The values of a document that a path selects, as RFC 9535 defines them.
 //
-// A filter tests each item of an array, and each member of an object. In a comparison, a path stands for a
-// value only if it selects exactly one. Numbers, strings and booleans are ordered among their own type. "=~" has
-// the syntax of RE2, so it takes linear time.
+// RedisJSON's additions to filters:
+//   1. An operand may select several values. A comparison holds if it holds for any of them, but "!=" holds if
+//      "==" doesn't.
+//   2. false is less than true.
+//   3. "=~" looks for a regular expression (json_pattern.h).
 //
-// Thread safety: pure functions.
+// Work and memory are taken from the current RequestBudget.
+//
+// Thread safety: functions of the caller's data.
 #pragma once
 
-#include <cstdint>
+#include <functional>
 #include <span>
 #include <vector>
 
@@ -20,13 +24,12 @@ namespace syntropy {
 /// They point into one document. A value may occur twice, or lie within another one.
 using JsonMatches = std::vector<JsonValue*>;
 
-/// A path may visit so many values, and kJsonVisitsPerValue more for each value of the document.
-inline constexpr uint64_t kMaxJsonVisits = 10'000'000;
-inline constexpr uint64_t kJsonVisitsPerValue = 10;
-
-/// In the order of RFC 9535. kInvalidArgument: the path visits too many values, or has an invalid regular
-/// expression.
-Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonValue& root);
+/// In the order of RFC 9535. If the selection is about to take more than some milliseconds, it calls
+/// `may_take_long` once, unless that is empty.
+/// kIncomplete: `may_take_long` has returned false. kInvalidArgument: the budget is exceeded, or the path has an
+/// invalid regular expression.
+Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonValue& root,
+                                const std::function<bool()>& may_take_long = {});
 
 /// Those matches that lie within no other one, each once, in the order of the document.
 JsonMatches outermost_matches(JsonValue& root, JsonMatches matches);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "storage/base/request_budget.h"
 #include "storage/json/json_parser.h"
 
 namespace syntropy {
@@ -170,6 +171,12 @@ class SyntaxChecker {
 
 }  // namespace
 
-Result<std::string> check_json_syntax(std::string_view text) { return SyntaxChecker(text).run(); }
+Result<std::string> check_json_syntax(std::string_view text) {
+  constexpr uint64_t kTextBytesPerStep = 4;
+  RequestBudget& budget = RequestBudget::current();
+  if (!budget.take_steps(text.size() / kTextBytesPerStep) || !budget.take_bytes(text.size()))
+    return budget.status();
+  return SyntaxChecker(text).run();
+}
 
 }  // namespace syntropy

@@ -1,15 +1,36 @@
 #include "storage/json/json_value.h"
 
 #include <algorithm>
+#include <bit>
 #include <boost/container/small_vector.hpp>
 #include <cassert>
 #include <utility>
 
+#include "storage/base/request_budget.h"
+
 namespace syntropy {
 namespace {
 
-// So many bytes of a string take about as long to compare or print as a value.
-constexpr size_t kBytesPerValue = 256;
+// What the allocator may add to a block.
+constexpr size_t kJsonBlockSlack = 16;
+
+struct TreeSize {
+  uint64_t values = 0;
+  uint64_t bytes = 0;  // that they have allocated
+};
+
+void add_tree_size(const JsonValue& value, TreeSize* size) {
+  ++size->values;
+  if (const auto* const text = value.as<std::string>()) {
+    size->bytes += json_string_memory(*text);
+  } else if (const auto* const array = value.as<JsonArray>()) {
+    size->bytes += json_container_memory(array->size(), sizeof(JsonValue));
+  } else if (const auto* const object = value.as<JsonObject>()) {
+    size->bytes += json_container_memory(object->size(), sizeof(JsonMember));
+    for (const JsonMember& member : *object) size->bytes += json_string_memory(member.name);
+  }
+  for_each_child(value, [size](const JsonValue& child) { add_tree_size(child, size); });
+}
 
 std::vector<const JsonMember*> members_by_name(const JsonObject& object) {
   std::vector<const JsonMember*> members;
@@ -19,13 +40,20 @@ std::vector<const JsonMember*> members_by_name(const JsonObject& object) {
   return members;
 }
 
-bool have_equal_members(const JsonObject& a, const JsonObject& b, uint64_t* work) {
+bool have_equal_members(const JsonObject& a, const JsonObject& b, JsonNumbers numbers) {
   if (a.size() != b.size()) return false;
-  *work += a.size();
-  return std::ranges::equal(members_by_name(a), members_by_name(b),
-                            [work](const JsonMember* of_a, const JsonMember* of_b) {
+  // A sort compares each name about so many times.
+  const auto comparisons = static_cast<uint64_t>(std::bit_width(a.size()));
+  uint64_t steps = a.size();
+  for (const JsonObject* const object : {&a, &b}) {
+    for (const JsonMember& member : *object)
+      steps += member.name.size() / RequestBudget::kBytesPerStep;
+  }
+  return RequestBudget::current().take_steps(steps * comparisons) &&
+         std::ranges::equal(members_by_name(a), members_by_name(b),
+                            [numbers](const JsonMember* of_a, const JsonMember* of_b) {
                               return of_a->name == of_b->name &&
-                                     are_equal(of_a->value, of_b->value, work);
+                                     are_equal(of_a->value, of_b->value, numbers);
                             });
 }
 
@@ -73,6 +101,18 @@ JsonValue json_unsigned(uint64_t number) {
                                         : JsonValue{number};
 }
 
+std::optional<JsonInteger> json_integer(const JsonValue& value) {
+  if (const auto* const integer = value.as<int64_t>()) return *integer;
+  if (const auto* const large = value.as<uint64_t>()) return *large;
+  return std::nullopt;
+}
+
+JsonValue json_of_integer(JsonInteger number) {
+  if (number < INT64_MIN || number > UINT64_MAX) return {};
+  return number < 0 ? JsonValue{static_cast<int64_t>(number)}
+                    : json_unsigned(static_cast<uint64_t>(number));
+}
+
 size_t json_nesting(const JsonValue& value) {
   if (value.type() != JsonType::kArray && value.type() != JsonType::kObject) return 0;
   size_t inner = 0;
@@ -81,16 +121,30 @@ size_t json_nesting(const JsonValue& value) {
   return inner + 1;
 }
 
-uint64_t count_json_values(const JsonValue& value) {
-  const auto* const text = value.as<std::string>();
-  uint64_t count = 1 + (text != nullptr ? text->size() / kBytesPerValue : 0);
-  for_each_child(value, [&](const JsonValue& child) { count += count_json_values(child); });
-  return count;
+size_t json_string_memory(std::string_view text) {
+  return text.size() > std::string().capacity() ? text.size() + kJsonBlockSlack : 0;
 }
 
-bool are_equal(const JsonValue& a, const JsonValue& b, uint64_t* work) {
-  ++*work;
-  if (a.type() != b.type()) return false;
+size_t json_container_memory(size_t count, size_t bytes_each) {
+  return count > 0 ? (count * bytes_each) + kJsonBlockSlack : 0;
+}
+
+bool afford_copies(const JsonValue& value, uint64_t copies) {
+  TreeSize size;
+  add_tree_size(value, &size);
+  const auto times_copies = [copies](uint64_t each) {
+    return std::min(each, RequestBudget::kUnlimited / std::max<uint64_t>(copies, 1)) * copies;
+  };
+  RequestBudget& budget = RequestBudget::current();
+  return budget.take_bytes(times_copies(size.bytes)) &&
+         budget.take_pass(times_copies(size.bytes)) && budget.take_steps(times_copies(size.values));
+}
+
+bool are_equal(const JsonValue& a, const JsonValue& b, JsonNumbers numbers) {
+  RequestBudget& budget = RequestBudget::current();
+  if (!budget.take_steps(1)) return false;
+  const bool may_mix_types = numbers == JsonNumbers::kByValue && a.is_number() && b.is_number();
+  if (a.type() != b.type() && !may_mix_types) return false;
   switch (a.type()) {
     case JsonType::kNone:
     case JsonType::kNull:
@@ -101,16 +155,18 @@ bool are_equal(const JsonValue& a, const JsonValue& b, uint64_t* work) {
     case JsonType::kUnsigned:
     case JsonType::kDouble:
       return json_number(a) == json_number(b);
-    case JsonType::kString:
-      *work += a.as<std::string>()->size() / kBytesPerValue;
-      return *a.as<std::string>() == *b.as<std::string>();
+    case JsonType::kString: {
+      const std::string& text = *a.as<std::string>();
+      return text.size() == b.as<std::string>()->size() && budget.take_pass(text.size()) &&
+             text == *b.as<std::string>();
+    }
     case JsonType::kArray:
       return std::ranges::equal(*a.as<JsonArray>(), *b.as<JsonArray>(),
-                                [work](const JsonValue& of_a, const JsonValue& of_b) {
-                                  return are_equal(of_a, of_b, work);
+                                [numbers](const JsonValue& of_a, const JsonValue& of_b) {
+                                  return are_equal(of_a, of_b, numbers);
                                 });
     case JsonType::kObject:
-      return have_equal_members(*a.as<JsonObject>(), *b.as<JsonObject>(), work);
+      return have_equal_members(*a.as<JsonObject>(), *b.as<JsonObject>(), numbers);
   }
   return true;
 }

@@ -5,7 +5,7 @@
 //   2. A uint64_t is above INT64_MAX.
 //   3. A value that a parser gives is nested at most kMaxJsonNesting deep. So recursion is safe.
 //
-// Thread safety: values and pure functions.
+// Thread safety: values, and functions of the caller's data.
 #pragma once
 
 #include <cstddef>
@@ -82,12 +82,28 @@ std::string_view json_type_name(const JsonValue& value);
 long double json_number(const JsonValue& value);
 JsonValue json_unsigned(uint64_t number);
 
+/// Holds each integer of a document, and the sum of two.
+__extension__ using JsonInteger = __int128;
+/// Unset: the value is no integer.
+std::optional<JsonInteger> json_integer(const JsonValue& value);
+/// JsonType::kNone: the number is below -2^63 or above 2^64 - 1.
+JsonValue json_of_integer(JsonInteger number);
+
 /// 0 for a value that is neither an array nor an object.
 size_t json_nesting(const JsonValue& value);
-/// How many values it consists of, itself included.
-uint64_t count_json_values(const JsonValue& value);
-/// The order of members doesn't count, and 1 differs from 1.0. Adds the number of compared values to `work`.
-bool are_equal(const JsonValue& a, const JsonValue& b, uint64_t* work);
+/// Takes the memory and the work for so many copies of `value` from the current RequestBudget. False: the
+/// budget is exceeded.
+bool afford_copies(const JsonValue& value, uint64_t copies);
+/// The bytes that a string with such a text allocates.
+size_t json_string_memory(std::string_view text);
+/// The bytes that an array or an object allocates for so many items or members of `bytes_each`.
+size_t json_container_memory(size_t count, size_t bytes_each);
+
+/// Whether 1 equals 1.0.
+enum class JsonNumbers : uint8_t { kByValue, kByValueAndType };
+/// The order of members doesn't count. Its work is taken from the current RequestBudget, and it returns false
+/// if the budget is exceeded.
+bool are_equal(const JsonValue& a, const JsonValue& b, JsonNumbers numbers);
 
 /// Erases the items or members of `container` that are kNone.
 void drop_absent_children(JsonValue* container);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "storage/base/limits.h"
+#include "storage/base/request_budget.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
@@ -292,6 +293,7 @@ ValueContent export_value(Tick& tick, const StoredValue& value, size_t piece_byt
 
 Status check_content(const ValueContent& content) {
   const Status known = kind_for(content).status();
+  const RequestBudget::Frame tree(RequestBudget::current());
   return known.ok() && content.type == ValueShape::kJson ? parse_json(content.text).status()
                                                          : known;
 }

@@ -61,7 +61,7 @@ TYPES = {
              'JSON.DEL K $.m; JSON.FORGET K $.o; JSON.CLEAR K $.o; JSON.TOGGLE K $.t; '
              'JSON.NUMINCRBY K $.n #; JSON.NUMMULTBY K $.m #0; JSON.STRAPPEND K $.c "#"; '
              'JSON.ARRAPPEND K $.l "x#"; JSON.ARRINSERT K $.l 1 "y#"; JSON.ARRPOP K $.l 0; '
-             'JSON.ARRTRIM K $.l 1 9'),
+             'JSON.ARRTRIM K $.l 1 9; JSON.NUMPOWBY K $.m #.5'),
 }
 # A cluster refuses them, or they name no key. set_aside_test.py has the flushes.
 LEFT_OUT = {"FLUSHALL", "FLUSHDB", "SWAPDB", "MOVE", "MIGRATE", "RESTORE-ASKING", "PFDEBUG"}

@@ -71,6 +71,7 @@ class Model:
     def __init__(self, chance):
         self.chance = chance
         self.holder = [{}]
+        self.exists = True
 
     def any_path(self):
         path, found = "$", [(self.holder, 0)]
@@ -82,6 +83,9 @@ class Model:
         return path, found
 
     def step(self):
+        if not self.exists:
+            self.exists = True
+            return ("JSON.SET", "$", "{}", "NX"), "OK"
         path, found = self.any_path()
         value = any_value(self.chance, 1)
         name = self.chance.choice(("ADD", "ADD", "SET", "MERGE", "DEL", "CLEAR",
@@ -95,6 +99,7 @@ class Model:
         if name == "DEL":
             for parent, key in reversed(found):
                 del parent[key]
+            self.exists = bool(self.holder[0]) or not found
             return ("JSON.DEL", path), len(found)
         if name == "CLEAR":
             full = [(parent, key) for parent, key in found
@@ -138,7 +143,8 @@ class AgainstAModel(CompareCase):
             if step % 500 == 0:
                 kill()
                 ask = plain_client(port)
-            self.assertEqual(ask("JSON.GET", "doc"), text(model.holder[0]), (step, command))
+            self.assertEqual(ask("JSON.GET", "doc"),
+                             text(model.holder[0]) if model.exists else None, (step, command))
 
     def test_a_node_that_is_killed(self):
         server = self.start_server("--appendfsync", "always")
@@ -204,7 +210,8 @@ class AroundTheCommands(CompareCase):
         self.assertEqual((len(client.acl_cat()), client.acl_cat()[-1]), (22, "json"))
         self.assertIn("json.get", client.acl_cat("json"))
         self.assertEqual([module["name"] for module in client.info()["modules"]], ["ReJSON"])
-        self.assertEqual([module["name"] for module in client.module_list()], ["ReJSON"])
+        self.assertEqual([(module["name"], module["ver"]) for module in client.module_list()],
+                         [("ReJSON", 80800)])
         self.assert_error(self.connect(server), ["FT.SEARCH", "index", "*"], "ERR unknown command")
 
     def test_only_a_change_breaks_a_watch(self):
@@ -276,6 +283,34 @@ class AroundTheCommands(CompareCase):
         ask("JSON.SET", "small", "$", '{"a":1,"b":2}')
         plain_client(other.port)("JSON.SET", "small", "$", '{"b":2,"a":1}')
         self.assert_equal(f"redis://{node(one)}", node(other))
+
+
+class Budget(CompareCase):
+    def test_small_requests_that_multiply_are_refused_through_a_member(self):
+        members = self.new_set().start()
+        ask = plain_client(members.replicas()[0].port)
+        zeros = text([0] * 10_000)
+        ask("JSON.SET", "zeros", "$", zeros)
+        ask("JSON.SET", "text", "$", text(["ab" * 500_000]))
+        pattern = "[ab]{1000}" * 8 + "c"
+        for request in (("JSON.MGET", *["text"] * 4000, "$"),
+                        ("JSON.SET", "zeros", "$[*]", zeros),
+                        ("JSON.DEL", "text", f"$[?(@ =~ '{pattern}')]")):
+            with self.assertRaisesRegex(redis.ResponseError, "exceeds its budget"):
+                ask(*request)
+        self.assertEqual((ask("JSON.GET", "zeros"), ask("JSON.ARRLEN", "text")), (zeros, 1))
+
+    @heavy
+    def test_an_array_of_80_mb_is_refused_and_an_ordinary_document_of_20_mb_is_not(self):
+        ask = plain_client(self.start_server().port)
+        with self.assertRaisesRegex(redis.ResponseError, "exceeds its budget"):
+            ask("JSON.SET", "doc", "$", "[" + "0," * 40_000_000 + "0]")
+        items = [{"id": n, "name": f"the item with the number {n}", "tags": ["new", "small"]}
+                 for n in range(280_000)]
+        ask("JSON.SET", "doc", "$", text(items))
+        self.assertEqual(ask("JSON.NUMINCRBY", "doc", "$[?(@.id==7)].id", 1), "[8]")
+        items[7]["id"] = 8
+        self.assertTrue(ask("JSON.GET", "doc") == text(items))
 
 
 class Sites(SitesCase):

@@ -20,8 +20,8 @@ void check_printing(const Result<JsonValue>& value) {
   if (!value.ok()) return;
   const std::string text = json_text(*value);
   const Result<JsonValue> again = parse_json(text);
-  uint64_t work = 0;
-  SYNTROPY_CHECK(again.ok() && are_equal(*again, *value, &work) && json_text(*again) == text);
+  SYNTROPY_CHECK(again.ok() && are_equal(*again, *value, JsonNumbers::kByValueAndType) &&
+                 json_text(*again) == text);
 }
 
 std::string selection_text(const JsonPath& path, JsonFocus focus) {

@@ -7,6 +7,7 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
+#include "server/commands/json/json_replies.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 
@@ -20,9 +21,7 @@ std::optional<T> value_or_refusal(Call& call, Result<T> result) {
 }
 
 void reply_result(ReplyWriter& reply, const JsonValue& result) {
-  if (const auto* const integer = result.as<int64_t>()) return reply.integer(*integer);
-  if (const auto* const text = result.as<std::string>()) return reply.bulk(*text);
-  reply.null();
+  reply_json_value(reply, result, ReplyFormat::kExpand);
 }
 
 }  // namespace
@@ -39,23 +38,19 @@ std::optional<JsonValue> json_argument(Call& call, std::string_view text) {
   return value_or_refusal(call, parse_json(text));
 }
 
-std::string missing_path_error(std::string_view path, std::string_view alternative) {
-  std::string error = "ERR Path '" + std::string(path) + "' does not exist";
+std::string missing_path_error(std::string_view alternative) {
+  std::string error = "ERR Path does not exist";
   if (!alternative.empty()) error.append(" or ").append(alternative);
   return error;
 }
 
-size_t max_json_bytes(const Call& call) {
-  return call.server.config.current()->clients.proto_max_bulk_len;
-}
-
-void reply_json(Call& call, const JsonStyle& style,
-                const std::function<void(JsonPrinter&)>& print) {
-  std::string text;
-  JsonPrinter printer(&text, style, max_json_bytes(call));
-  print(printer);
-  if (printer.is_too_long()) return call.reply.error("ERR the reply exceeds proto-max-bulk-len");
-  call.reply.bulk(text);
+std::optional<JsonMatches> select_matches(Call& call, std::span<const JsonSegment> path,
+                                          JsonValue& root) {
+  const auto may_take_long = [&call] {
+    constexpr uint64_t kAsManyParts = uint64_t{1} << 20;
+    return call.tick.long_command().allow_read(kAsManyParts);
+  };
+  return value_or_refusal(call, select_json(path, root, may_take_long));
 }
 
 bool DocumentQuery::open(std::string_view path) {
@@ -76,7 +71,7 @@ bool DocumentQuery::select(DocumentReader::Items items) {
   assert(exists());
   const bool names_one_member = path_.focus.size() == path_.segments.size();
   root_ = reader_->read(path_.focus, names_one_member ? items : DocumentReader::Items::kRead);
-  std::optional<JsonMatches> matches = value_or_refusal(call_, select_json(path_.segments, root_));
+  std::optional<JsonMatches> matches = select_matches(call_, path_.segments, root_);
   if (!matches) return false;
   matches_ = *std::move(matches);
   return true;
@@ -88,14 +83,26 @@ bool DocumentQuery::open_and_select(std::string_view path, DocumentReader::Items
   return exists() && select(items);
 }
 
-bool DocumentQuery::may_copy(size_t bytes, size_t times) {
-  if (times <= 1 || bytes <= max_json_bytes(call_) / times) return true;
-  call_.reply.error("ERR the new JSON text exceeds proto-max-bulk-len");
+bool DocumentQuery::is_empty_without(const JsonMatches& targets) {
+  // The targets are in the order of the document, so they are the root's children or some child stays.
+  auto target = targets.begin();
+  bool keeps_child = targets.empty();
+  for_each_child(root_, [&](const JsonValue& child) {
+    keeps_child = keeps_child || target == targets.end() || *target++ != &child;
+  });
+  // With a focus, root_ lacks the other members.
+  return !keeps_child && (path_.focus.empty() || !reader_->has_member_beside(path_.focus.front()));
+}
+
+bool DocumentQuery::may_copy(const JsonValue& value, size_t copies) {
+  if (afford_copies(value, copies)) return true;
+  call_.reply.error(error_text(RequestBudget::current().status()));
   return false;
 }
 
 bool DocumentQuery::edit(const JsonMatches& targets, const DocumentEditor::Operation& operation) {
-  DocumentEditor editor(call_.tick, call_.db(), key_, *reader_, max_json_bytes(call_));
+  DocumentEditor editor(call_.tick, call_.db(), key_, *reader_,
+                        call_.server.config.current()->clients.proto_max_bulk_len);
   const std::optional<bool> has_changed =
       value_or_refusal(call_, editor.edit(root_, targets, operation));
   if (has_changed.value_or(false)) notify(call_, kModuleEvent, event_, key_);
@@ -104,11 +111,14 @@ bool DocumentQuery::edit(const JsonMatches& targets, const DocumentEditor::Opera
 
 std::optional<DocumentQuery::Results> DocumentQuery::change_each(std::string_view mismatch,
                                                                  const Change& change) {
+  RequestBudget& budget = RequestBudget::current();
+  if (!budget.take_bytes(matches_.size() * sizeof(JsonValue)))
+    return refuse(call_, error_text(budget.status()));
   Results results(matches_.size());
   if (!edit(matches_, [&](size_t i, JsonValue& value) { return change(value, &results[i]); }))
     return std::nullopt;
   if (path_.is_legacy && last_result(results) == nullptr)
-    return refuse(call_, missing_path_error(path_.text, mismatch));
+    return refuse(call_, missing_path_error(mismatch));
   return results;
 }
 

@@ -1,7 +1,8 @@
 // DocumentQuery: what the JSON commands share. It parses a path, reads the part of a document that the path
 // needs, selects its values, and writes their changes.
 //
-// A function that returns false or nothing has replied with an error, and has changed nothing.
+// A function that returns false or nothing has replied with an error, and has changed nothing. If the request's
+// budget is exceeded, the command only has to end soon: its reply is replaced, and its writes are rolled back.
 //
 // Thread safety: as the call.
 #pragma once
@@ -27,12 +28,11 @@ std::string_view path_or_root(const Call& call, size_t index);
 std::optional<JsonPath> path_argument(Call& call, std::string_view text);
 std::optional<JsonValue> json_argument(Call& call, std::string_view text);
 
-/// "ERR Path '$.a' does not exist", and " or " with `alternative` unless that is empty.
-std::string missing_path_error(std::string_view path, std::string_view alternative = {});
-/// The most bytes of a reply's text, and of the texts that one command writes.
-size_t max_json_bytes(const Call& call);
-/// Replies with the text that `print` makes, or with an error if it is too long.
-void reply_json(Call& call, const JsonStyle& style, const std::function<void(JsonPrinter&)>& print);
+/// "ERR Path does not exist", and " or " with `alternative` unless that is empty.
+std::string missing_path_error(std::string_view alternative = {});
+/// select_json(), so that a long selection doesn't hold up the other clients.
+std::optional<JsonMatches> select_matches(Call& call, std::span<const JsonSegment> path,
+                                          JsonValue& root);
 
 class DocumentQuery {
  public:
@@ -59,13 +59,16 @@ class DocumentQuery {
   const JsonMatches& matches() const { return matches_; }
   uint64_t unread_items() const { return reader_->unread_items(); }
 
-  /// Whether `bytes` may be written so many times. A command asks before it makes the copies.
-  bool may_copy(size_t bytes, size_t times);
+  /// Whether the root would be an empty object or array without `targets`, which are outermost matches.
+  bool is_empty_without(const JsonMatches& targets);
+
+  /// Whether the budget allows so many copies of `value`. A command asks before it makes them.
+  bool may_copy(const JsonValue& value, size_t copies);
   /// DocumentEditor::edit(), and the keyspace event if anything has changed.
   bool edit(const JsonMatches& targets, const DocumentEditor::Operation& operation);
   /// edit() of all matches. With a legacy path, one must give a result; `mismatch` ends the error otherwise.
   std::optional<Results> change_each(std::string_view mismatch, const Change& change);
-  /// Replies with integers and strings: the last result for a legacy path, and otherwise all.
+  /// Replies with the last result for a legacy path, and otherwise with all. Strings are replied as they are.
   void reply_results(const Results& results);
 
  private:

@@ -7,7 +7,7 @@
 namespace syntropy {
 
 inline constexpr std::string_view kJsonModuleName = "ReJSON";
-/// RedisJSON 2.8.0, which came with Redis 7.4.
-inline constexpr int64_t kJsonModuleVersion = 20800;
+/// RedisJSON 8.8.0, whose answers the commands give.
+inline constexpr int64_t kJsonModuleVersion = 80800;
 
 }  // namespace syntropy

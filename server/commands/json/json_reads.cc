@@ -9,9 +9,13 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/json/document_query.h"
+#include "server/commands/json/json_replies.h"
 
 namespace syntropy {
 namespace {
+
+// A loop over keys or matches asks this, because each of them can add a whole document to the reply.
+bool is_within_budget() { return RequestBudget::current().take_steps(1); }
 
 // --- JSON.GET and JSON.MGET ----------------------------------------------------------------------
 
@@ -26,6 +30,7 @@ void print_matches(JsonPrinter& printer, const JsonMatches& matches, bool is_leg
   if (is_legacy) return printer.print(*matches.front());
   printer.open('[');
   for (const JsonValue* const match : matches) {
+    if (!is_within_budget()) break;
     printer.begin_item();
     printer.print(*match);
   }
@@ -42,49 +47,66 @@ JsonFocus common_focus(std::span<const SelectedPath> paths) {
 // The stored text of a whole document is already its answer.
 void reply_whole_document(Call& call, DocumentReader& reader, bool is_legacy) {
   const std::string text = reader.text();
-  if (text.size() > max_json_bytes(call))
-    return call.reply.error("ERR the reply exceeds proto-max-bulk-len");
-  is_legacy ? call.reply.bulk(text) : call.reply.bulk("[" + text + "]");
+  if (!is_within_budget()) return call.reply.null();
+  if (is_legacy) return call.reply.bulk(text);
+  call.reply.bulk_header(text.size() + 2);
+  call.reply.raw("[");
+  call.reply.raw(text);
+  call.reply.raw("]");
+  call.reply.end_bulk();
 }
 
-// Several paths give an object, with legacy answers only if all paths are legacy ones. False, and no reply: such
-// a path has no match, and `missing` is its text.
+// Several paths give an object.
+void print_selection(JsonPrinter& printer, std::span<const SelectedPath> paths, bool is_legacy) {
+  if (paths.size() == 1) return print_matches(printer, paths.front().matches, is_legacy);
+  std::set<std::string_view> printed;
+  printer.open('{');
+  for (const SelectedPath& one : paths) {
+    if (!printed.insert(one.given).second) continue;
+    printer.begin_member(one.given);
+    print_matches(printer, one.matches, is_legacy);
+  }
+  printer.close('}');
+}
+
+// An array of matches for each path, also for a legacy path.
+void reply_expanded(ReplyWriter& reply, std::span<const SelectedPath> paths, ReplyFormat format,
+                    const JsonStyle& style) {
+  reply.array(paths.size());
+  for (const SelectedPath& one : paths) {
+    reply.array(one.matches.size());
+    for (const JsonValue* const match : one.matches) {
+      if (!is_within_budget()) return;
+      reply_json_value(reply, *match, format, style);
+    }
+  }
+}
+
+// A text has legacy answers only if all paths are legacy ones. False, and no reply: such a path has no match.
 bool reply_selection(Call& call, const StoredValue& document, std::span<SelectedPath> paths,
-                     const JsonStyle& style, std::string_view* missing) {
+                     ReplyFormat format, const JsonStyle& style) {
+  const RequestBudget::Frame frame(RequestBudget::current());
   DocumentReader reader(call.tick, document);
+  const bool is_text = format == ReplyFormat::kText;
   const bool is_legacy =
       std::ranges::all_of(paths, [](const SelectedPath& one) { return one.path.is_legacy; });
-  if (paths.size() == 1 && paths.front().path.is_root() && style.is_compact()) {
+  if (is_text && paths.size() == 1 && paths.front().path.is_root() && style.is_compact()) {
     reply_whole_document(call, reader, is_legacy);
     return true;
   }
   JsonValue root = reader.read(common_focus(paths));
-  uint64_t selected = 0;
   for (SelectedPath& one : paths) {
-    Result<JsonMatches> matches = select_json(one.path.segments, root);
-    // Each match takes at least one byte of the reply.
-    if (matches.ok()) selected += matches->size();
-    if (selected > max_json_bytes(call))
-      matches = Status::invalid_argument("the reply exceeds proto-max-bulk-len");
-    if (!matches.ok()) {
-      call.reply.error(error_text(matches.status()));
-      return true;
-    }
+    std::optional<JsonMatches> matches = select_matches(call, one.path.segments, root);
+    if (!matches) return true;
     one.matches = *std::move(matches);
-    *missing = paths.size() == 1 ? std::string_view(one.path.text) : one.given;
-    if (is_legacy && one.matches.empty()) return false;
+    if (is_text && is_legacy && one.matches.empty()) return false;
   }
-  reply_json(call, style, [&](JsonPrinter& printer) {
-    if (paths.size() == 1) return print_matches(printer, paths.front().matches, is_legacy);
-    std::set<std::string_view> printed;
-    printer.open('{');
-    for (const SelectedPath& one : paths) {
-      if (!printed.insert(one.given).second) continue;
-      printer.begin_member(one.given);
-      print_matches(printer, one.matches, is_legacy);
-    }
-    printer.close('}');
-  });
+  if (is_text) {
+    reply_json_text(call.reply, style,
+                    [&](JsonPrinter& printer) { print_selection(printer, paths, is_legacy); });
+  } else {
+    reply_expanded(call.reply, paths, format, style);
+  }
   return true;
 }
 
@@ -103,22 +125,29 @@ std::string_view* style_option(std::string_view word, JsonStyle* style) {
 
 void json_get_command(Call& call) {
   JsonStyle style;
+  ReplyFormat format = ReplyFormat::kText;
   std::vector<SelectedPath> paths;
   for (size_t i = 2; i < call.argc(); ++i) {
     if (std::string_view* const option = style_option(call.args[i], &style)) {
       if (++i == call.argc()) return reply_wrong_arity(call);
       *option = call.args[i];
+    } else if (equals_ignoring_case(call.args[i], "format")) {
+      // In RESP2, RedisJSON refuses the option before a path, and passes over it behind one.
+      if (!call.reply.is_resp3() && paths.empty()) return call.reply.error(kFormatNeedsResp3);
+      if (++i == call.argc()) return reply_wrong_arity(call);
+      const std::optional<ReplyFormat> given = reply_format_argument(call, call.args[i], "string");
+      if (!given) return;
+      if (call.reply.is_resp3()) format = *given;
     } else if (!equals_ignoring_case(call.args[i], "noescape") &&
                !add_path(call, call.args[i], &paths)) {
       return;
     }
   }
-  if (paths.empty()) add_path(call, ".", &paths);
+  if (paths.empty() && !add_path(call, ".", &paths)) return;
   const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[1]);
   if (!value) return call.reply.null();
   if (value->row.kind != RowKind::kJson) return call.reply.error(kWrongType);
-  if (std::string_view missing; !reply_selection(call, *value, paths, style, &missing))
-    call.reply.error(missing_path_error(missing));
+  if (!reply_selection(call, *value, paths, format, style)) call.reply.error(missing_path_error());
 }
 
 void json_mget_command(Call& call) {
@@ -127,10 +156,10 @@ void json_mget_command(Call& call) {
   const auto keys = call.args.subspan(1, call.argc() - 2);
   call.reply.array(keys.size());
   for (const std::string_view key : keys) {
+    if (!is_within_budget()) return;
     const std::optional<StoredValue> value = find_value(call.tick, call.db(), key);
-    std::string_view missing;
     if (!value || value->row.kind != RowKind::kJson ||
-        !reply_selection(call, *value, paths, {}, &missing)) {
+        !reply_selection(call, *value, paths, ReplyFormat::kText, {})) {
       call.reply.null();
     }
   }
@@ -142,18 +171,14 @@ void json_mget_command(Call& call) {
 enum class NoMatch : uint8_t { kNull, kError };
 
 struct Inspection {
-  JsonType type = JsonType::kNone;  // that a match must have; kNone: any
+  JsonType type = JsonType::kNone;   // that a match must have; kNone: any
+  std::string_view type_error = {};  // for a legacy path whose match has another type
   NoMatch no_match = NoMatch::kError;
   DocumentReader::Items items = DocumentReader::Items::kRead;
+  std::string_view no_key_error = kNoDocument;
 };
 
-std::string type_error(JsonType expected, const JsonValue& found) {
-  const std::string_view name = expected == JsonType::kString  ? "string"
-                                : expected == JsonType::kArray ? "array"
-                                                               : "object";
-  return "WRONGTYPE wrong type of path value - expected " + std::string(name) + " but found " +
-         std::string(json_type_name(found));
-}
+constexpr std::string_view kNoJsonObject = "ERR Path does not exist or not an object";
 
 // Of a document that exists.
 void reply_each_match(Call& call, DocumentQuery& query, const Inspection& inspection,
@@ -165,19 +190,14 @@ void reply_each_match(Call& call, DocumentQuery& query, const Inspection& inspec
   };
   if (query.path().is_legacy) {
     if (matches.empty() && inspection.no_match == NoMatch::kNull) return call.reply.null();
-    if (matches.empty()) return call.reply.error(missing_path_error(query.path().text));
-    if (!fits(*matches.front()))
-      return call.reply.error(type_error(inspection.type, *matches.front()));
+    if (matches.empty()) return call.reply.error(missing_path_error());
+    if (!fits(*matches.front())) return call.reply.error(inspection.type_error);
     return reply_one(*matches.front());
   }
-  const size_t begin = call.reply.size();
-  const size_t max_bytes = max_json_bytes(call);
   call.reply.array(matches.size());
   for (const JsonValue* const match : matches) {
+    if (!is_within_budget()) return;
     fits(*match) ? reply_one(*match) : call.reply.null();
-    if (call.reply.size() - begin <= max_bytes) continue;
-    call.reply.truncate(begin);
-    return call.reply.error("ERR the reply exceeds proto-max-bulk-len");
   }
 }
 
@@ -188,33 +208,40 @@ void inspect_typed(Call& call, const Inspection& inspection,
   DocumentQuery query(call, call.args[1]);
   if (!query.open(path_or_root(call, 2))) return;
   if (!query.exists())
-    return query.path().is_legacy ? call.reply.null() : call.reply.error(kNoDocument);
+    return query.path().is_legacy ? call.reply.null() : call.reply.error(inspection.no_key_error);
   reply_each_match(call, query, inspection,
                    [&](const JsonValue& value) { reply_one(query, value); });
 }
 
 void json_strlen_command(Call& call) {
-  inspect_typed(call, {JsonType::kString}, [&](const DocumentQuery&, const JsonValue& value) {
-    reply_count(call, value.as<std::string>()->size());
-  });
+  inspect_typed(call, {JsonType::kString, "WRONGTYPE wrong type of path value - expected string"},
+                [&](const DocumentQuery&, const JsonValue& value) {
+                  reply_count(call, value.as<std::string>()->size());
+                });
 }
 
 void json_arrlen_command(Call& call) {
-  inspect_typed(call, {JsonType::kArray, NoMatch::kError, DocumentReader::Items::kCounted},
+  inspect_typed(call,
+                {JsonType::kArray, "ERR Path does not exist or not an array", NoMatch::kError,
+                 DocumentReader::Items::kCounted},
                 [&](const DocumentQuery& query, const JsonValue& value) {
                   reply_count(call, value.as<JsonArray>()->size() + query.unread_items());
                 });
 }
 
 void json_objlen_command(Call& call) {
-  inspect_typed(call, {JsonType::kObject, NoMatch::kNull},
+  inspect_typed(call,
+                {.type = JsonType::kObject,
+                 .type_error = "WRONGTYPE wrong type of path value - expected object",
+                 .no_match = NoMatch::kNull,
+                 .no_key_error = kNoJsonObject},
                 [&](const DocumentQuery&, const JsonValue& value) {
                   reply_count(call, value.as<JsonObject>()->size());
                 });
 }
 
 void json_objkeys_command(Call& call) {
-  inspect_typed(call, {JsonType::kObject, NoMatch::kNull},
+  inspect_typed(call, {JsonType::kObject, kNoJsonObject, NoMatch::kNull},
                 [&](const DocumentQuery&, const JsonValue& value) {
                   call.reply.array(value.as<JsonObject>()->size());
                   for (const JsonMember& member : *value.as<JsonObject>())
@@ -228,9 +255,8 @@ int64_t index_of_item(const JsonArray& array, const JsonValue& wanted, int64_t s
   const auto size = static_cast<int64_t>(array.size());
   start = std::max<int64_t>(start < 0 ? start + size : std::min(start, size - 1), 0);
   stop = stop <= 0 ? stop + size : std::min(stop, size);
-  uint64_t work = 0;
   for (int64_t i = start; i < stop; ++i) {
-    if (are_equal(array[static_cast<size_t>(i)], wanted, &work)) return i;
+    if (are_equal(array[static_cast<size_t>(i)], wanted, JsonNumbers::kByValueAndType)) return i;
   }
   return -1;
 }
@@ -243,10 +269,12 @@ void json_arrindex_command(Call& call) {
   const std::optional<JsonValue> wanted = stop ? json_argument(call, call.args[3]) : std::nullopt;
   DocumentQuery query(call, call.args[1]);
   if (!wanted || !query.open(call.args[2])) return;
-  if (!query.exists()) return call.reply.error(missing_path_error(call.args[2]));
-  reply_each_match(call, query, {JsonType::kArray}, [&](const JsonValue& value) {
-    call.reply.integer(index_of_item(*value.as<JsonArray>(), *wanted, *start, *stop));
-  });
+  if (!query.exists()) return call.reply.error(missing_path_error());
+  reply_each_match(
+      call, query, {JsonType::kArray, "WRONGTYPE wrong type of path value - expected array"},
+      [&](const JsonValue& value) {
+        call.reply.integer(index_of_item(*value.as<JsonArray>(), *wanted, *start, *stop));
+      });
 }
 
 void json_type_command(Call& call) {
@@ -255,24 +283,23 @@ void json_type_command(Call& call) {
   if (!query.open(path_or_root(call, 2))) return;
   if (call.reply.is_resp3()) call.reply.array(1);
   if (!query.exists()) return call.reply.null();
-  reply_each_match(call, query, {JsonType::kNone, NoMatch::kNull, DocumentReader::Items::kCounted},
+  reply_each_match(call, query,
+                   {.no_match = NoMatch::kNull, .items = DocumentReader::Items::kCounted},
                    [&](const JsonValue& value) { call.reply.bulk(json_type_name(value)); });
 }
 
 void reply_as_resp(ReplyWriter& reply, const JsonValue& value) {
+  if (!is_within_budget()) return;
   switch (value.type()) {
     case JsonType::kNone:
     case JsonType::kNull:
-      return reply.null();
-    case JsonType::kBoolean:
-      return reply.simple_string(*value.as<bool>() ? "true" : "false");
     case JsonType::kInteger:
-      return reply.integer(*value.as<int64_t>());
     case JsonType::kUnsigned:
     case JsonType::kDouble:
-      return reply.double_value(static_cast<double>(json_number(value)));
     case JsonType::kString:
-      return reply.bulk(*value.as<std::string>());
+      return reply_json_value(reply, value, ReplyFormat::kExpand);
+    case JsonType::kBoolean:
+      return reply.simple_string(*value.as<bool>() ? "true" : "false");
     case JsonType::kArray:
       reply.array(1 + value.as<JsonArray>()->size());
       reply.simple_string("[");
@@ -302,8 +329,10 @@ void json_debug_memory_command(Call& call) {
   DocumentQuery query(call, call.args[2]);
   if (!query.open(path_or_root(call, 3))) return;
   if (!query.exists()) return query.path().is_legacy ? call.reply.integer(0) : call.reply.array(0);
-  reply_each_match(call, query, {},
-                   [&](const JsonValue& value) { reply_count(call, json_text(value).size()); });
+  reply_each_match(call, query, {}, [&](const JsonValue& value) {
+    const RequestBudget::Frame text(RequestBudget::current());
+    reply_count(call, json_text(value).size());
+  });
 }
 
 constexpr CommandSpec with_keys(KeySpec keys, CommandSpec spec) {
@@ -328,9 +357,11 @@ constexpr CommandSpec kJsonDebugSubcommands[] = {
 };
 
 constexpr CommandSpec kJsonReadSpecs[] = {
-    json_spec("json.get", -2, kReadOnly, json_get_command,
-              "key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]",
-              "Returns the values at paths of a document, as JSON text."),
+    json_spec(
+        "json.get", -2, kReadOnly, json_get_command,
+        "key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT <STRING|EXPAND1|EXPAND>] "
+        "[path [path ...]]",
+        "Returns the values at paths of a document, as JSON text."),
     json_mget_spec(),
     json_spec("json.type", -2, kReadOnly, json_type_command, "key [path]",
               "Returns the types of the values at a path."),

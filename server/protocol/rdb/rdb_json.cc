@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/protocol/rdb/rdb_string.h"
+#include "storage/base/request_budget.h"
 #include "storage/json/cbor_reader.h"
 #include "storage/json/json_printer.h"
 
@@ -69,9 +70,13 @@ Result<ValueContent> read_rdb_json(std::string_view body, size_t max_bytes) {
   if (take_rdb_length(&body) != kEndPart || !body.empty()) return ill_formed_document();
   if (id != json_module_id(kCborEncoding))
     return ValueContent{ValueShape::kJson, *std::move(bytes), {}};
+  RequestBudget& budget = RequestBudget::current();
+  const RequestBudget::Frame tree(budget);
   const Result<JsonValue> root = read_cbor_as_json(*bytes);
   if (!root.ok()) return root.status();
-  return ValueContent{ValueShape::kJson, json_text(*root), {}};
+  std::string text = json_text(*root);
+  if (budget.is_exceeded()) return budget.status();
+  return ValueContent{ValueShape::kJson, std::move(text), {}};
 }
 
 void append_rdb_json(std::string* out, std::string_view text) {

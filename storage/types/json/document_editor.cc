@@ -12,6 +12,7 @@ void put_document(Tick& tick, uint16_t db, std::string_view key, const JsonValue
   const std::string name = element_name({}, ElementForm::kSet);
   std::string value = begin_set_element(0);
   JsonPrinter(&value).print(root);
+  if (RequestBudget::current().is_exceeded()) return;
   ElementChange whole{.name = name, .value = value};
   tick.put_elements(db, key, RowKind::kJson, {&whole, 1}, expires_at_ms);
 }
@@ -20,11 +21,15 @@ Result<bool> DocumentEditor::edit(JsonValue& root, const JsonMatches& matches,
                                   const Operation& operation) {
   assert(operation_ == nullptr);
   operation_ = &operation;
+  constexpr uint64_t kStepsPerMatch = 4;
+  if (!afford(kStepsPerMatch * matches.size(), matches.size() * sizeof(matches_.front())))
+    return status_;
+  matches_.reserve(matches.size());
   for (size_t i = 0; i < matches.size(); ++i) matches_.emplace_back(matches[i], i);
   std::ranges::sort(matches_);
   matches_left_ = matches.size();
   visit(root, /*is_enclosed=*/false);
-  if (!status_.ok()) return status_;
+  if (!afford(0, 0)) return status_;
   assert(matches_left_ == 0);
   const bool has_changed = replaces_root_ || !writes_.empty();
   if (has_changed) write();
@@ -57,9 +62,9 @@ bool DocumentEditor::visit(JsonValue& value, bool is_enclosed) {
       note_items(*value.as<JsonArray>(), static_cast<size_t>(edit.amount));
       break;
     case JsonEdit::Kind::kIncrement:
-      writes_.push_back({.name = element_name(path_, ElementForm::kSum),
-                         .what = ElementChange::What::kCount,
-                         .delta = edit.amount});
+      add({.name = element_name(path_, ElementForm::kSum),
+           .what = ElementChange::What::kCount,
+           .delta = edit.amount});
   }
   return false;
 }
@@ -93,7 +98,7 @@ JsonEdit DocumentEditor::operate(JsonValue& value) {
        match != matches_.end() && match->first == &value && status_.ok(); ++match) {
     --matches_left_;
     const Result<JsonEdit> edit = (*operation_)(match->second, value);
-    status_ = edit.status();
+    status_ = budget_.is_exceeded() ? budget_.status() : edit.status();
     if (edit.ok() && edit->kind != JsonEdit::Kind::kNone)
       all = all.kind == JsonEdit::Kind::kNone ? *edit : JsonEdit{JsonEdit::Kind::kSet};
   }
@@ -107,8 +112,7 @@ void DocumentEditor::note_set(const JsonValue& value, bool is_new) {
     ++deletions_;
     remove_names(ElementForm::kDeletion, ElementForm::kEnd);
     // Unless a deletion stays, the member would show again in the text of its parent.
-    if (own == nullptr || own->hides_parent)
-      writes_.push_back({element_name(path_, ElementForm::kDeletion)});
+    if (own == nullptr || own->hides_parent) add({element_name(path_, ElementForm::kDeletion)});
     return;
   }
   Write write{element_name(path_, ElementForm::kSet)};
@@ -118,7 +122,7 @@ void DocumentEditor::note_set(const JsonValue& value, bool is_new) {
   const HlcStamp old_place = own != nullptr ? own->born : 0;
   write.value = begin_set_element(is_new ? tick_.next_version(db_, key_).stamp : old_place);
   append_text(value, depth_, &write.value);
-  writes_.push_back(std::move(write));
+  add(std::move(write));
 }
 
 // Rule 4, for an object. Its members keep their elements, so they still merge with those of other sites.
@@ -126,21 +130,41 @@ void DocumentEditor::end_contest(DocumentReader::Contest contest) {
   remove_names(ElementForm::kSum, ElementForm::kMember);
   if (contest == DocumentReader::Contest::kOwnValue) return;
   const DocumentReader::SetFacts* const own = reader_.set_at(path_);
-  writes_.push_back({.name = element_name(path_, ElementForm::kSet),
-                     .value = begin_set_element(own != nullptr ? own->born : 0) + "{}"});
+  add({.name = element_name(path_, ElementForm::kSet),
+       .value = begin_set_element(own != nullptr ? own->born : 0) + "{}"});
 }
 
 void DocumentEditor::remove_names(ElementForm from, ElementForm to, std::string_view kept) {
-  for (std::string& name : reader_.names(path_, from, to)) {
-    if (name != kept) writes_.push_back({std::move(name), ElementChange::What::kRemove});
-  }
+  reader_.walk_names(path_, from, to, [&](std::string_view name, std::string_view) {
+    if (name != kept) add({std::string(name), ElementChange::What::kRemove});
+    return status_.ok();
+  });
 }
 
 void DocumentEditor::note_items(const JsonArray& array, size_t count) {
   for (const JsonValue& item : std::span(array).last(count)) {
+    if (!status_.ok()) return;
     const Version now = tick_.next_version(db_, key_);
-    writes_.push_back({.name = item_name(path_, now.stamp, now.writer), .is_unique = true});
-    append_text(item, depth_ + 1, &writes_.back().value);
+    Write write{.name = item_name(path_, now.stamp, now.writer), .is_unique = true};
+    append_text(item, depth_ + 1, &write.value);
+    add(std::move(write));
+  }
+}
+
+// False: the edit has failed, now or earlier.
+bool DocumentEditor::afford(uint64_t steps, uint64_t bytes) {
+  if (status_.ok() && !(budget_.take_steps(steps) && budget_.take_bytes(bytes)))
+    status_ = budget_.status();
+  return status_.ok();
+}
+
+// Each name repeats the whole path, so the names can be far larger than the document.
+void DocumentEditor::add(Write write) {
+  constexpr uint64_t kStepsPerWrite = 16;
+  const size_t name_bytes = write.name.capacity();
+  if (afford(kStepsPerWrite + (name_bytes / RequestBudget::kBytesPerStep),
+             (2 * sizeof(Write)) + sizeof(ElementChange) + name_bytes)) {
+    writes_.push_back(std::move(write));
   }
 }
 
@@ -148,12 +172,11 @@ void DocumentEditor::note_items(const JsonArray& array, size_t count) {
 void DocumentEditor::append_text(const JsonValue& value, size_t depth, std::string* out) {
   if (!status_.ok()) return;
   const size_t before = out->size();
-  JsonPrinter printer(out, {}, before + room_bytes_);
-  printer.print(value);
+  JsonPrinter(out).print(value);
   if (depth + json_nesting(value) > kMaxJsonNesting) {
     status_ =
         Status::invalid_argument("recursion limit exceeded: a document has at most 128 levels");
-  } else if (printer.is_too_long()) {
+  } else if (out->size() - before > room_bytes_) {
     status_ = Status::invalid_argument("the new JSON text exceeds proto-max-bulk-len");
   } else {
     room_bytes_ -= out->size() - before;

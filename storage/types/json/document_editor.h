@@ -39,7 +39,8 @@ struct JsonEdit {
   int64_t amount = 0;
 };
 
-/// Writes a whole document, whatever was at the key. `expires_at_ms` as Tick::put()'s.
+/// Writes a whole document, whatever was at the key. `expires_at_ms` as Tick::put()'s. It writes nothing if
+/// the text exceeds the current RequestBudget.
 void put_document(Tick& tick, uint16_t db, std::string_view key, const JsonValue& root,
                   uint64_t expires_at_ms);
 
@@ -59,7 +60,7 @@ class DocumentEditor {
   /// One match may lie within another one only if that is an array.
   /// The root is never deleted.
   /// After an error nothing is written. Errors are the operation's, and kInvalidArgument: the result is nested
-  /// too deep, or too large.
+  /// too deep or is too large, or the current RequestBudget is exceeded.
   Result<bool> edit(JsonValue& root, const JsonMatches& matches, const Operation& operation);
 
  private:
@@ -78,6 +79,8 @@ class DocumentEditor {
   void end_contest(DocumentReader::Contest contest);
   void remove_names(ElementForm from, ElementForm to, std::string_view kept = {});
   void note_items(const JsonArray& array, size_t count);
+  bool afford(uint64_t steps, uint64_t bytes);
+  void add(Write write);
   void append_text(const JsonValue& value, size_t depth, std::string* out);
   void write();
 
@@ -86,6 +89,7 @@ class DocumentEditor {
   const std::string_view key_;
   const DocumentReader& reader_;
   size_t room_bytes_;
+  RequestBudget& budget_ = RequestBudget::current();
 
   const Operation* operation_ = nullptr;
   std::vector<std::pair<const JsonValue*, size_t>> matches_;  // with their numbers, by address

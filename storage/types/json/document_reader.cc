@@ -32,7 +32,7 @@ JsonValue DocumentReader::read(JsonFocus focus, Items items) {
   size_t depth = 0;
   for (; depth < focus.size(); ++depth) {
     const RankRange assignments = ranks_of(path_, ElementForm::kDeletion, ElementForm::kSum);
-    apply_assignments(value, elements_.copy(assignments), focus.subspan(depth), &base);
+    apply_assignments(value, copy(assignments), focus.subspan(depth), &base);
     auto* const object = value->as<JsonObject>();
     // Only all of its elements tell whether a contested value is an object.
     const ElementForm fitting = object != nullptr ? ElementForm::kMember : ElementForm::kEnd;
@@ -58,7 +58,7 @@ bool DocumentReader::read_focused(JsonValue* value, Items items, size_t base) {
     unread_items_ = appended.size();
     ranks.to = appended.from;
   }
-  apply_elements(value, elements_.copy(ranks), base, 0);
+  apply_elements(value, copy(ranks), base, 0);
   return unread_items_ == 0 || (value->type() == JsonType::kArray && !contest_at(path_));
 }
 
@@ -67,9 +67,41 @@ std::string DocumentReader::text() {
       elements_.size() == 1 ? elements_.find(element_name({}, ElementForm::kSet)) : std::nullopt;
   if (!root) return json_text(read());
   const std::string_view whole = decode_set_element(*root).text;
-  const std::string any_member;
-  parse(whole, {&any_member, 1});  // checks all of the text, and builds next to nothing
+  if (!allow_parsing(whole) || !budget_.take_bytes(whole.size())) return "null";
+  if (!check_json(whole).ok()) fail();
   return std::string(whole);
+}
+
+// Any element but a deletion makes its member show, whichever type wins there. If the other members have only
+// deletions, those members show that are in the root's text and have no deletion.
+bool DocumentReader::has_member_beside(std::string_view member) {
+  std::string own;
+  append_member_step(&own, member);
+  const RankRange all = ranks_of({}, ElementForm::kMember, ElementForm::kEnd);
+  const RankRange excluded = ranks_of(own, ElementForm::kDeletion, ElementForm::kEnd);
+  std::set<std::string, std::less<>> deleted;
+  bool is_found = false;
+  const auto look_at = [&](std::string_view name, std::string_view) {
+    is_found = form_of_element(name) != ElementForm::kDeletion;
+    const std::optional<std::string_view> first_step = take_member_step(&name);
+    if (first_step && !name.starts_with(static_cast<char>(ElementForm::kMember)))
+      deleted.emplace(*first_step);
+    return !is_found && afford_element(first_step.value_or("").size());
+  };
+  // In short ranges, because a walk announces its whole range as work.
+  constexpr uint64_t kBatch = 64;
+  for (const RankRange range : {RankRange{all.from, excluded.from}, {excluded.to, all.to}}) {
+    for (uint64_t done = 0; done < range.size() && !is_found && !budget_.is_exceeded();
+         done += kBatch)
+      elements_.walk_names(range.part(done, kBatch), look_at);
+  }
+  const std::optional<std::string_view> root =
+      is_found ? std::nullopt : elements_.find(element_name({}, ElementForm::kSet));
+  if (!root) return is_found;
+  const Result<bool> is_in_text = has_json_member(
+      decode_set_element(*root).text,
+      [&](std::string_view name) { return name != member && !deleted.contains(name); });
+  return !is_in_text.ok() || *is_in_text;
 }
 
 const DocumentReader::SetFacts* DocumentReader::set_at(std::string_view path) const {
@@ -143,9 +175,13 @@ void DocumentReader::apply_sum(JsonValue* number) {
   const int64_t extreme = row->payload.starts_with('-') ? INT64_MIN : INT64_MAX;
   const int64_t sum = exact.ok() ? *exact : extreme;
   bool overflows = false;
-  if (auto* const integer = number->as<int64_t>()) {
-    overflows = __builtin_add_overflow(*integer, sum, integer);
-    if (overflows) *integer = sum < 0 ? INT64_MIN : INT64_MAX;
+  if (const std::optional<JsonInteger> integer = json_integer(*number)) {
+    // An increment that takes a number beyond INT64_MAX is written as a set. So only the increments of
+    // several sites come to an end of the number's type.
+    const JsonInteger highest = number->type() == JsonType::kUnsigned ? UINT64_MAX : INT64_MAX;
+    const JsonInteger total = std::clamp<JsonInteger>(*integer + sum, INT64_MIN, highest);
+    overflows = total != *integer + sum;
+    *number = json_of_integer(total);
   } else {
     number->content = static_cast<double>(json_number(*number) + static_cast<long double>(sum));
   }
@@ -198,10 +234,32 @@ HlcStamp DocumentReader::stamp_of(std::string_view name) const {
   return row ? *newest_stamp_of(*row) : 0;
 }
 
+// An element is copied, and then has its entries in the tree and in the reader's tables.
+bool DocumentReader::afford_element(size_t bytes) {
+  constexpr uint64_t kStepsPerElement = 16;
+  constexpr uint64_t kBytesPerElement = 192;
+  return budget_.take_steps(kStepsPerElement) && budget_.take_pass(bytes) &&
+         budget_.take_bytes(kBytesPerElement + bytes);
+}
+
+std::vector<NamedValue> DocumentReader::copy(RankRange ranks) {
+  std::vector<NamedValue> copies;
+  elements_.walk(ranks, /*backwards=*/false, [&](std::string_view name, std::string_view value) {
+    if (!afford_element((2 * name.size()) + value.size())) return false;
+    copies.push_back({std::string(name), std::string(value)});
+    return true;
+  });
+  return copies;
+}
+
+bool DocumentReader::allow_parsing(std::string_view text) {
+  constexpr size_t kBytesPerPart = 128;  // so a read of more than 1 MiB is a long one
+  return tick_.long_command().allow_read(text.size() / kBytesPerPart);
+}
+
 // Null after a failure.
 JsonValue DocumentReader::parse(std::string_view text, JsonFocus focus) {
-  constexpr size_t kBytesPerPart = 128;  // so a read of more than 1 MiB is a long one
-  if (!tick_.long_command().allow_read(text.size() / kBytesPerPart)) return {nullptr};
+  if (!allow_parsing(text)) return {nullptr};
   Result<JsonValue> value = parse_json(text, focus);
   if (value.ok()) return *std::move(value);
   fail();
@@ -209,6 +267,7 @@ JsonValue DocumentReader::parse(std::string_view text, JsonFocus focus) {
 }
 
 void DocumentReader::fail() {
+  if (budget_.is_exceeded()) return;
   // After a miss or another error, the elements are incomplete.
   if (TickRows& rows = tick_.store().rows(); rows.ok() && !tick_.long_command().is_too_long())
     rows.fail_at(value_.key, Status::corruption("an element of the JSON document is ill-formed"));

@@ -8,7 +8,8 @@
 //
 // Time decides nothing else. A write removes the elements below it, so those that are left are newer or unseen.
 //
-// Reads that fail are handled as in CollectionReader. An ill-formed element fails the tick.
+// Reads that fail are handled as in CollectionReader. An ill-formed element fails the tick. Work and memory
+// are taken from the current RequestBudget. Once that is exceeded, the results are incomplete.
 //
 // Thread safety: as the tick.
 #pragma once
@@ -22,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/base/request_budget.h"
 #include "storage/json/document_elements.h"
 #include "storage/json/json_parser.h"
 #include "storage/types/ordered_reader.h"
@@ -53,6 +55,8 @@ class DocumentReader {
   JsonValue read(JsonFocus focus = {}, Items items = Items::kRead);
   /// The compact text of the whole document.
   std::string text();
+  /// Whether the root, which is an object, has another member than that one. It doesn't read their values.
+  bool has_member_beside(std::string_view member);
 
   // Of the last read(). A path is encoded as in an element's name.
   /// How many items it has left out.
@@ -65,9 +69,10 @@ class DocumentReader {
   const SetFacts* set_at(std::string_view path) const;
 
   uint64_t element_count() const { return elements_.size(); }
-  /// The names of the path's elements from the form `from` on, before `to`.
-  std::vector<std::string> names(std::string_view path, ElementForm from, ElementForm to) const {
-    return elements_.names(ranks_of(path, from, to));
+  /// Visits the names of the path's elements from the form `from` on, before `to`.
+  void walk_names(std::string_view path, ElementForm from, ElementForm to,
+                  const OrderedReader::Visitor& visit) const {
+    elements_.walk_names(ranks_of(path, from, to), visit);
   }
 
  private:
@@ -89,12 +94,16 @@ class DocumentReader {
   RankRange ranks_of(std::string_view path, ElementForm from, ElementForm to) const;
   HlcStamp latest_write(Elements elements) const;
   HlcStamp stamp_of(std::string_view name) const;
+  bool afford_element(size_t bytes);
+  std::vector<NamedValue> copy(RankRange ranks);
+  bool allow_parsing(std::string_view text);
   JsonValue parse(std::string_view text, JsonFocus focus = {});
   void fail();
 
   Tick& tick_;
   const StoredValue value_;
   const OrderedReader elements_;
+  RequestBudget& budget_ = RequestBudget::current();
 
   std::string path_;  // of the value at hand. A `base` is the length of the path of its nearest set
   uint64_t unread_items_ = 0;

@@ -72,7 +72,7 @@ TEST_F(InfoTest, SectionsComeInRedisOrder) {
 
 TEST_F(InfoTest, SectionsAreSeparatedByAnEmptyLine) {
   EXPECT_EQ(text_of("INFO cluster modules"),
-            "# Modules\r\nmodule:name=ReJSON,ver=20800,api=1,filters=0,usedby=[],using=[],options=[]"
+            "# Modules\r\nmodule:name=ReJSON,ver=80800,api=1,filters=0,usedby=[],using=[],options=[]"
             "\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n");
   client_.protocol = 3;
   EXPECT_EQ(run("INFO cluster"), "=34\r\ntxt:# Cluster\r\ncluster_enabled:0\r\n\r\n");

@@ -2,6 +2,7 @@
 #include "server/commands/common/values.h"
 #include "server/protocol/rdb/rdb_json.h"
 #include "server/protocol/rdb/rdb_string.h"
+#include "storage/base/request_budget.h"
 #include "storage/json/document_elements.h"
 #include "tests/server/commands/command_fixture.h"
 #include "tests/server/commands/error_replies.h"
@@ -22,6 +23,31 @@ class JsonTest : public CommandFixture {
     return reply.substr(begin, reply.size() - begin - 2);
   }
   std::string get(const std::string& path = ".") { return ask({"JSON.GET", "k", path}); }
+
+  using PathCases = std::vector<std::pair<std::string, std::string>>;
+  void expect_selections(const PathCases& cases) {
+    for (const auto& [path, found] : cases) EXPECT_EQ(get(path), found) << path;
+  }
+
+  // What the budget says of the command: 2 MiB, and a quarter of a million steps.
+  std::string excess_of(const std::vector<std::string>& args) {
+    const std::vector<std::string> before = {show("EXISTS k"), get()};
+    RequestBudget budget({.base_bytes = 2 << 20});
+    {
+      const RequestBudget::Scope scope(&budget);
+      run_args(args);
+    }
+    if (budget.is_exceeded()) {
+      EXPECT_EQ((std::vector<std::string>{show("EXISTS k"), get()}), before) << args.front();
+    }
+    return std::string(budget.status().message());
+  }
+
+  static std::string repeated(const std::string& item, size_t count) {
+    std::string text = item;
+    for (size_t i = 1; i < count; ++i) text.append(",").append(item);
+    return text;
+  }
 
   std::string restore(uint64_t encoding, const std::string& bytes, const std::string& tail = {}) {
     std::string body;
@@ -78,7 +104,7 @@ TEST_F(JsonTest, PathsSelectInTheOrderOfTheStandard) {
       {"$.a.b", "[]"},
       {"o.a", R"("x")"},
       {"[\"a\"][1]", "1"},
-      {".none", "-ERR Path '$.none' does not exist"},
+      {".none", "-ERR Path does not exist"},
       {"$.a[1", R"(-ERR JSON Path error at position 6: expected ',' or ']' before "")"}};
   for (const auto& [path, found] : kCases) EXPECT_EQ(get(path), found) << path;
   EXPECT_EQ(ask({"JSON.GET", "k", "o.a", "o.é"}), R"({"o.a":"x","o.é":null})");
@@ -86,10 +112,260 @@ TEST_F(JsonTest, PathsSelectInTheOrderOfTheStandard) {
   EXPECT_THAT(get("$.o[?@=~'(']"), StartsWith("-ERR invalid regular expression"));
 }
 
+TEST_F(JsonTest, ALineBreakInAFilterIsABlankAndNoPartOfAName) {
+  for (const std::string blank : {"\n", "\r\n", "\t", " "}) {
+    put(R"([{"n":1},{"n":2},{"n":1}])");
+    EXPECT_EQ(ask({"JSON.DEL", "k", "$[?(@.n" + blank + "!= 1" + blank + ")]"}), ":1");
+    EXPECT_EQ(get(), R"([{"n":1},{"n":1}])");
+    EXPECT_EQ(get("$" + blank + "[" + blank + "0" + blank + "]" + blank + ".n" + blank), "[1]");
+  }
+}
+
+TEST_F(JsonTest, StringsInPathsHaveTheEscapesOfJson) {
+  put("{}");
+  for (const char* const path : {R"($["\u00e4"])", R"($['\ud83d\ude00'])", R"($['a\tb\/\\'])"})
+    EXPECT_EQ(ask({"JSON.SET", "k", path, R"("\n")"}), "+OK");
+  EXPECT_EQ(get(), R"({"ä":"\n","😀":"\n","a\tb/\\":"\n"})");
+  EXPECT_EQ(get(R"($[?@ == '\u000A'])"), R"(["\n","\n","\n"])");
+}
+
+TEST_F(JsonTest, APathThatIsNotUnderstoodIsRefusedAndChangesNothing) {
+  const std::string document = R"({"l":[{"n":1},{"n":2}]})";
+  put(document);
+  for (const std::string test : {"@.n\u00A0!= 1",
+                                 "@.n\u200B != 1",
+                                 "@.n\v!= 1",
+                                 "@.n\\ != 1",
+                                 "@.n; != 1",
+                                 "@.{n} != 1",
+                                 "false",
+                                 "'n'",
+                                 "1",
+                                 "@.n && false",
+                                 "@.n = 1",
+                                 "@.n <> 1",
+                                 "@.n != 01",
+                                 "@.n != True",
+                                 "@.n in [1]",
+                                 "@.n + 1 != 2",
+                                 "@.n != [1]",
+                                 "@.n.length() != 1",
+                                 "size(@.n) != 1",
+                                 "length(@.n)",
+                                 "length(@.*) != 1",
+                                 "count(1) != 1",
+                                 "match(@.n)",
+                                 R"(@.n != "\d")",
+                                 R"(@.n != '\"')",
+                                 R"(@.n != "\ud800")",
+                                 R"(@.n != "\u12")",
+                                 R"(!(@.n =~ "\bx"))"}) {
+    EXPECT_THAT(ask({"JSON.DEL", "k", "$.l[?(" + test + ")]"}), StartsWith("-ERR JSON Path error"))
+        << test;
+  }
+  for (const char* const path :
+       {"$ ", "$ l", "$*", "$.\nl", "$.a\\.b", "a\nb", "$.l[01]", "$..", ""})
+    EXPECT_THAT(ask({"JSON.SET", "k", path, "1"}), StartsWith("-ERR JSON Path error")) << path;
+  EXPECT_EQ(get(), document);
+}
+
+TEST_F(JsonTest, ThePathThatIsPrintedForAMemberSelectsIt) {
+  for (const std::string name :
+       {"a-1", "$ref", "ä", "", "a b", "a\nb", "it's\\", "a\u00A0", "{}"}) {
+    std::string step;
+    append_member_step(&step, name);
+    const std::string path = path_of_element(element_name(step, ElementForm::kSet));
+    EXPECT_FALSE(path.contains('\n'));
+    put("{}");
+    EXPECT_EQ(ask({"JSON.SET", "k", path, "1"}), "+OK") << path;
+    EXPECT_EQ(run("JSON.OBJKEYS k"), array({bulk(name)}));
+  }
+}
+
+TEST_F(JsonTest, SlicesFunctionsAndComparisonsAreThoseOfTheStandard) {
+  put(R"({"a":[0,1,2,3],"s":["äb","a\rb","ab c"],"l":[{"x":[1],"y":[1.0]},{"x":1},{}]})");
+  expect_selections({{"$.a[::-1]", "[3,2,1,0]"},
+                     {"$.a[-2:0:-1]", "[2,1]"},
+                     {"$.a[9:-9:-9223372036854775808]", "[3]"},
+                     {"$.a[::0]", "[]"},
+                     {"$.l[?@.x == @.y]", R"([{"x":[1],"y":[1.0]},{}])"},
+                     {"$.l[?@.x != @.y]", R"([{"x":1}])"},
+                     {"$.s[?length(@) == 2]", R"(["äb"])"},
+                     {"$.l[?count(@.*) == 1]", R"([{"x":1}])"},
+                     {"$.l[?value(@.*) == 1]", R"([{"x":1}])"},
+                     {"$.s[?match(@, '.+b')]", R"(["äb"])"},
+                     {"$.s[?search(@, '.b')]", R"(["äb","ab c"])"},
+                     {R"($.s[?@ =~ '\\bc'])", R"(["ab c"])"}});
+}
+
+TEST_F(JsonTest, AnyOfSeveralValuesMayMatchInAFilter) {
+  put(R"({"w":["no","old"],"l":[{"i":1,"tags":["old","keep"]},{"i":2,"tags":["old"]},)"
+      R"({"i":3,"tags":[]}]})");
+  expect_selections({{R"($.l[?(@.tags[*]=="keep")].i)", "[1]"},
+                     {R"($.l[?(@.tags[*]!="keep")].i)", "[2,3]"},
+                     {R"($.l[?("l">@.tags[*])].i)", "[1]"},
+                     {R"($.l[?(@..*=~"^k")].i)", "[1]"},
+                     {"$.l[?(@.tags[*]==$.w[*])].i", "[1,2]"},
+                     {"$.l[?(@.tags[*]==$.none[*])].i", "[]"}});
+}
+
+TEST_F(JsonTest, ADeletionThatEmptiesTheDocumentRemovesTheKey) {
+  const PathCases kEmptied = {{R"({"a":1})", "$.a"},
+                              {R"({"a":{"a":1}})", "$..a"},
+                              {R"({"a":1,"b":2})", "$.*"},
+                              {"[1]", "[0]"},
+                              {"[1,2]", "$[?@>0]"}};
+  for (const auto& [document, path] : kEmptied) {
+    put(document);
+    EXPECT_THAT(ask({"JSON.DEL", "k", path}), StartsWith(":"));
+    EXPECT_EQ(show("EXISTS k"), "0") << path;
+  }
+  const PathCases kKept = {{R"({"a":{"b":1}})", "$.a.b"}, {"{}", "$.*"}, {"[[1]]", "$[0][0]"}};
+  for (const auto& [document, path] : kKept) {
+    put(document);
+    run_args({"JSON.DEL", "k", path});
+    EXPECT_EQ(show("EXISTS k"), "1") << path;
+  }
+}
+
+TEST_F(JsonTest, TheKeyGoesWithItsLastMemberWhereverTheMembersAreStored) {
+  std::string order = "abcd";
+  do {
+    put(R"({"a":{"x":1,"y":2},"b":1,"c":[]})");
+    for (const char* const line : {"JSON.DEL k a.x", "JSON.NUMINCRBY k b 1", "JSON.SET k d 1"})
+      run(line);
+    for (const char name : order) {
+      ASSERT_EQ(show("EXISTS k"), "1") << order;
+      ASSERT_EQ(ask({"JSON.FORGET", "k", {name}}), ":1");
+    }
+    ASSERT_EQ(show("EXISTS k"), "0") << order;
+  } while (std::ranges::next_permutation(order).found);
+}
+
+TEST_F(JsonTest, IntegersAreExactUpTo64BitsWithoutASign) {
+  put(R"({"n":9223372036854775806})");
+  EXPECT_EQ(show("JSON.NUMINCRBY k n 1"), "9223372036854775807");
+  EXPECT_EQ(show("JSON.NUMINCRBY k n 2"), "9223372036854775809");
+  EXPECT_EQ(show("JSON.NUMINCRBY k n 9223372036854775806"), "18446744073709551615");
+  EXPECT_EQ(show("JSON.NUMINCRBY k n 1"), "ERR numeric overflow");
+  EXPECT_EQ(show("JSON.NUMMULTBY k n 18446744073709551615"), "ERR numeric overflow");
+  EXPECT_EQ(show("JSON.RESP k n"), "18446744073709551615");
+  EXPECT_EQ(get("$[?@==18446744073709551614]"), "[]");
+  client_.protocol = 3;
+  EXPECT_EQ(run("JSON.NUMINCRBY k n -2"), "*1\r\n(18446744073709551613\r\n");
+  client_.protocol = 2;
+  EXPECT_EQ(show("JSON.NUMINCRBY k n -9223372036854775808"), "9223372036854775805");
+  put("3");
+  EXPECT_EQ(show("JSON.NUMPOWBY k . 41"), "ERR numeric overflow");
+  EXPECT_EQ(show("JSON.NUMPOWBY k . 40"), "12157665459056928801");
+  EXPECT_EQ(get(), "12157665459056928801");
+}
+
+TEST_F(JsonTest, FormatIsAnOptionAndNoPath) {
+  EXPECT_EQ(ask({"JSON.SET", "k", "$", R"({"a":[true,"s",{"n":1.5}]})", "FORMAT", "JSON"}), "+OK");
+  EXPECT_EQ(show("JSON.MERGE k $ {} FORMAT STRING"), "OK");
+  EXPECT_EQ(show("JSON.SET k $ 1 FORMAT XML"), "ERR wrong format");
+  EXPECT_THAT(show("JSON.SET k $ 1 FORMAT BSON"), HasSubstr("not supported"));
+  for (const char* const line : {"JSON.GET k FORMAT EXPAND $", "JSON.ARRPOP k FORMAT EXPAND $.a"})
+    EXPECT_EQ(show(line), "ERR FORMAT argument is not supported on RESP2");
+  EXPECT_EQ(show("JSON.GET k $.a[0] FORMAT EXPAND"), "[true]");
+  client_.protocol = 3;
+  EXPECT_EQ(run("JSON.GET k FORMAT STRING $.a[0]"), bulk("[true]"));
+  EXPECT_EQ(run("JSON.GET k FORMAT EXPAND a none"),
+            "*2\r\n*1\r\n*3\r\n#t\r\n$1\r\ns\r\n%1\r\n$1\r\nn\r\n,1.5\r\n*0\r\n");
+  EXPECT_EQ(run("JSON.GET k FORMAT EXPAND1 $.a[*]"),
+            array({array({"#t\r\n", bulk(R"("s")"), bulk(R"({"n":1.5})")})}));
+  EXPECT_EQ(show("JSON.GET k FORMAT STRINGS $"), "ERR wrong reply format");
+  EXPECT_THAT(show("JSON.ARRPOP k FORMAT EXPAND a"), HasSubstr("only with FORMAT STRINGS"));
+  EXPECT_EQ(run("JSON.ARRPOP k FORMAT EXPAND $.a"), "*1\r\n%1\r\n$1\r\nn\r\n,1.5\r\n");
+  EXPECT_EQ(run("JSON.ARRPOP k FORMAT STRINGS $.a 0"), array({bulk("true")}));
+}
+
+TEST_F(JsonTest, ShortFloatsAreTheNumbersThatRedisPrints) {
+  using namespace std::string_literals;
+  // 0.1 in 32 bits, 0.3 in 16 bits, and 3.14 as a brain float.
+  EXPECT_EQ(restore(4,
+                    "\x83\xD8\x55\x44\xCD\xCC\xCC\x3D\xD8\x54\x42\xCD\x34"
+                    "\xDA\x00\x01\x00\x00\x42\x49\x40"s),
+            "+OK");
+  EXPECT_EQ(get(), "[[0.1],[0.3],[3.14]]");
+  EXPECT_EQ(show("JSON.SET k $ [[1,3.14159,2049,1e-9],[0.3,null,0.3]] FPHA FP16"), "OK");
+  EXPECT_EQ(get(), "[[1.0,3.14,2048.0,0.0],[0.300048828125,null,0.3]]");
+  EXPECT_EQ(show("JSON.SET k $ [0.123456789] FPHA fp32"), "OK");
+  EXPECT_EQ(show("JSON.SET k $ [65520] FPHA FP16"), "ERR value out of range for F16");
+  EXPECT_EQ(show("JSON.SET k $ [1] FPHA FP8"), "ERR invalid FPHA type");
+  EXPECT_EQ(get(), "[0.12345679]");
+}
+
+TEST_F(JsonTest, MergePatchesMatchesWithinOtherMatches) {
+  put(R"({"a":{"b":{"gone":1},"gone":1}})");
+  EXPECT_EQ(ask({"JSON.MERGE", "k", "$..['a','b']", R"({"m":1,"gone":null})"}), "+OK");
+  EXPECT_EQ(get(), R"({"a":{"b":{"m":1},"m":1}})");
+}
+
+TEST_F(JsonTest, MsetSaysOkOnlyIfAllValuesHaveAPlace) {
+  put("{}");
+  EXPECT_EQ(show("JSON.MSET k $.a 1 k $.none.b 2"), "nil");
+  EXPECT_EQ(get(), R"({"a":1})");
+}
+
+TEST_F(JsonTest, CommandsThatMultiplyTheirInputExceedTheBudget) {
+  const std::string zeros = "[" + repeated("0", 1000) + "]";
+  const std::string text = '"' + std::string(20'000, 'x') + '"';
+  const std::string long_name = '"' + std::string(20'000, 'n') + '"';
+  std::string members = R"("m":0)";
+  for (int i = 0; i < 200; ++i) members += ",\"" + std::to_string(i) + "\":0";
+  put(R"({"z":)" + zeros + R"(,"t":)" + text + R"(,"arrays":[)" + repeated("[]", 300) +
+      R"(],"texts":[)" + repeated(R"("")", 300) + R"(],"o":{)" + long_name + ":{" + members +
+      "}}}");
+  const std::string often_z = "$[" + repeated("'z'", 2000) + "]";
+  const std::string often_t = "$[" + repeated("'t'", 2000) + "]";
+  const std::vector<std::vector<std::string>> requests = {
+      {"JSON.SET", "k", "$.z[*]", zeros},
+      {"JSON.SET", "k", "$.o.*.*", "1"},
+      {"JSON.SET", "k", "$", "[" + repeated("0", 200'000) + "]"},
+      {"JSON.MSET", "k", "$.z[*]", zeros},
+      {"JSON.MERGE", "k", "$.z[*]", zeros},
+      {"JSON.MERGE", "k", "$..*", R"({"a":)" + zeros + "}"},
+      {"JSON.NUMINCRBY", "k", "$.o.*.*", "1"},
+      {"JSON.ARRAPPEND", "k", "$.arrays[*]", zeros},
+      {"JSON.ARRINSERT", "k", often_z, "0", "1"},
+      {"JSON.STRAPPEND", "k", "$.texts[*]", text},
+      {"JSON.ARRINDEX", "k", often_z, "1"},
+      {"JSON.RESP", "k", often_z},
+      {"JSON.DEBUG", "MEMORY", "k", often_t},
+      {"JSON.GET", "k", often_t},
+      {"JSON.GET", "k", "NEWLINE", text, "$.z"},
+      {"JSON.GET", "k", "INDENT", text, "$.z"},
+      {"JSON.TYPE", "k", often_z + "[*]"},
+      {"JSON.DEL", "k", "$.z[?@ != $.z[*]]"},
+      {"JSON.DEL", "k", "$[?@ =~ '[xy]{1000}z']"},
+      {"JSON.DEL", "k", "$[?@ =~ '" + repeated("x{1,1000}", 50) + "']"},
+      {"JSON.DEL", "k", "$[?@ =~ '" + repeated(R"(\\pL)", 100) + "']"}};
+  for (const std::vector<std::string>& request : requests) {
+    EXPECT_THAT(excess_of(request), HasSubstr("exceeds its budget"))
+        << request[0] << ' ' << request[2].substr(0, 40);
+  }
+  EXPECT_EQ(excess_of({"JSON.SET", "k", "$.z[*]", "[1,2]"}), "");
+  EXPECT_EQ(excess_of({"JSON.GET", "k", "$[?@ =~ '^x+$']", "$..*"}), "");
+}
+
+TEST_F(JsonTest, EachKeyOfMgetGivesItsMemoryBackButNotItsWork) {
+  put(R"({"n":1,"z":[)" + repeated("0", 5000) + "]}");
+  const auto mget = [&](size_t keys) {
+    std::vector<std::string> request(1 + keys, "k");
+    request.front() = "JSON.MGET";
+    request.emplace_back("$.z[0]");
+    return excess_of(request);
+  };
+  EXPECT_EQ(mget(15), "");
+  EXPECT_THAT(mget(300), HasSubstr("budget of work"));
+}
+
 TEST_F(JsonTest, LimitsRefuseQuicklyAndChangeNothing) {
   const std::string deepest = std::string(128, '[') + std::string(128, ']');
   put(deepest);
-  EXPECT_THAT(get("$..*..*..*..*..*"), HasSubstr("visits more than"));
+  EXPECT_THAT(excess_of({"JSON.GET", "k", "$..*..*..*..*..*"}), HasSubstr("exceeds its budget"));
   EXPECT_THAT(ask({"JSON.ARRAPPEND", "k", "$", deepest}), HasSubstr("recursion limit"));
   EXPECT_THAT(ask({"JSON.SET", "k", "$[0]", deepest}), HasSubstr("recursion limit"));
   EXPECT_THAT(get("$[?" + std::string(129, '(')), HasSubstr("128 levels"));
@@ -97,7 +373,6 @@ TEST_F(JsonTest, LimitsRefuseQuicklyAndChangeNothing) {
   set_config("proto-max-bulk-len", "1mb");
   const std::string wide(100'000, 'x');
   EXPECT_THAT(ask({"JSON.ARRAPPEND", "k", "$..*", '"' + wide + '"'}), HasSubstr("exceeds proto"));
-  EXPECT_THAT(ask({"JSON.GET", "k", "INDENT", wide}), HasSubstr("exceeds proto"));
   EXPECT_EQ(get(), deepest);
 }
 
@@ -110,7 +385,6 @@ TEST_F(JsonTest, SetAddsOnlyTheLastMemberAndKeepsTheExpiry) {
     EXPECT_EQ(show(std::string("JSON.SET k ") + skipped), "nil") << skipped;
   EXPECT_EQ(show("JSON.SET k $..z 1"), "ERR wrong static path");
   EXPECT_EQ(show("JSON.SET k $.l[1] 1"), "ERR array index out of range");
-  EXPECT_THAT(show("JSON.SET k $ 1 FPHA FP16"), HasSubstr("not supported"));
   for (const char* const line : {"JSON.SET k $.z 1", "JSON.SET k $.l[0].x 2", "JSON.DEL k a",
                                  "JSON.SET k $.a 3", "JSON.SET k $.z 4"})
     run(line);
@@ -120,7 +394,7 @@ TEST_F(JsonTest, SetAddsOnlyTheLastMemberAndKeepsTheExpiry) {
 }
 
 TEST_F(JsonTest, AFailedCommandChangesNothing) {
-  put(R"({"a":1,"b":1e308,"c":[1,2],"d":[],"e":9223372036854775807})");
+  put(R"({"a":1,"b":1e308,"c":[1,2],"d":[],"e":18446744073709551615})");
   const uint64_t before = fingerprint("k");
   put_hash("h");
   EXPECT_EQ(show("JSON.NUMMULTBY k $.* 1e300"), "ERR result is not a number");
