@@ -406,7 +406,7 @@ class Reserve(E2ETest):
         full, *others = self.start_with_first_as_primary([96 * MIB] * 3, "--probe-port", probe_port)
         directory = full.server.directory
         with open(os.path.join(directory, "other-program"), "wb") as other:
-            other.write(bytes(shutil.disk_usage(directory).free - 8 * MIB))
+            other.write(bytes(shutil.disk_usage(directory).free - 4 * MIB))
         wait_until(lambda: any(node.is_primary() for node in others), RESUME_TIMEOUT_S,
                    "a replica with room leads")
         self.await_room(full)
