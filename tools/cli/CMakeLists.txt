@@ -87,6 +87,7 @@ syntropy_executable(
   SOURCES
     certificates.cc
     certificates/authority.cc
+    certificates/member_config.cc
     cluster.cc
     machines.cc
     cluster_client.cc
