@@ -15,6 +15,7 @@
 #include "rpc/node_login.h"
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
+#include "storage/base/threads/child_processes.h"
 
 namespace syntropy {
 namespace {
@@ -61,6 +62,7 @@ void ProxyLink::open_here() {
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0)
     return close(std::strerror(errno));
+  for (const int end : ends) keep_from_children(end);
   Descriptor ours(ends[0]);
   Descriptor theirs(ends[1]);
   LinkError error;
@@ -117,6 +119,7 @@ void ProxyLink::connect(const ResolvedHost& hosts, std::deque<uint16_t> ports, b
         if (failed)
           return ports.empty() ? self->close(failed.message())
                                : self->connect(hosts, ports, uses_tls);
+        keep_from_children(self->socket_.native_handle());
         LinkError ignored;
         (void)self->socket_.set_option(LinkProtocol::no_delay(true), ignored);
         self->stream_ =
