@@ -56,6 +56,11 @@ Result<Config> config_of(const NodeOptions& options) {
   if (invocation->config.monitor.dashboard_port != 0) {
     return Status::invalid_argument("an embedded node has no dashboard: remove 'dashboard-port'");
   }
+  if (!invocation->config.backup.to.empty()) {
+    return Status::invalid_argument(
+        "an embedded node can't archive by itself: remove 'backup-to', give the node a 'port', and "
+        "run 'syntropy backup archive' beside it");
+  }
   if (invocation->config.machine.is_part())
     return Status::invalid_argument("an embedded node can't be a machine: remove 'machine'");
   return std::move(invocation->config);

@@ -238,6 +238,12 @@ TEST_F(EmbeddedNodeTest, BadOptionsAreNamed) {
   EXPECT_EQ(Node::open({.dir = "", .config = {}}).status().code(), StatusCode::kInvalidArgument);
 }
 
+TEST_F(EmbeddedNodeTest, BackupToIsRefusedAndNotIgnored) {
+  const Status refused = try_open({{"backup-to", "backups"}}).status();
+  EXPECT_EQ(refused.code(), StatusCode::kInvalidArgument);
+  EXPECT_NE(refused.message().find("backup-to"), std::string_view::npos) << refused.message();
+}
+
 TEST_F(EmbeddedNodeTest, DirectoryThatIsOpenIsUnavailable) {
   Node node = open();
   const Status second = try_open().status();
