@@ -398,7 +398,8 @@ void add_backups(TableBuilder& table) {
             "File with the key that encrypts the backups; they are not encrypted when empty.",
             string_option(SYNTROPY_FIELD(std::string, backup.key_file), "<path>"));
   table.add("backup-s3-endpoint", kAtStart,
-            "URL of an object store that is not Amazon's; AWS_ENDPOINT_URL when empty.",
+            "URL of an object store that is not Amazon's; when empty, AWS_ENDPOINT_URL_S3 or "
+            "AWS_ENDPOINT_URL.",
             string_option(SYNTROPY_FIELD(std::string, backup.s3_endpoint), "<url>"));
   table.add("backup-max-age", kChangeable,
             "Once a backup was taken, it is a problem if the last one is older; 0 is off.",
