@@ -32,6 +32,7 @@
 #include "server/system/logger.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
+#include "storage/base/shell_quote.h"
 #include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/feed/feed_listing.h"
@@ -154,7 +155,7 @@ Status Server::open_store() {
   for (const std::string& warning : secret_file_warnings(*config)) logger().warn("{}", warning);
   if (has_files_for_all_users(config->storage.dir, ".sst")) {
     logger().warn("all users of this machine can read the store; to stop that, run: chmod o-rwx {}",
-                  config->storage.dir);
+                  shell_quote_path(config->storage.dir));
   }
   RocksOptions rocks = rocks_options(config->storage);
   rocks.max_open_files = descriptors_.max_open_files;

@@ -9,6 +9,7 @@
 #include <span>
 #include <utility>
 
+#include "storage/base/shell_quote.h"
 #include "storage/base/slot.h"
 
 namespace syntropy {
@@ -397,9 +398,9 @@ void ProblemFinder::check_hosts(const std::map<std::string, Shard>& shards) {
       add(Severity::kWarning, "primaries-on-host", {},
           fmt::format("The host {} has {} primaries, and {} has {}", own_host, primaries[own_host],
                       host, primaries[host]),
-          fmt::format("Run 'syntropy cluster failover {}'. With 'machine yes', a cluster does that "
-                      "by itself.",
-                      member->address));
+          fmt::format("With 'machine yes', a cluster spreads its primaries by itself. Otherwise "
+                      "run: syntropy cluster failover {}",
+                      shell_quote(member->address)));
     }
   }
 }
