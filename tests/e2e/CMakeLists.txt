@@ -175,6 +175,7 @@ syntropy_e2e_test(moving TIMEOUT 300)
 syntropy_e2e_test(partition TIMEOUT 600)
 syntropy_e2e_test(protocol_attack TIMEOUT 300)
 syntropy_e2e_test(repair TIMEOUT 300)
+syntropy_e2e_test(tool_guards TIMEOUT 300)
 syntropy_e2e_test(disk_space)
 syntropy_e2e_test(salvage TIMEOUT 600)
 
