@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "storage/base/request_budget.h"
 #include "storage/base/text.h"
 
 namespace syntropy {
@@ -89,6 +90,15 @@ bool glob_match(std::string_view pattern, std::string_view text, bool nocase) {
   std::size_t star_text = 0;   // text position up to which that star swallows
   std::size_t p = 0;
   std::size_t t = 0;
+  // One pass over a short pattern is part of what its caller has paid for the text.
+  constexpr std::size_t kUnpaidBytes = 256;
+  constexpr std::size_t kBytesPerStep = 8;
+  std::size_t unpaid = pattern.size();
+  const auto pay = [&] {
+    return unpaid <= kUnpaidBytes ||
+           RequestBudget::current().take_steps(std::exchange(unpaid, 0) / kBytesPerStep);
+  };
+  if (!pay()) return false;
   while (t < text.size()) {
     if (p < pattern.size() && pattern[p] == '*') {
       star = ++p;
@@ -110,6 +120,8 @@ bool glob_match(std::string_view pattern, std::string_view text, bool nocase) {
       p = behind;
       ++t;
     } else if (star != kNoStar) {
+      unpaid += behind - star;
+      if (!pay()) return false;
       p = star;
       t = ++star_text;
     } else {

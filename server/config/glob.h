@@ -7,8 +7,9 @@
 // A pattern is always well-formed: a class that is not closed ends with the pattern, a lone
 // backslash at the end stands for itself.
 //
-// Cost: at most |pattern| * |text| steps whatever the pattern; no recursion, no allocation.
-// Thread safety: pure functions.
+// Cost: at most |pattern| * |text| steps whatever the pattern; no recursion, no allocation. The
+// request that the thread runs pays for them, and if that exceeds its budget, nothing matches.
+// Thread safety: any thread.
 #pragma once
 
 #include <string_view>

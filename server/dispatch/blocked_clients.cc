@@ -59,8 +59,10 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   Tick& tick = turn.tick;
   tick.begin_command(turn.now_ms, ReadTier::kDisk);
   if (!waiter->has_answer(tick, waiter->db, key, waiter->wishes.at(key))) return false;
-  if (waiter->guest.term != 0 &&
-      !turn.routing(*server_.cluster)->leads_set_in(waiter->guest.term)) {
+  // One large entry may answer thousands of waiting readers. Those beyond a turn's share wait for retry().
+  const bool has_lost_lead =
+      waiter->guest.term != 0 && !turn.routing(*server_.cluster)->leads_set_in(waiter->guest.term);
+  if (has_lost_lead || turn.has_enough_replies()) {
     unserved_keys_.insert(key);
     return false;
   }
@@ -91,11 +93,14 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
     return true;
   }
   std::string reply;
-  ReplyWriter writer(&reply, waiter->protocol);
+  RequestBudget budget(budget_limits(turn.config));
+  add_input(budget, args);
+  ReplyWriter writer(&reply, waiter->protocol, &budget);
+  const RunTerms terms{.now_ms = turn.now_ms, .lock = RunLock::kExclusive, .budget = &budget};
   tick.release_savepoints();
   UnitScope unit(stand_in, request, turn);
   const Turn::Clock::time_point began = Turn::Clock::now();
-  const RunOutcome outcome = run_command(tick, {turn.now_ms, RunLock::kExclusive}, [&] {
+  const RunOutcome outcome = run_command(tick, terms, [&] {
     CommandRunner(server_).call(stand_in, {*request.spec, args}, writer, turn);
   });
   const std::chrono::nanoseconds elapsed = Turn::Clock::now() - began;
@@ -106,6 +111,7 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   turn.stats.add(kChanges, tick.take_changes());
   const Guarantee guarantee = turn.guarantee(stand_in, request);
   turn.read_offset = std::max(turn.read_offset, copies_for(guarantee, server_).offset);
+  turn.reply_bytes += reply.size();
   turn.served.push_back({waiter, std::move(reply), guarantee.acks});
   return true;
 }

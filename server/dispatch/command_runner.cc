@@ -1,11 +1,13 @@
 #include "server/dispatch/command_runner.h"
 
 #include <algorithm>
+#include <functional>
 #include <vector>
 
 #include "server/commands/common/key_events.h"
 #include "server/commands/scripting/script_run.h"
 #include "server/dispatch/pipeline.h"
+#include "server/dispatch/resolve.h"
 #include "server/dispatch/transaction_copies.h"
 #include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
@@ -96,7 +98,9 @@ bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
     if ((spec.flags & kReadOnly) == 0 || tick.long_command().is_too_long()) return;
     if (!may_read_long(spec, args, client.db, tick)) return;
     std::string dropped;
-    ReplyWriter writer(&dropped, client.protocol);
+    RequestBudget& budget = RequestBudget::current();
+    const RequestBudget::Frame frame(budget);
+    ReplyWriter writer(&dropped, client.protocol, &budget);
     Call call{args, spec, client, tick, writer, server, turn.now_ms};
     spec.handler(call);
     tick.set_touching(false);
@@ -106,31 +110,37 @@ bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
          !tick.key_locks().is_locked_out();
 }
 
+// A reply that has exceeded its budget must not keep that memory for as long as its client stays.
+void drop_reply(std::string* output, size_t mark) {
+  constexpr size_t kLongReplyBytes = size_t{1} << 20;
+  const bool was_long = output->size() - mark > kLongReplyBytes;
+  output->resize(mark);
+  if (was_long) output->shrink_to_fit();
+}
+
 }  // namespace
 
 Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
                           std::string* output, Turn& turn, bool may_spool) const {
-  ReplyWriter reply(output, client.protocol);
-  const size_t mark = reply.size();
+  RequestBudget budget(budget_limits(turn.config));
+  for_each_command(request, client,
+                   [&](const auto&, const auto& args) { add_input(budget, args); });
+  const size_t mark = output->size();
   // The commands of a transaction are counted for their slot, and EXEC itself is not.
   const Command command{*request.spec, request.args,
                         request.is_exec() ? std::nullopt : request.keys.only_slot()};
-  const RunTerms terms{turn.now_ms, lock_of(request), tier, may_spool};
+  const RunTerms terms{turn.now_ms, lock_of(request), tier, may_spool,
+                       budget_for(*request.spec, &budget)};
   UnitScope unit(client, request, turn);
-  RequestBudget budget({});
   const RunOutcome outcome = run_command(turn.tick, terms, [&] {
-    const RequestBudget::Scope scope(&budget);
-    if (request.is_exec()) {
-      call_transaction(client, request, tier, output, turn);
-    } else {
-      call(client, command, reply, turn);
-    }
-    if (budget.is_exceeded()) turn.tick.fail(budget.status());
+    if (request.is_exec()) return call_transaction(client, request, tier, output, turn);
+    ReplyWriter reply(output, client.protocol, terms.budget);
+    call(client, command, reply, turn);
   });
   if (outcome == RunOutcome::kDone) {
     unit.finish(std::string_view(*output).substr(mark));
   } else {
-    reply.truncate(mark);
+    drop_reply(output, mark);
     client.waiter.reset();
     if (outcome == RunOutcome::kMissed) {
       return turn.tick.long_command().is_too_long() ? Answer::kTooLong : Answer::kMissedRows;
@@ -139,7 +149,7 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
       turn.locked_key = turn.tick.key_locks().locked_key();
       return Answer::kLockedKey;
     }
-    reply.error(tick_error(turn.tick.error()));
+    ReplyWriter(output, client.protocol).error(tick_error(turn.tick.error()));
   }
   account(client, command, std::string_view(*output).substr(mark), turn.lap(), turn);
   return Answer::kAnswered;
@@ -169,20 +179,16 @@ void CommandRunner::call(Client& client, const Command& command, ReplyWriter& re
   if (turn.unit != nullptr) turn.unit->note_command(client.db, command.spec, command.args);
   Call call{command.args, command.spec, client, turn.tick, reply, server_, turn.now_ms};
   RequestBudget& budget = RequestBudget::current();
-  // A script makes its commands' arguments itself, so they are no input.
-  if (client.attempt != nullptr && client.attempt->in_script) {
-    budget.renew_steps();
-  } else {
-    for (const std::string_view arg : command.args)
-      budget.add_input(RequestBudget::kInputBytesPerItem + arg.size());
-  }
+  if (client.attempt != nullptr && client.attempt->in_script) budget.renew_steps();
+  const RequestBudget::Scope scope(budget_for(command.spec, reply.budget()));
   const RequestBudget::Frame frame(budget);
   call_handler(call);
 }
 
 void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTier tier,
                                      std::string* output, Turn& turn) const {
-  ReplyWriter reply(output, client.protocol);
+  RequestBudget& budget = RequestBudget::current();
+  ReplyWriter reply(output, client.protocol, &budget);
   if (!client.transaction.is_queueing()) return reply.error("ERR EXEC without MULTI");
   const bool is_aborted = client.transaction.contents().state == Transaction::State::kAborted;
   if (turn.copies != nullptr) turn.copies->unlock_keys();
@@ -204,10 +210,13 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
   // Reading the watched keys may have taken the lock.
   if ((transaction.flags & kAsksLoop) != 0) turn.tick.end_shared();
   client.in_transaction = true;
+  const uint16_t db = client.db;
+  std::vector<std::function<void()>> publications;
+  client.publications = &publications;
   reply.array(transaction.queue.size());
   std::vector<std::string_view> args;
   for (const QueuedCommand& queued : transaction.queue) {
-    if (exec.runs_scripts && is_given_up(turn.tick)) break;
+    if (budget.is_exceeded() || (exec.runs_scripts && is_given_up(turn.tick))) break;
     args.assign(queued.args.begin(), queued.args.end());
     const Command command{*queued.spec, args, exec.keys.only_slot()};
     const size_t mark = reply.size();
@@ -222,11 +231,20 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
     } else if (turn.unit != nullptr) {
       turn.unit->note_command(client.db, command.spec, args);
     }
+    if (budget.is_exceeded()) break;
     account(client, command, std::string_view(*output).substr(mark), turn.lap(), turn);
     reply.set_protocol(client.protocol);
   }
-  if (turn.copies != nullptr) turn.copies->finish(turn.tick);
+  if (turn.copies != nullptr && !budget.is_exceeded()) turn.copies->finish(turn.tick);
   client.in_transaction = false;
+  client.publications = nullptr;
+  // The whole transaction will be rolled back, and its client gets only an error.
+  if (budget.is_exceeded() || !turn.tick.error().ok()) {
+    client.shared.db = client.db = db;
+    return;
+  }
+  const RequestBudget::Scope paid(nullptr);  // PUBLISH has paid when it counted the receivers
+  for (const std::function<void()>& send : publications) send();
 }
 
 void CommandRunner::account(Client& client, const Command& command, std::string_view reply,

@@ -41,9 +41,12 @@ bool CopyReader::run(Client& client, const Request& request, std::string* output
                      Turn& turn) const {
   assert(output->empty());
   if (!reads_only_first_argument(request)) return false;
-  ReplyWriter reply(output, client.protocol);
+  RequestBudget budget(budget_limits(turn.config));
+  add_input(budget, request.args);
+  ReplyWriter reply(output, client.protocol, &budget);
+  const RunTerms terms{.now_ms = turn.now_ms, .lock = RunLock::kShared, .budget = &budget};
   std::shared_ptr<const CopySource> source;
-  const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, RunLock::kShared}, [&] {
+  const RunOutcome outcome = run_command(turn.tick, terms, [&] {
     source = turn.tick.long_command().read_copy_source(client.db, request.args[1]);
     if (!has_answer(source.get(), request)) return;
     std::vector<std::string_view> args(request.args.begin(), request.args.end());

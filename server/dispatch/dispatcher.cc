@@ -1,5 +1,7 @@
 #include "server/dispatch/dispatcher.h"
 
+#include <algorithm>
+
 #include "server/commands/connection/connection.h"
 #include "server/dispatch/copy_reader.h"
 #include "server/dispatch/resolve.h"
@@ -45,7 +47,8 @@ Session::Wait await_owner(Session::Tries& tries, uint64_t now_ms) {
 void Dispatcher::run(Session& session, std::string_view fresh, Turn& turn) {
   Client& client = session.client();
   Pipeline& pipeline = session.pipeline();
-  const size_t max_output = session.output().size() + kMaxTurnOutputBytes;
+  const size_t output_before = session.output().size();
+  const size_t max_output = output_before + kMaxTurnOutputBytes;
   turn.bytes_before = turn.tick.pending_bytes();
   pipeline.begin(fresh);
   const Tick::SharedDate date(turn.tick);
@@ -75,6 +78,7 @@ void Dispatcher::run(Session& session, std::string_view fresh, Turn& turn) {
     }
     if (wait != Wait::kNone) session.park(wait);
   }
+  turn.reply_bytes += std::max(session.output().size(), output_before) - output_before;
   if (session.wait() == Wait::kNone && !session.forwarder().empty()) session.park(Wait::kForward);
   pipeline.end(/*discard=*/client.close_after_reply);
 }

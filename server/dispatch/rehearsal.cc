@@ -26,21 +26,27 @@ Rehearsal::Rehearsal(ServerContext& server, Client& client)
 }
 
 void Rehearsal::rehearse(const CommandSpec& spec, std::span<const std::string_view> args) {
+  RequestBudget budget(budget_limits(*client_.attempt->config));
+  add_input(budget, args);
+  const RequestBudget::Scope scope(&budget);
   std::string ignored;
   if ((spec.flags & kRunsScript) == 0) return run(spec, args, &ignored);
   Tick tick(server_.keyspace);
-  ReplyWriter reply(&ignored, client_.protocol);
+  ReplyWriter reply(&ignored, client_.protocol, &budget);
   Call call{args, spec, client_, tick, reply, server_, now_ms_};
-  (void)run_command(tick, {now_ms_}, [&] { spec.handler(call); });
+  (void)run_command(tick, {.now_ms = now_ms_, .budget = &budget}, [&] { spec.handler(call); });
 }
 
 void Rehearsal::run(const CommandSpec& spec, std::span<const std::string_view> args,
                     std::string* reply) {
   Tick& tick = tick_ ? *tick_ : tick_.emplace(server_.keyspace);
-  ReplyWriter writer(reply, client_.protocol);
+  RequestBudget& budget = RequestBudget::current();
+  budget.renew_steps();
+  const RequestBudget::Frame frame(budget);
+  ReplyWriter writer(reply, client_.protocol, &budget);
   const bool is_harmless =
       (spec.flags & kReadOnly) != 0 || spec.name == "select" || spec.name == "time";
-  const RunOutcome outcome = run_command(tick, {now_ms_}, [&] {
+  const RunOutcome outcome = run_command(tick, {.now_ms = now_ms_, .budget = &budget}, [&] {
     for_each_key(spec, args, [&](std::string_view key) {
       (void)tick.get(client_.db, key);
       tick.end_shared();

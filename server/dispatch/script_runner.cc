@@ -92,11 +92,11 @@ Answer ScriptRunner::attempt(Mode mode, uint32_t seed, Client& client, const Req
                                std::span<const std::string_view> args, std::string* reply) {
     // The script's own time includes that of its commands.
     const Turn::Clock::time_point began = std::exchange(turn.last, Turn::Clock::now());
-    ReplyWriter writer(reply, caller.protocol);
+    ReplyWriter writer(reply, caller.protocol, &RequestBudget::current());
     turn.tick.next_in_command();
     (void)turn.tick.take_lookups();
     runner_.call(caller, {spec, args}, writer, turn);
-    runner_.account(caller, {spec, args}, *reply, turn.lap(), turn);
+    if (!writer.is_over_budget()) runner_.account(caller, {spec, args}, *reply, turn.lap(), turn);
     turn.last = began;
   };
   // Even the final try is given up at a key that a long write has locked.

@@ -16,13 +16,15 @@ std::optional<Answer> SeriesRunner::run(Session& session, const Request& request
   gather(pipeline, request, turn);
   if (series_.size() == 1) return std::nullopt;
 
-  ReplyWriter reply(&session.output(), client.protocol);
+  // If the series exceeds one budget, each of its requests runs by itself.
+  RequestBudget budget(budget_limits(turn.config));
+  ReplyWriter reply(&session.output(), client.protocol, &budget);
   const size_t mark = reply.size();
-  const RunOutcome outcome =
-      run_command(turn.tick, {turn.now_ms, RunLock::kExclusive, session.read_tier()}, [&] {
-        Call call{request.args, *request.spec, client, turn.tick, reply, server_, turn.now_ms};
-        call_series_handler(call, series_);
-      });
+  const RunTerms terms{turn.now_ms, RunLock::kExclusive, session.read_tier(), false, &budget};
+  const RunOutcome outcome = run_command(turn.tick, terms, [&] {
+    Call call{request.args, *request.spec, client, turn.tick, reply, server_, turn.now_ms};
+    call_series_handler(call, series_);
+  });
   if (outcome == RunOutcome::kDone && !series_.reply_ends().empty()) {
     account(session, request, mark, turn);
     return Answer::kAnswered;

@@ -11,9 +11,12 @@ SpooledCommand::SpooledCommand(ServerContext& server, Client& client,
     : reader_(server.keyspace),
       spool_(server.keyspace, [&server] { pace_background_write(server.keyspace); }) {
   Turn reading{reader_, turn.stats, turn.config, server.clock.wall_ms(), turn.last};
-  ReplyWriter writer(&reply_, client.protocol);
+  RequestBudget budget(budget_limits(turn.config));
+  add_input(budget, command.args);
+  const RunTerms terms{.now_ms = reading.now_ms, .budget = budget_for(command.spec, &budget)};
+  ReplyWriter writer(&reply_, client.protocol, terms.budget);
   bool has_begun = false;
-  const RunOutcome outcome = run_command(reader_, {.now_ms = reading.now_ms}, [&] {
+  const RunOutcome outcome = run_command(reader_, terms, [&] {
     has_begun = spool_.begin(reader_, keys);
     if (has_begun) CommandRunner(server).call(client, command, writer, reading);
   });

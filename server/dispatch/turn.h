@@ -57,6 +57,9 @@ struct Turn {
   /// The rows that a tick replaces each lie in another page, and the commit passes over them several
   /// times. So a tick with so many rows takes no further clients.
   static constexpr size_t kEnoughRows = 256;
+  /// Replies leave, and count for 'maxmemory-clients', only when the tick has ended. So a tick with so
+  /// many bytes of them takes no further clients.
+  static constexpr size_t kEnoughReplyBytes = size_t{32} << 20;
 
   Tick& tick;
   ThreadStats& stats;
@@ -78,6 +81,7 @@ struct Turn {
   std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()
   UnitScope* unit = nullptr;            // of the request that runs; null: it is no unit
   TransactionCopies* copies = nullptr;  // of the transaction that runs on this worker; may be null
+  size_t reply_bytes = 0;               // of all clients so far
 
   /// The same for the whole turn. Null until the node has one.
   const Routing* routing(const Cluster& cluster) {
@@ -99,10 +103,12 @@ struct Turn {
     return tick.pending_bytes() >
            (executed < kMinCommands ? kMaxPendingBytesOfFew : kMaxPendingBytes);
   }
+  bool has_enough_replies() const { return reply_bytes >= kEnoughReplyBytes; }
   /// Whether the tick receives from further clients. A sync costs more than the passes of a commit.
   bool takes_clients() const {
-    return !full() && (tick.pending_rows() < kEnoughRows ||
-                       config.storage.append_fsync == FsyncPolicy::kAlways);
+    return !full() && !has_enough_replies() &&
+           (tick.pending_rows() < kEnoughRows ||
+            config.storage.append_fsync == FsyncPolicy::kAlways);
   }
   /// The client at hand has had its share.
   bool spent() const {

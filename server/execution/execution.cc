@@ -1,5 +1,6 @@
 #include "server/execution/execution.h"
 
+#include <algorithm>
 #include <cassert>
 #include <chrono>
 #include <future>
@@ -16,6 +17,7 @@
 #include "server/services/clients/key_watch.h"
 #include "server/services/follower.h"
 #include "server/services/upkeep/evictor.h"
+#include "server/system/process_limits.h"
 #include "storage/base/clock.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/spool/spool_applier.h"
@@ -142,8 +144,21 @@ std::string admission_error(const Admission& admission, const Request& request,
   return admission.redirect.text(admission.uses_tls);
 }
 
+RequestBudget::Limits budget_limits(const Config& config) {
+  // The caches take half of the memory, and a reply or a commit is copied on its way.
+  constexpr uint64_t kMemoryShares = 4;
+  constexpr uint64_t kDefault = RequestBudget::kDefaultBaseBytes;
+  uint64_t max_bytes = process_limits().memory_bytes / kMemoryShares;
+  // The nodes of a machine seldom run large requests at one moment, so each may have the default.
+  if (const uint64_t nodes = config.storage.memory_shares; nodes > 1)
+    max_bytes = std::clamp(kDefault, max_bytes / nodes, max_bytes);
+  const uint64_t base_bytes = std::min(config.clients.request_budget, RequestBudget::kUnlimited);
+  return {base_bytes, base_bytes > kDefault ? std::max(max_bytes, base_bytes) : max_bytes};
+}
+
 std::string tick_error(const Status& why) {
-  // Not the disk: the FormatGate doesn't allow the write, or a spool has locked a key.
+  // Not the disk: the FormatGate doesn't allow the write, a spool has locked a key, or the request
+  // has exceeded its budget.
   if (why.is(StatusCode::kInvalidArgument)) return "ERR " + std::string(why.message());
   return "ERR reading from disk failed: " + std::string(why.message());
 }

@@ -12,7 +12,7 @@
 //
 // Invariants:
 //   1. No shared lock outlives run_command(), whoever took it. A transaction is one command.
-//   2. A command that missed a row or could not read one is rolled back.
+//   2. A command that missed a row or could not read one, or exceeded its budget, is rolled back.
 //   3. Nobody holds the keyspace's lock while waiting for a sync or a replica.
 //   4. No write is acknowledged before its gate has opened.
 //
@@ -26,6 +26,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -35,9 +36,11 @@
 #include "server/execution/context.h"
 #include "server/execution/copies.h"
 #include "server/execution/reply_gate.h"
+#include "storage/base/request_budget.h"
 #include "storage/base/status.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/tick.h"
+#include "storage/types/budget_scope.h"
 
 namespace syntropy {
 
@@ -84,7 +87,24 @@ struct RunTerms {
   RunLock lock = RunLock::kNone;
   ReadTier tier = ReadTier::kDisk;  // kMemory if the thread must not wait for the disk
   bool may_spool = false;           // LongCommand::offer_spool()
+  RequestBudget* budget = nullptr;  // null: the node's own work, which has no limit
 };
+
+/// Of each request of a client: from `request-budget`, and from the memory that the process may use.
+RequestBudget::Limits budget_limits(const Config& config);
+
+/// A client has sent these arguments.
+inline void add_input(RequestBudget& budget, std::span<const std::string_view> args) {
+  uint64_t bytes = RequestBudget::kInputBytesPerItem * args.size();
+  for (const std::string_view arg : args) bytes += arg.size();
+  budget.add_input(bytes);
+}
+
+/// Null for an administrator's command. Such commands work on the whole store, and have effects that no
+/// rollback undoes.
+constexpr RequestBudget* budget_for(const CommandSpec& spec, RequestBudget* budget) {
+  return (spec.flags & kAdmin) != 0 ? nullptr : budget;
+}
 
 enum class RunOutcome : uint8_t {
   kDone,
@@ -101,7 +121,11 @@ template <class Body>
   if (terms.lock == RunLock::kShared) tick.begin_shared();
   if (terms.may_spool) tick.long_command().offer_spool();
   tick.key_locks().set_enabled(true);
-  body();
+  {
+    const BudgetScope scope(tick, terms.budget);
+    body();
+  }
+  if (terms.budget != nullptr && terms.budget->is_exceeded()) tick.fail(terms.budget->status());
   tick.key_locks().set_enabled(false);
   tick.end_shared();
   const bool missed = (terms.tier == ReadTier::kMemory && !tick.misses().empty()) ||

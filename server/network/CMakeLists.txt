@@ -6,6 +6,7 @@ syntropy_library(
     io_pool.cc
     io_thread.cc
     parked_clients.cc
+    posted_push.cc
     listener.cc
     reply_sender.cc
     relay_port.cc

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "server/dispatch/session.h"
+#include "server/network/long_replies.h"
 #include "server/system/descriptor.h"
 #include "server/system/tls.h"
 
@@ -29,6 +30,9 @@ struct Connection : std::enable_shared_from_this<Connection> {
   SocketStream stream{socket.get()};
   Session session;
   std::atomic<IoThread*> home{nullptr};
+  std::atomic<uint64_t> posted_bytes{0};  // of pushes that are on their way to `home`
+  std::atomic<bool> has_lost_push{false};  // one exceeded a limit, so the client is being closed
+  LongReplies long_replies;
 
   bool writing = false;   // there is more to write when the socket tells so
   bool queued = false;    // on the ready list

@@ -9,6 +9,7 @@
 
 #include "server/config/config_store.h"
 #include "server/network/io_pool.h"
+#include "server/network/posted_push.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
@@ -251,7 +252,7 @@ void IoThread::receive_together(size_t first) {
 size_t IoThread::execute_together(size_t first, TickBudget& budget, Turn& turn) {
   size_t served = 0;
   for (const Arrival& arrival : arrivals_) {
-    if (budget.spent(turn.last) || turn.full()) break;
+    if (budget.spent(turn.last) || turn.full() || turn.has_enough_replies()) break;
     const ConnectionPtr& connection = current_[first + served];
     turn.last = Turn::Clock::now();  // or the time spent receiving might use up its whole share
     const TickBudget::Share share = budget.share(current_.size() - first - served, turn.last);
@@ -432,12 +433,19 @@ ConnectionPtr IoThread::make_connection(Descriptor socket, std::shared_ptr<Clien
     alive->home.load()->on_home(alive,
                                 [alive](IoThread& home) { home.close(alive, "asked to close"); });
   };
-  client->push = [weak](std::string bytes) {
+  client->push = [weak, &config = server_.config](std::string bytes) {
     const ConnectionPtr alive = weak.lock();
-    if (alive == nullptr) return;
-    alive->home.load()->on_home(alive, [alive, bytes = std::move(bytes)](IoThread& home) {
-      home.sender_.push(alive, bytes);
-    });
+    // After a push that was dropped, the client must get no later one.
+    if (alive == nullptr || alive->has_lost_push) return;
+    const auto push = std::make_shared<const PostedPush>(alive, std::move(bytes));
+    if (push->exceeds_limits(config)) {
+      alive->has_lost_push = alive->session.client().shared.closing = true;
+      return alive->home.load()->on_home(alive, [alive, all = alive->posted_bytes.load()](IoThread& home) {
+        if (!alive->closed) home.sender_.close_unread(alive, all);
+      });
+    }
+    alive->home.load()->on_home(
+        alive, [alive, push](IoThread& home) { home.sender_.push(alive, push->bytes()); });
   };
   client->end_wait = [weak](std::string reply) {
     const ConnectionPtr alive = weak.lock();

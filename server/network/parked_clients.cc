@@ -4,12 +4,14 @@
 #include <cassert>
 
 #include "server/config/config_store.h"
+#include "server/network/long_replies.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/replica_feed.h"
 #include "server/services/scripts/scripting.h"
 #include "server/services/stats/latency.h"
 #include "server/services/upkeep/evictor.h"
+#include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -212,7 +214,15 @@ void ParkedClients::forward(const ConnectionPtr& connection) {
     // On the pool's thread.
     const auto answered = [this, connection, batch, missing, &request, &session,
                            &shared](std::string reply) {
-      shared.forwarded_bytes.fetch_add(reply.size(), std::memory_order_relaxed);
+      // The replies of a batch wait for each other, and may add up faster than the timer looks.
+      const uint64_t bytes = shared.forwarded_bytes += reply.size();
+      if (bytes > LongReplies::kMinBytes && !shared.no_evict &&
+          bytes > client_memory_limit(*parts_.server.config.current()) &&
+          !shared.closing.exchange(true)) {
+        logger().warn("closing client {}: its forwarded replies exceed 'maxmemory-clients'",
+                      session.client().address);
+        session.client().request_close();
+      }
       if (!shared.closing.load(std::memory_order_relaxed)) request.reply = std::move(reply);
       if (--*missing != 0) return;
       parts_.loop.post([this, connection, batch, &session, &shared] {

@@ -2,12 +2,14 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "server/config/config_store.h"
 #include "server/execution/execution.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/stats/latency.h"
@@ -274,11 +276,23 @@ const OutputLimit& ReplySender::limit_of(const ConnectionPtr& connection) const 
 void ReplySender::check_limits(const ConnectionPtr& connection, uint64_t now_ms) {
   if (connection->closed || connection->held) return;
   const size_t unsent = connection->unsent();
-  connection->session.client().shared.output_bytes.store(
-      unsent == 0 ? 0 : connection->session.output().capacity(), std::memory_order_relaxed);
+  const std::string& output = connection->session.output();
+  // The room behind a long reply is only reserved.
+  const size_t used =
+      unsent == 0 ? 0 : std::min(output.capacity(), output.size() + LongReplies::kMinBytes);
+  Client& client = connection->session.client();
+  client.shared.output_bytes.store(used, std::memory_order_relaxed);
+  const uint64_t of_others = connection->long_replies.count(used);
+  if (of_others != 0 && of_others + used > client_memory_limit(*server_.config.current()) &&
+      !client.shared.no_evict && !client.shared.replica) {
+    stats_.add(kClientsEvicted);
+    logger().warn("closing client {}: client buffers exceed 'maxmemory-clients' with its {} bytes",
+                  client.address, used);
+    return events_.close(connection, "memory limit");
+  }
   // What other nodes have answered waits here as well.
   const size_t waiting =
-      unsent + connection->session.client().shared.forwarded_bytes.load(std::memory_order_relaxed);
+      unsent + client.shared.forwarded_bytes.load(std::memory_order_relaxed);
   const OutputLimit& limit = limit_of(connection);
   const bool over_soft = limit.soft_bytes != 0 && waiting > limit.soft_bytes;
   if (!over_soft) connection->over_soft_since_ms = 0;

@@ -69,6 +69,8 @@ class ReplySender {
   void push(const ConnectionPtr& connection, std::string_view bytes);
   /// Closes the connection if too many replies wait in it, or for too long. `now_ms` monotonic.
   void check_limits(const ConnectionPtr& connection, uint64_t now_ms);
+  /// Closes the connection, because `unsent` bytes wait for it and that exceeds a limit.
+  void close_unread(const ConnectionPtr& connection, size_t unsent);
   /// Call it regularly. In a cluster node that has stopped serving as a primary, writes that have waited
   /// two seconds for their sync get an error. Their clients can then turn to the successor.
   void abandon_hung_syncs();
@@ -100,7 +102,6 @@ class ReplySender {
   void release(Held& held, const ReplyGate& gate);
   void drop_sent(Connection& connection);
   const OutputLimit& limit_of(const ConnectionPtr& connection) const;
-  void close_unread(const ConnectionPtr& connection, size_t unsent);
 
   ServerContext& server_;
   Durability& durability_;

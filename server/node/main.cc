@@ -1,6 +1,7 @@
 // syntropyd: one Syntropy node as a process.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -8,6 +9,7 @@
 #include <fstream>
 #include <iostream>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/admin/dashboard/dashboard.h"
@@ -216,9 +218,32 @@ int run(int argc, char** argv) {
 // its own, so that the resident memory is what the caches and buffers hold. A tick frees the rows that
 // it replaces all at once, so a thread keeps more free blocks at hand than by itself.
 extern "C" const char* malloc_conf;
-const char* malloc_conf =
-    "background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0,"
+namespace {
+
+constexpr std::string_view kNoRetain = "retain:false,";
+constexpr const char* kMallocOptions =
+    "retain:false,background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0,"
     "lg_tcache_nslots_mul:5,tcache_nslots_small_max:4096";
+static_assert(std::string_view(kMallocOptions).starts_with(kNoRetain));
+
+// Without kNoRetain, jemalloc keeps the addresses of memory that it has given back. That is quicker, but
+// `ulimit -v` and `-d` count addresses: two large replies in a row would use up a gigabyte of them.
+// This runs before the first allocation. A sanitizer isn't ready then, and has its own allocator.
+[[maybe_unused]] void choose_malloc_options() {
+  rlimit addresses{};
+  rlimit data{};
+  if (::getrlimit(RLIMIT_AS, &addresses) != 0 || ::getrlimit(RLIMIT_DATA, &data) != 0) return;
+  if (addresses.rlim_cur != RLIM_INFINITY || data.rlim_cur != RLIM_INFINITY)
+    malloc_conf = kMallocOptions;
+}
+
+}  // namespace
+
+const char* malloc_conf = kMallocOptions + kNoRetain.size();
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+[[gnu::used, gnu::section(".preinit_array")]] void (*const kChooseMallocOptions)() =
+    choose_malloc_options;
+#endif
 
 int main(int argc, char** argv) {
   try {

@@ -1,6 +1,7 @@
 #include "server/system/process_limits.h"
 
 #include <sched.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <fstream>
@@ -150,6 +151,15 @@ std::optional<uint64_t> memory_left(const std::string& group, bool unified) {
   return *limit - std::min(*limit, held);
 }
 
+uint64_t memory_to_run_in() {
+  uint64_t bytes = machine_memory();
+  for (const auto resource : {RLIMIT_AS, RLIMIT_DATA}) {
+    rlimit limit{};
+    if (::getrlimit(resource, &limit) == 0) bytes = std::min<uint64_t>(bytes, limit.rlim_cur);
+  }
+  return bytes;
+}
+
 unsigned cores_to_run_on() {
   cpu_set_t cores;
   CPU_ZERO(&cores);
@@ -176,7 +186,7 @@ uint64_t read_available_memory(const std::string& root) {
 
 const ProcessLimits& process_limits() {
   static const ProcessLimits kLimits =
-      read_process_limits({}, {machine_memory(), std::max(1U, cores_to_run_on())});
+      read_process_limits({}, {memory_to_run_in(), std::max(1U, cores_to_run_on())});
   return kLimits;
 }
 

@@ -1,6 +1,6 @@
 // What this process may use of its machine: less than all of it in a container, which is a control
 // group (cgroups(7), version 1 or 2) with a limit of memory and a quota of processor time, or under
-// taskset and cpusets. What is `auto` among the options goes by these.
+// taskset, cpusets and `ulimit -v` or `-d`. What is `auto` among the options goes by these.
 //
 // Thread safety: any thread.
 #pragma once

@@ -92,7 +92,7 @@ void RequestBudget::sample(uint64_t hash, uint64_t bytes) {
 Status RequestBudget::status() const {
   const auto refusal = [](const std::string& what, const char* advice) {
     return Status::invalid_argument("the request exceeds its budget of " + what +
-                                    ", so nothing was changed. " + advice);
+                                    ", so no data was changed. " + advice);
   };
   constexpr const char* kAskForLess = "Ask for less at a time, or raise 'request-budget'.";
   switch (excess_) {

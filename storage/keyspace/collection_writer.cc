@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "storage/base/request_budget.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/parts.h"
@@ -78,6 +79,8 @@ void CollectionWriter::clear() {
     for (uint64_t position = 0; position < PartDirectory::kEnd && store_.rows().ok();)
       std::ranges::move(parts.names_from(&position), std::back_inserter(names));
   }
+  // Each element is read and written, so it is input twice.
+  RequestBudget::current().add_input(2 * RequestBudget::kInputBytesPerItem * names.size());
   std::vector<ElementChange> removals;
   removals.reserve(names.size());
   for (const std::string& name : names)
@@ -165,14 +168,16 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
   std::vector<RowPlace> prefetched;
   if (changes.size() > 1) {
-    constexpr size_t kMostPrefetched = 128;  // more would push each other out
-    if (!changes.front().is_unique)
+    constexpr size_t kMostPrefetched = 128;          // more would push each other out
+    constexpr size_t kMaxPrefetchedKeyBytes = 4096;  // each place has a copy of the key
+    if (!changes.front().is_unique && owner_.key.size() <= kMaxPrefetchedKeyBytes)
       prefetched = parts.prefetch(changes.first(std::min(changes.size(), kMostPrefetched)));
     parts.gather_changes(changes.size());
   }
   size_t changed = 0;
   auto next = prefetched.begin();
   for (ElementChange& change : changes) {
+    if (store_.rows().is_over_budget()) break;
     RowPlace at = next != prefetched.end() ? std::move(*next++) : parts.empty_place(change.name);
     if (!change.is_unique) store_.rows().look_up(at);
     if (!at.known) continue;  // the command will be run again, or fail
@@ -313,7 +318,7 @@ void CollectionWriter::spread(RowView row, Version min_version) {
   // Then no part is stored. Flushed parts may be, and the engine must not take them for absent.
   const bool is_first = parts.summary().rows == 0 && store_.databases().flush_stamp(at_.db) == 0;
   ElementReader reader(view.elements);
-  for (ElementView element; reader.next(&element);) {
+  for (ElementView element; reader.next(&element) && !store_.rows().is_over_budget();) {
     RowPlace at = is_first ? parts.empty_place(element.name) : parts.find(element.name);
     // The head's floor hides a part.
     const std::optional<std::string> revealed =

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
@@ -21,8 +22,53 @@ void TickRows::begin_command(ReadTier tier) {
   touched_uncommitted_ = false;
 }
 
+// False: the budget is exceeded, and the command has failed.
+bool TickRows::charge_read(std::string_view row_key) {
+  RequestBudget& budget = *charging_->writes_.budget();
+  if (budget.take_pass(row_key.size())) return true;
+  if (error_.ok()) error_ = budget.status();
+  return false;
+}
+
+// A rollback to a savepoint gives memory back.
+void TickRows::charge_writes() {
+  if (charging_ == nullptr) return;
+  const size_t now = written_bytes();
+  const size_t before = std::exchange(charging_->seen_bytes_, now);
+  RequestBudget::Hold& writes = charging_->writes_;
+  writes.resize(std::max<uint64_t>(writes.bytes() + now, before) - before);
+}
+
+// Each read of such a row makes a copy of its own, and the pin keeps that copy.
+void TickRows::charge_pinned(const RowBlock& row) {
+  charging_->uncached_ = nullptr;
+  charging_->writes_.budget()->take_bytes(row.footprint());
+}
+
+// `row` is empty if the engine has none.
+RowRef TickRows::note_engine_read(RowRef row) {
+  constexpr uint64_t kSeekSteps = 32;
+  if (charging_ == nullptr) return row;
+  RequestBudget& budget = *charging_->writes_.budget();
+  budget.take_steps(kSeekSteps);
+  if (!row) return row;
+  budget.take_pass(row->value_bytes());
+  charging_->uncached_ = row->has_one_reference() ? row.get() : nullptr;
+  return row;
+}
+
 RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known,
                       const BlindWrite* write) {
+  *known = false;
+  if (charging_ != nullptr && !charge_read(row_key)) return {};
+  RowRef row = load_uncharged(hash, row_key, tier, known, write);
+  if (charging_ != nullptr && row)
+    charging_->writes_.budget()->add_stored_input(hash, row_key.size() + row->value_bytes());
+  return row;
+}
+
+inline RowRef TickRows::load_uncharged(uint64_t hash, std::string_view row_key, ReadTier tier,
+                                       bool* known, const BlindWrite* write) {
   if (snapshot_ != nullptr) return load_frozen(hash, row_key, known);
   RowCache::Lookup cached = cache_.lookup(hash, row_key, write);
   *known = true;
@@ -32,9 +78,9 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
     RowRef row = make_block(hash, row_key, scratch_);
     pass_stop_point(StopPoint::kRowRead);
     cache_.fill(row, cached.generation);
-    return row;
+    return note_engine_read(std::move(row));
   }
-  if (read.is(StatusCode::kNotFound)) return RowRef();
+  if (read.is(StatusCode::kNotFound)) return note_engine_read({});
   // What this node follows says for itself which rows there are, so it goes on where a file is
   // damaged. The row that is replaced there stays in the trees and the counts until the file is mended
   // (TreeVerifier::mend_leaf()).
@@ -45,6 +91,7 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
   *known = false;
   if (read.is(StatusCode::kIncomplete)) {
     misses_.emplace_back(row_key);
+    if (charging_ != nullptr) charging_->writes_.budget()->take_bytes(row_key.size());
   } else {
     error_ = read;
   }
@@ -108,7 +155,7 @@ RowRef TickRows::load_frozen(uint64_t hash, std::string_view key, bool* known) {
   const Status read = engine_.get_at(*snapshot_, key, &scratch_);
   *known = read.ok() || read.is(StatusCode::kNotFound);
   if (!*known) error_ = read;
-  return read.ok() ? make_block(hash, key, scratch_) : RowRef();
+  return note_engine_read(read.ok() ? make_block(hash, key, scratch_) : RowRef());
 }
 
 RowRef TickRows::record(std::string_view key) {
@@ -138,6 +185,7 @@ void TickRows::write_record(RowRef base, RowRef record) {
   record->note_checked();
   const HlcStamp removed_up_to = record->value_bytes() == 0 ? kLastStamp : 0;
   records_.set(std::move(fresh), std::move(record), removed_up_to);
+  charge_writes();
   ++epoch_;
   touched_uncommitted_ = true;
 }
@@ -185,6 +233,12 @@ Status TickRows::try_walk(const std::string& begin, const std::string& end, cons
   stored->seek(begin);
   for (auto next = written.begin(); stored->valid() || next != written.end();) {
     if (next == written.end() || (stored->valid() && stored->key() < (*next)->key())) {
+      if (charging_ != nullptr) {
+        const std::string_view key = stored->key();
+        if (!charge_read(key)) return error_;
+        charging_->writes_.budget()->add_stored_input(XXH3_64bits(key.data(), key.size()),
+                                                      key.size() + stored->value().size());
+      }
       if (!visit(stored->key(), stored->value())) break;
       stored->next();
       continue;
@@ -217,6 +271,7 @@ void TickRows::set_block(RowPlace& at, Overlay::Entry fresh, RowRef row, HlcStam
   if (&at != &located_ && at.hash == located_.hash) located_.known = false;
   at.removed_up_to = removed_up_to;
   overlay_.set(std::move(fresh), std::move(row), removed_up_to);
+  charge_writes();
   touched_uncommitted_ = true;
 }
 

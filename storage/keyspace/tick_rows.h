@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/base/request_budget.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/cache/row_cache.h"
@@ -130,6 +131,34 @@ class TickRows {
     const ReadTier tier_;
   };
 
+  /// While it lives, `budget` pays for the rows that are read and written, and the rows that are read
+  /// are its input. Once it is exceeded, every read of a committed row fails as if the disk had.
+  /// Null: nobody pays, as for the node's own work.
+  class Charging {
+   public:
+    Charging(TickRows& rows, RequestBudget* budget)
+        : rows_(rows), outer_(rows.charging_), writes_(budget) {
+      rows_.begin_charging(budget != nullptr ? this : nullptr);
+    }
+    ~Charging() { rows_.begin_charging(outer_); }
+    Charging(const Charging&) = delete;
+    Charging& operator=(const Charging&) = delete;
+
+   private:
+    friend class TickRows;
+
+    TickRows& rows_;
+    Charging* const outer_;
+    RequestBudget::Hold writes_;
+    size_t seen_bytes_ = 0;  // written_bytes() when `writes_` was last adjusted
+    const RowBlock* uncached_ =
+        nullptr;  // the last row that was read and that the cache didn't take
+  };
+  /// A loop that writes rows without reading any must end when this is true.
+  bool is_over_budget() const {
+    return charging_ != nullptr && charging_->writes_.budget()->is_exceeded();
+  }
+
   /// Before a commit: drops all references to rows but the overlays' own, so that the engine may change
   /// blocks in place. No view or savepoint is valid any more.
   void release_rows();
@@ -137,7 +166,10 @@ class TickRows {
   void clear();
 
   /// Keeps views into the row valid until unpin() or the next command.
-  void pin(RowRef row) { pinned_.push_back(std::move(row)); }
+  void pin(RowRef row) {
+    if (charging_ != nullptr && row && row.get() == charging_->uncached_) charge_pinned(*row.get());
+    pinned_.push_back(std::move(row));
+  }
   void unpin() { pinned_.clear(); }
 
   // Of the current command; Tick describes them.
@@ -156,6 +188,22 @@ class TickRows {
  private:
   void write_record(RowRef base, RowRef record);
   RowRef load_frozen(uint64_t hash, std::string_view key, bool* known);
+  RowRef load_uncharged(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known,
+                        const BlindWrite* write);
+  RowRef note_engine_read(RowRef row);
+
+  // The overlays' memory, with what they keep for each row beside its block.
+  size_t written_bytes() const {
+    constexpr size_t kEntryBytes = 128;
+    return pending_bytes() + (kEntryBytes * (overlay_.size() + records_.size()));
+  }
+  void begin_charging(Charging* charging) {
+    charging_ = charging;
+    if (charging != nullptr) charging->seen_bytes_ = written_bytes();
+  }
+  bool charge_read(std::string_view row_key);
+  void charge_writes();
+  void charge_pinned(const RowBlock& row);
 
   Engine& engine_;
   RowCache& cache_;
@@ -168,6 +216,7 @@ class TickRows {
   bool has_skipped_damage_ = false;
   uint64_t epoch_ = 1;
   std::string scratch_;
+  Charging* charging_ = nullptr;  // null: nobody pays
 
   // The current command.
   ReadTier tier_ = ReadTier::kMemory;

@@ -383,6 +383,9 @@ void Tick::swap_dbs(uint16_t a, uint16_t b) {
 
 uint64_t Tick::drain_expired(uint64_t limit) {
   assert(lock_.is_exclusive());
+  // The timer would do this work otherwise, so it is no part of a request.
+  const RequestBudget::Scope no_request(nullptr);
+  const TickRows::Charging unpaid(rows_, nullptr);
   const size_t before = expiry_.drained().size();
   const Status collected = expiry_.drain_due(limit);
   if (!collected.ok()) rows_.fail(collected);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "storage/base/request_budget.h"
 #include "storage/row/joinable.h"
 #include "storage/types/string_reader.h"
 
@@ -12,7 +13,10 @@ namespace {
 Status unite_string(StringReader& string, HyperLogLog* registers) {
   constexpr uint64_t kEnoughBytes = 3 * HyperLogLog::kRegisters;  // no good one is that long
   if (string.is_other_type()) return Status::invalid_argument("the key holds no string");
-  return string.exists() ? registers->unite(string.read(0, kEnoughBytes)) : Status();
+  if (!string.exists()) return {};
+  constexpr uint64_t kBytesPerStep = 16;  // registers are unpacked one by one
+  RequestBudget::current().take_steps(std::min(string.size(), kEnoughBytes) / kBytesPerStep);
+  return registers->unite(string.read(0, kEnoughBytes));
 }
 
 // As write_state(), but the registers are copied once at most.

@@ -4,6 +4,7 @@
 #include <unordered_set>
 
 #include "storage/keyspace/memo/row_memo.h"
+#include "storage/types/element_budget.h"
 #include "storage/types/spread_collection.h"
 
 namespace syntropy {
@@ -96,6 +97,7 @@ bool CollectionReader::contains(std::string_view name) const {
 
 void CollectionReader::for_each(const Visitor& visit) const {
   if (spread() != nullptr) return spread_->for_each(visit);
+  if (!RequestBudget::current().take_steps(view_.count / kRowElementsPerStep)) return;
   if (block_ != nullptr) block_->prefetch();  // Tick::get() leaves that out for an indexed row
   ElementReader reader(view_.elements);
   for (ElementView element; reader.next(&element);) {
@@ -110,6 +112,7 @@ void CollectionReader::list_names(const Visitor& visit) const {
 
 void CollectionReader::for_each_name(const std::function<bool(std::string_view)>& visit) const {
   if (spread() != nullptr) return spread_->for_each_name(visit);
+  if (!RequestBudget::current().take_steps(view_.count / kRowElementsPerStep)) return;
   ElementReader reader(view_.elements);
   for (ElementView element; reader.next(&element);) {
     if (is_alive(element.row()) && !visit(element.name)) return;
@@ -124,8 +127,9 @@ uint64_t CollectionReader::scan(uint64_t cursor, uint64_t count, const Visitor& 
 
 std::vector<NamedValue> CollectionReader::all() const {
   std::vector<NamedValue> elements;
-  for_each(
-      [&](std::string_view name, const RowView& row) { elements.push_back(copy_of(name, row)); });
+  for_each([&](std::string_view name, const RowView& row) {
+    if (take_element_copy(name.size() + row.payload.size())) elements.push_back(copy_of(name, row));
+  });
   return elements;
 }
 
@@ -161,7 +165,7 @@ std::vector<NamedValue> CollectionReader::sample(uint64_t count, Random& random)
     std::unordered_set<std::string> names;
     while (chosen.size() < count) {
       std::optional<NamedValue> one = any(random);
-      if (!one) break;
+      if (!one || !take_element_copy((2 * one->name.size()) + one->value.size())) break;
       if (count == 1 || names.insert(one->name).second) chosen.push_back(*std::move(one));
     }
     return chosen;
@@ -184,7 +188,7 @@ void CollectionReader::draw(uint64_t count, Random& random,
   if (draws_singly(count)) {
     for (; count > 0; --count) {
       const std::optional<NamedValue> one = any(random);
-      if (!one || !take(*one)) return;
+      if (!one || !RequestBudget::current().take_pass(one->value.size()) || !take(*one)) return;
     }
     return;
   }

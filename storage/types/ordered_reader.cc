@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "storage/row/score.h"
+#include "storage/types/element_budget.h"
 
 namespace syntropy {
 
@@ -53,6 +54,7 @@ uint64_t OrderedReader::rank(std::string_view key) const {
 
 void OrderedReader::walk(RankRange ranks, bool backwards, const Visitor& visit) const {
   if (parts_) return walk_index(ranks, backwards, /*with_values=*/true, visit);
+  if (!RequestBudget::current().take_steps(ranks.size() / kRowElementsPerStep)) return;
   row_.walk(ranks.from, ranks.to, backwards, visit);
 }
 
@@ -65,12 +67,14 @@ void OrderedReader::walk_index(RankRange ranks, bool backwards, bool with_values
     if (!with_values) return visit(key, {});
     return value.empty() ? visit_part(key, visit) : visit(key, value.substr(1));
   };
+  add_collection_input(owner_.key, ranks.size(), size());
   uint64_t walked = 0;
   uint64_t charged = 0;
   const auto visit_leaf = [&](const OrderNode& leaf, size_t from, size_t to) {
     constexpr uint64_t kEntriesPerPart = 8;  // cost as much as reading one
     // A walk that has come so far will likely reach its end. If that is far, it leaves the lock now.
     constexpr uint64_t kProbedEntries = 4096;
+    if (!RequestBudget::current().take_steps(to - from)) return false;
     walked += to - from;
     const uint64_t cost = (walked <= kProbedEntries ? walked : ranks.size()) / kEntriesPerPart;
     if (!tick_.long_command().allow_read(cost - std::exchange(charged, cost))) return false;
@@ -98,7 +102,7 @@ std::vector<NamedValue> OrderedReader::copy(RankRange ranks, bool backwards) con
   std::vector<NamedValue> elements;
   walk(ranks, backwards, [&](std::string_view name, std::string_view value) {
     elements.push_back({std::string(name), std::string(value)});
-    return true;
+    return take_element_copy(name.size() + value.size());
   });
   return elements;
 }
@@ -122,7 +126,7 @@ std::vector<std::string> OrderedReader::names(RankRange ranks) const {
   std::vector<std::string> names;
   walk_names(ranks, [&](std::string_view name, std::string_view) {
     names.emplace_back(name);
-    return true;
+    return take_element_copy(name.size());
   });
   return names;
 }

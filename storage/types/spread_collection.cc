@@ -5,6 +5,7 @@
 #include "storage/base/slot.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/row/score.h"
+#include "storage/types/element_budget.h"
 
 namespace syntropy {
 
@@ -50,6 +51,7 @@ void SpreadCollection::visit_part(std::string_view name, const RowPlace& at,
 
 void SpreadCollection::visit_names(std::span<const std::string_view> names,
                                    std::vector<RowPlace>* places, const Visitor& visit) const {
+  RequestBudget::current().take_steps(names.size());  // a refusal fails the read of the next page
   if (!kind_entry(owner_.kind).has_values) {
     for (const std::string_view name : names) visit_listed(name, visit);
     return;
@@ -97,6 +99,7 @@ void SpreadCollection::walk_pages(uint64_t from, uint64_t to, const Visitor& vis
 
 uint64_t SpreadCollection::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {
   if (!tick_.long_command().allow_read(std::min(count, parts_.summary().listed))) return 0;
+  add_collection_input(owner_.key, count, parts_.summary().listed);
   // Positions are this node's own. A cursor names the seed that they come from, and one of another
   // node begins anew. It fits into the 53 bits that every client can hold.
   const uint64_t tag = parts_.summary().seed % (uint64_t{1} << 20);
@@ -115,11 +118,13 @@ uint64_t SpreadCollection::scan(uint64_t cursor, uint64_t count, const Visitor& 
 void SpreadCollection::for_each_name(const std::function<bool(std::string_view)>& visit) const {
   constexpr uint64_t kPagesPerStep = 16;
   const PartSummary& summary = parts_.summary();
+  add_collection_input(owner_.key, summary.listed, summary.listed);
   bool goes_on = true;
   const Visitor take = [&](std::string_view name, const RowView&) {
     goes_on = goes_on && visit(name);
   };
-  for (uint64_t from = 0; from < summary.pages && goes_on; from += kPagesPerStep) {
+  for (uint64_t from = 0; from < summary.pages && goes_on && !rows_.is_over_budget();
+       from += kPagesPerStep) {
     const uint64_t to = std::min(from + kPagesPerStep, summary.pages);
     if (!tick_.long_command().allow_read((to - from) * summary.listed / summary.pages)) return;
     walk_pages(from, to, take);
@@ -148,6 +153,7 @@ void SpreadCollection::walk_slot(const Visitor& visit) const {
 // The order index of a sorted set has the scores, so no part is read.
 void SpreadCollection::walk_order(const Visitor& visit) const {
   const auto visit_leaf = [&](const OrderNode& leaf, size_t from, size_t to) {
+    if (!RequestBudget::current().take_steps(to - from)) return false;
     for (; from < to && leaf.key(from).size() >= kScoreBytes; ++from) {
       const std::string_view key = leaf.key(from);
       visit(key.substr(kScoreBytes), RowView{RowKind::kString, {}, 0, key.substr(0, kScoreBytes)});
@@ -166,11 +172,13 @@ void SpreadCollection::list_names(const Visitor& visit) const {
   if (!tick_.long_command().allow_read(parts_.summary().listed)) return;
   if (parts_.summary().expiring != 0 || rows_.is_frozen() || has_scores(owner_.kind))
     return visit_all(visit);
+  add_collection_input(owner_.key, parts_.summary().listed, parts_.summary().listed);
   uint64_t visited = 0;
   for (uint64_t number = 0; number < parts_.summary().pages && rows_.error().ok(); ++number) {
     const PartDirectory::Page page = parts_.directory().read(number);
     for (const std::string_view name : page.names) visit(name, RowView{});
     visited += page.names.size();
+    RequestBudget::current().take_steps(page.names.size());
   }
   if (visited != size()) fail();
 }
@@ -180,6 +188,7 @@ void SpreadCollection::list_members(const Visitor& visit) const {
 }
 
 void SpreadCollection::visit_all(const Visitor& visit) const {
+  add_collection_input(owner_.key, parts_.summary().listed, parts_.summary().listed);
   uint64_t visited = 0;
   const Visitor counting = [&](std::string_view name, const RowView& row) {
     ++visited;

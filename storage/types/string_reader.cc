@@ -1,9 +1,22 @@
 #include "storage/types/string_reader.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "storage/base/request_budget.h"
+
 namespace syntropy {
+namespace {
+
+// Whether the request may pass over so many bytes, and has room for a copy that it will soon drop.
+bool allow_string_copy(uint64_t bytes) {
+  RequestBudget& budget = RequestBudget::current();
+  return RequestBudget::Hold(&budget).add(bytes) && budget.take_pass(bytes);
+}
+
+}  // namespace
 
 StringReader::StringReader(Tick& tick, uint16_t db, std::string_view key) : tick_(tick) {
   value_.key = key;
@@ -25,11 +38,19 @@ StringPieces& StringReader::pieces() {
   return *pieces_;
 }
 
+void StringReader::add_input() const {
+  RequestBudget::current().add_stored_input(XXH3_64bits(value_.key.data(), value_.key.size()),
+                                            size_ / RequestBudget::kBytesPerInputByte);
+}
+
 std::string_view StringReader::read(uint64_t offset, uint64_t count) {
   if (offset >= size_) return {};
-  if (value_.row.kind != RowKind::kLongString) return whole_.substr(offset, count);
   count = std::min(count, size_ - offset);
+  if (value_.row.kind != RowKind::kLongString)
+    return RequestBudget::current().take_pass(count) ? whole_.substr(offset, count) : "";
   if (!tick_.long_command().allow_read(count / kPieceBytes)) return {};
+  if (count > kPieceBytes) add_input();
+  if (!allow_string_copy(count)) return {};
   buffer_.clear();
   pieces().read(offset, count, &buffer_);
   return buffer_;
@@ -60,9 +81,14 @@ void StringReader::read_stored_chunks(uint64_t offset, uint64_t count, const Chu
 }
 
 SparseString StringReader::read_sparse() {
-  if (value_.row.kind == RowKind::kLongString)
-    return tick_.long_command().allow_read(pieces().count()) ? pieces().read_sparse()
-                                                             : SparseString{};
+  if (value_.row.kind == RowKind::kLongString) {
+    const uint64_t count = pieces().count();
+    if (!tick_.long_command().allow_read(count)) return {};
+    // The pieces become input as they are read, which is too late to allow their copy.
+    if (size_ <= 2 * count * kPieceBytes) add_input();
+    return allow_string_copy(count * kPieceBytes) ? pieces().read_sparse() : SparseString{};
+  }
+  if (!allow_string_copy(size_)) return {};
   SparseString string{size_};
   for (uint64_t offset = 0; offset < size_; offset += kPieceBytes)
     string.pieces.emplace(offset / kPieceBytes, whole_.substr(offset, kPieceBytes));

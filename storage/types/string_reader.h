@@ -49,6 +49,9 @@ class StringReader {
 
   /// write_range() of the key that was read, in its database `db`. The reader is not valid afterwards.
   void write(uint16_t db, uint64_t offset, std::string_view bytes);
+  /// Before a long read: lets the request's budget allow one copy of the whole string, with its holes.
+  /// read() does that itself.
+  void add_input() const;
 
  private:
   void open(const StoredValue& value);

@@ -209,6 +209,7 @@ bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,
 }
 
 void reply_range(Call& call, StringReader& string, uint64_t offset, uint64_t count) {
+  if (count > kPieceBytes) string.add_input();
   call.reply.bulk_header(count);
   string.read_chunks(offset, count, [&](uint64_t, std::string_view bytes) {
     call.reply.raw(bytes);

@@ -6,7 +6,6 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
-#include "server/commands/common/repeat_limit.h"
 #include "server/commands/common/scan_arguments.h"
 #include "storage/base/random.h"
 #include "storage/types/set.h"
@@ -15,31 +14,7 @@
 namespace syntropy {
 namespace {
 
-// A few bytes of request must not ask for more memory than there is.
-constexpr int64_t kMostRepeated = 1'000'000;
-
 constexpr size_t kMostScannedInOrder = 128;  // as in Redis
-
-/// So many, of which any may come several times. Nothing after replying that they are too large.
-std::optional<std::vector<NamedValue>> draw_elements(Call& call, const CollectionReader& elements,
-                                                     uint64_t count, bool with_values) {
-  // The same elements are drawn twice: to count their bytes, and then to copy them.
-  const uint64_t seed = random_numbers().next();
-  SeededRandom counting(seed);
-  uint64_t bytes = 0;
-  elements.draw(count, counting, [&](const NamedValue& one) {
-    bytes += one.name.size() + (with_values ? one.value.size() : 0);
-    return bytes <= kMaxRepeatedBytes;
-  });
-  if (bytes > kMaxRepeatedBytes) return refuse(call, "ERR value is out of range");
-  SeededRandom copying(seed);
-  std::vector<NamedValue> chosen;
-  elements.draw(count, copying, [&](const NamedValue& one) {
-    chosen.push_back({one.name, with_values ? one.value : std::string()});
-    return true;
-  });
-  return chosen;
-}
 
 }  // namespace
 
@@ -104,18 +79,37 @@ void reply_random_pairs(Call& call, RowKind kind) {
   if (with_values && *count > INT64_MAX / 2) return call.reply.error("ERR value is out of range");
   const auto elements = elements_at(call, call.args[1], kind);
   if (!elements) return;
-  const auto chosen =
-      *count < 0 ? draw_elements(call, *elements, static_cast<uint64_t>(-*count), with_values)
-                 : choose_elements(call, *elements, *count);
-  if (!chosen) return;
+  reply_random_elements(call, *elements, *count, with_values);
+}
+
+void reply_random_elements(Call& call, const CollectionReader& elements, int64_t count,
+                           bool with_values) {
+  RequestBudget& budget = RequestBudget::current();
   const bool in_pairs = with_values && call.reply.is_resp3();
-  call.reply.array(with_values && !in_pairs ? 2 * chosen->size() : chosen->size());
-  for (const auto& [name, value] : *chosen) {
+  const auto begin = [&](uint64_t size) {
+    call.reply.array(with_values && !in_pairs ? 2 * size : size);
+  };
+  const auto add = [&](const NamedValue& element) {
     if (in_pairs) call.reply.array(2);
-    call.reply.bulk(name);
-    if (with_values)
-      is_scored ? call.reply.double_value(decode_score(value)) : call.reply.bulk(value);
+    call.reply.bulk(element.name);
+    if (with_values && has_scores(elements.kind())) {
+      call.reply.double_value(decode_score(element.value));
+    } else if (with_values) {
+      call.reply.bulk(element.value);
+    }
+    return !budget.is_exceeded();
+  };
+  if (count >= 0) {
+    const std::vector<NamedValue> chosen =
+        elements.sample(static_cast<uint64_t>(count), random_numbers());
+    begin(chosen.size());
+    for (const NamedValue& element : chosen) add(element);
+    return;
   }
+  const uint64_t draws = elements.size() == 0 ? 0 : static_cast<uint64_t>(-count);
+  if (!budget.take_steps(draws)) return;
+  begin(draws);
+  elements.draw(draws, random_numbers(), add);
 }
 
 void scan_elements(Call& call, RowKind kind) {
@@ -126,7 +120,7 @@ void scan_elements(Call& call, RowKind kind) {
   ScanArguments arguments;
   if (elements->exists() && !parse_scan_arguments(call, 3, kind, &arguments)) return;
   std::string found;
-  ReplyWriter list(&found, call.client.protocol);
+  ReplyWriter list(&found, call.client.protocol, call.reply.budget());
   MemberWriter members(list);
   size_t told = 0;
   const auto tell = [&](std::string_view name, std::string_view value) {
@@ -165,12 +159,6 @@ std::optional<std::string> reply_any_name(Call& call, const CollectionReader& el
   return std::move(chosen.front().name);
 }
 
-std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
-                                                       int64_t count) {
-  if (count >= 0) return elements.sample(static_cast<uint64_t>(count), random_numbers());
-  return draw_elements(call, elements, static_cast<uint64_t>(-count), /*with_values=*/true);
-}
-
 std::optional<int64_t> negatable_argument(Call& call, size_t index) {
   const std::optional<int64_t> number = int64_argument(call, index);
   if (number != std::numeric_limits<int64_t>::min()) return number;
@@ -182,7 +170,7 @@ std::optional<int64_t> negatable_argument(Call& call, size_t index) {
 std::optional<int64_t> random_count(Call& call, size_t index) {
   const std::optional<int64_t> count = negatable_argument(call, index);
   if (!count) return std::nullopt;
-  if (*count < -kMostRepeated) return refuse(call, "ERR value is out of range");
+  if (*count < -INT64_MAX / 2) return refuse(call, "ERR value is out of range");
   return count;
 }
 

@@ -34,10 +34,10 @@ void scan_elements(Call& call, RowKind kind);
 Random& random_numbers();
 /// Replies the name of one of them and returns it; or replies null.
 std::optional<std::string> reply_any_name(Call& call, const CollectionReader& elements);
-/// `count` different ones, or all; if it is negative, so many of which any may come several times.
-/// Nothing after replying with an error: the answer would be too large.
-std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
-                                                       int64_t count);
+/// Replies `count` different elements, or all. If `count` is negative, it replies so many elements, of
+/// which any may come several times.
+void reply_random_elements(Call& call, const CollectionReader& elements, int64_t count,
+                           bool with_values);
 
 /// An integer whose sign gives a direction, so the lowest one is out of range. Nothing after replying
 /// with an error.

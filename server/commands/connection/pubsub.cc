@@ -78,7 +78,7 @@ size_t publish_here(ServerContext& server, std::string_view channel, std::string
   return to_shard ? pubsub.publish_to_shard(channel, message) : pubsub.publish(channel, message);
 }
 
-// A script may be rolled back and run again, so its messages leave when it has ended.
+// A script or a transaction may be rolled back, so its messages leave when it has ended.
 void publish_later(Call& call, bool to_shard) {
   ServerContext& server = call.server;
   Publication what{std::string(call.args[1]), std::string(call.args[2]), to_shard};
@@ -95,7 +95,11 @@ void publish_later(Call& call, bool to_shard) {
       server.cluster->publish(what.channel, what.message, what.to_shard);
     publish_here(server, what.channel, what.message, what.to_shard);
   };
-  call.client.attempt->publish(std::move(send), call.args[1].size() + call.args[2].size());
+  if (call.client.attempt != nullptr) {
+    call.client.attempt->publish(std::move(send), call.args[1].size() + call.args[2].size());
+  } else {
+    call.client.publications->emplace_back(std::move(send));
+  }
 }
 
 // In a set, a member may answer as a Sentinel though its primary doesn't.
@@ -112,7 +116,8 @@ void publish_command(Call& call) {
         "ERR only the node itself publishes on +switch-master, because Sentinel clients take the "
         "primary's address from it. Use another channel");
   }
-  if (call.client.attempt != nullptr) return publish_later(call, to_shard);
+  if (call.client.attempt != nullptr || call.client.publications != nullptr)
+    return publish_later(call, to_shard);
   Cluster* const cluster = call.server.cluster;
   if (call.server.has_slots() &&
       !cluster->publish(std::string(call.args[1]), std::string(call.args[2]), to_shard)) {

@@ -11,7 +11,6 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/collections.h"
 #include "server/commands/common/key_events.h"
-#include "server/commands/common/repeat_limit.h"
 #include "server/commands/table.h"
 #include "server/execution/context.h"
 #include "server/services/scripts/script_attempt.h"
@@ -250,12 +249,10 @@ void reply_and_change(Call& call, const CollectionReader& hash,
                       std::span<const std::string_view> names, const Note& note) {
   Fields fields(hash);
   std::vector<ElementChange> changes;
-  RepeatLimit limit(call.reply, names);
   call.reply.array(names.size());
   for (const std::string_view name : names) {
     Fields::Field& field = fields[name];
     field.exists ? call.reply.bulk(field.value) : call.reply.null();
-    if (!limit.admit()) return;
     if (!field.exists) continue;
     if (const std::optional<ElementChange> change = note(name, &field)) changes.push_back(*change);
   }

@@ -4,7 +4,6 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/collections.h"
 #include "server/commands/common/key_events.h"
-#include "server/commands/common/repeat_limit.h"
 #include "storage/types/hash.h"
 #include "storage/types/set.h"
 
@@ -54,12 +53,8 @@ void hget_command(Call& call) {
 void hmget_command(Call& call) {
   const auto hash = hash_at(call);
   if (!hash) return;
-  RepeatLimit limit(call.reply, call.args.subspan(2));
   call.reply.array(call.argc() - 2);
-  for (const std::string_view field : call.args.subspan(2)) {
-    reply_value(call, hash->find(field));
-    if (!limit.admit()) return;
-  }
+  for (const std::string_view field : call.args.subspan(2)) reply_value(call, hash->find(field));
 }
 
 void hgetall_command(Call& call) {

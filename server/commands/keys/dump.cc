@@ -92,6 +92,11 @@ std::optional<ValueContent> decode_payload(Call& call, std::string_view payload,
     value = decode_dump_value(payload, max_bytes);
     if (value.ok() && !call.tick.long_command().allow_other_write()) return std::nullopt;  // it is run again
   }
+  // A short payload may unpack to very many elements, which a spool takes piece by piece.
+  if (RequestBudget::current().is_exceeded()) {
+    (void)call.tick.long_command().allow_write(UINT64_MAX, 0);
+    return std::nullopt;
+  }
   const Status checked = value.ok() ? check_content(*value) : value.status();
   if (checked.ok()) return std::move(*value);
   if (checked.is(StatusCode::kInvalidArgument)) {

@@ -64,7 +64,7 @@ void reply_page(Call& call, const ScanArguments& arguments, std::optional<ScanPo
   std::string keys;
   size_t found = 0;
   if (next) {
-    ReplyWriter writer(&keys, call.reply.protocol());
+    ReplyWriter writer(&keys, call.reply.protocol(), call.reply.budget());
     const auto visit = [&](std::string_view key, const RowView& row) {
       if (accepts(arguments, key, row)) {
         writer.bulk(key);

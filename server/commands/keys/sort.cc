@@ -16,11 +16,6 @@
 namespace syntropy {
 namespace {
 
-// GET multiplies what a short request asks for.
-constexpr uint64_t kMostSortBytes = uint64_t{1} << 30;
-constexpr std::string_view kSortTooLarge =
-    "ERR SORT would hold more than 1 GiB; use LIMIT, or fewer GETs";
-
 struct SortQuery {
   bool descending = false;
   bool alpha = false;
@@ -124,11 +119,10 @@ class SortOutput {
   }
 
   void add(std::string_view element) {
-    constexpr uint64_t kResultOverheadBytes = 40;  // which bounds the number of empty results
     for (const std::string_view pattern : query_.gets) {
-      if (bytes_ > kMostSortBytes) return;
+      if (!budget_.take_pass(pattern.size() + element.size())) return;
       const std::optional<std::string> result = look_up_pattern(call_, pattern, element);
-      bytes_ += kResultOverheadBytes + (result ? result->size() : 0);
+      budget_.take_pass(result ? result->size() : 0);
       if (list_) {
         list_->push_back(result ? *result : std::string_view());
       } else {
@@ -138,11 +132,7 @@ class SortOutput {
   }
 
   void finish() {
-    if (bytes_ > kMostSortBytes) {
-      call_.reply.truncate(reply_begin_);
-      return call_.reply.error(kSortTooLarge);
-    }
-    if (!list_) return;
+    if (!list_ || budget_.is_exceeded()) return;
     notify_store(call_, kListEvent, "sortstore", query_.destination.value_or(""), results_);
     list_->finish();
     reply_count(call_, results_);
@@ -152,9 +142,8 @@ class SortOutput {
   Call& call_;
   const SortQuery& query_;
   const uint64_t results_;
-  const size_t reply_begin_ = call_.reply.size();
+  RequestBudget& budget_ = RequestBudget::current();
   std::optional<ListWriter> list_;  // with STORE
-  uint64_t bytes_ = 0;
 };
 
 // Sorts elements by their weights. The sorter's key and value are:
@@ -171,14 +160,11 @@ class WeightSorter {
                                             : ElementSorter::Order::kAscending) {}
 
   void add(std::string_view element) {
-    if (!error_.empty()) return;
+    if (!error_.empty() || RequestBudget::current().is_exceeded()) return;
     const std::optional<std::string> weight =
         look_up_pattern(call_, query_.by.value_or("#"), element);
-    bytes_ += weight ? weight->size() : 0;
     ++count_;
-    if (bytes_ > kMostSortBytes) {
-      error_ = kSortTooLarge;
-    } else if (query_.alpha && query_.by) {
+    if (query_.alpha && query_.by) {
       sorter_.add(weight ? '\x01' + *weight : std::string(), element);
     } else if (query_.alpha) {
       sorter_.add(element, {});
@@ -219,7 +205,6 @@ class WeightSorter {
   const SortQuery& query_;
   ElementSorter sorter_;
   uint64_t count_ = 0;
-  uint64_t bytes_ = 0;      // of the weights
   std::string_view error_;  // empty: there is none
 };
 

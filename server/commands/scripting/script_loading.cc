@@ -25,7 +25,10 @@ class Loading final : public ScriptHost {
   /// Calls `load(Interpreter&, const ScriptTerms&)`.
   template <class Load>
   Status run(const Load& load) {
-    const ScriptTerms terms{*this, server_.config.current()->scripts.memory_limit};
+    // A library that is loaded again belongs to no request, though one may be waiting for it.
+    const ScriptTerms terms{.host = *this,
+                            .memory_limit = server_.config.current()->scripts.memory_limit,
+                            .budget = is_first_ ? &RequestBudget::current() : nullptr};
     const ScriptEnd end = server_.scripting->interpreters.lend(
         [&](Interpreter& interpreter) { return load(interpreter, terms); });
     switch (end.kind) {
@@ -154,7 +157,8 @@ void write_script_log(ScriptLogLevel level, std::string_view message) {
   constexpr size_t kMostBytes = 1024;
   constexpr std::array kLevels = {spdlog::level::debug, spdlog::level::debug, spdlog::level::info,
                                   spdlog::level::warn};
-  logger().log(kLevels[static_cast<size_t>(level)], "{}", message.substr(0, kMostBytes));
+  logger().log(kLevels[static_cast<size_t>(level)], "a script logs: {}",
+               message.substr(0, kMostBytes));
 }
 
 }  // namespace syntropy

@@ -67,8 +67,12 @@ class ScriptRun final : public ScriptHost {
     const size_t publications = attempt_.publications();
     // Neighbouring seeds would begin with related numbers.
     attempt_.seed = (attempt_.seed ^ attempt_.seed >> 15) * 0x9E3779B1 + 1;
-    const ScriptTerms terms{*this, limits_.memory_limit, attempt_.seed, keys_,
-                            call_.args.subspan(kFirstKey + keys_.size())};
+    const ScriptTerms terms{*this,
+                            limits_.memory_limit,
+                            attempt_.seed,
+                            keys_,
+                            call_.args.subspan(kFirstKey + keys_.size()),
+                            call_.reply.budget()};
     const ScriptEnd end = call_.server.scripting->interpreters.lend(
         [&](Interpreter& interpreter) { return interpret(interpreter, terms); });
     if (attempt_.mode == Mode::kFinal) gate_.end();
@@ -140,7 +144,11 @@ class ScriptRun final : public ScriptHost {
   bool fits_into_memory() {
     const size_t bytes = call_.tick.pending_bytes() + attempt_.held_bytes();
     if (bytes > bytes_before_ + limits_.memory_limit) why_ = kScriptOutOfMemory;
-    return why_.empty();
+    // Keyspace events and messages wait for the end of the script. The tick itself charges for rows.
+    const std::vector<KeyEvent>& events = call_.tick.key_changes().events;
+    for (; counted_events_ < events.size(); ++counted_events_)
+      event_bytes_ += sizeof(KeyEvent) + events[counted_events_].key.size();
+    return held_.resize(event_bytes_ + attempt_.held_bytes()) && why_.empty();
   }
 
   static std::string unknown(std::span<const std::string_view> args) {
@@ -171,6 +179,9 @@ class ScriptRun final : public ScriptHost {
   ScriptGate& gate_ = call_.server.scripting->gate;
   const ScriptConfig& limits_ = attempt_.config->scripts;
   const size_t bytes_before_ = call_.tick.pending_bytes() + attempt_.held_bytes();
+  RequestBudget::Hold held_{call_.reply.budget()};
+  size_t counted_events_ = call_.tick.key_changes().events.size();
+  size_t event_bytes_ = 0;
   std::string_view why_;  // it has to stop; empty if it is only given up
   bool has_warned_ = false;
 };

@@ -26,7 +26,8 @@ void run_function(Call& call, const LibrarySet::Entry& function, size_t keys);
 
 /// Whether the command at hand will be rolled back, so that to go on with it is pointless.
 inline bool is_given_up(const Tick& tick) {
-  return !tick.misses().empty() || tick.long_command().is_too_long() || !tick.error().ok();
+  return !tick.misses().empty() || tick.long_command().is_too_long() || !tick.error().ok() ||
+         RequestBudget::current().is_exceeded();
 }
 
 }  // namespace syntropy

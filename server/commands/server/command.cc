@@ -7,7 +7,6 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
-#include "server/commands/common/repeat_limit.h"
 #include "server/commands/server/command_report.h"
 #include "server/commands/table.h"
 #include "server/config/glob.h"
@@ -38,7 +37,6 @@ void container_command(Call& call) {
 
 void info_command(Call& call) {
   if (call.argc() == 2) return reply_all_commands(call);
-  RepeatLimit limit(call.reply, call.args.subspan(2));
   call.reply.array(call.argc() - 2);
   for (const std::string_view name : call.args.subspan(2)) {
     const CommandSpec* const spec = find_full_name(name);
@@ -47,7 +45,7 @@ void info_command(Call& call) {
     } else {
       call.reply.null();
     }
-    if (!limit.admit()) return;
+    if (call.reply.is_over_budget()) return;
   }
 }
 
@@ -60,11 +58,10 @@ void docs_command(Call& call) {
   }
   const std::span<const std::string_view> names = call.args.subspan(2);
   const auto is_known = [](std::string_view name) { return find_full_name(name) != nullptr; };
-  RepeatLimit limit(call.reply, names);
   call.reply.map(static_cast<size_t>(std::ranges::count_if(names, is_known)));
   for (const std::string_view name : names) {
     if (const CommandSpec* spec = find_full_name(name)) reply_command_docs(call.reply, *spec);
-    if (!limit.admit()) return;
+    if (call.reply.is_over_budget()) return;
   }
 }
 

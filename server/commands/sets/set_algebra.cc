@@ -33,7 +33,7 @@ void reply_members(Call& call) {
   const auto sets = sets_at(call, call.args.subspan(1));
   if (!sets) return;
   std::string bulks;
-  ReplyWriter list(&bulks, call.client.protocol);
+  ReplyWriter list(&bulks, call.client.protocol, call.reply.budget());
   MemberWriter members(list);
   combine_sets(call.tick, kOperation, *sets, [&](std::string_view member) { members.add(member); });
   call.reply.set(members.finish());

@@ -90,11 +90,7 @@ void srandmember_command(Call& call) {
   const std::optional<int64_t> count = random_count(call, 2);
   if (!count) return;
   const auto set = set_at(call);
-  if (!set) return;
-  const auto chosen = choose_elements(call, *set, *count);
-  if (!chosen) return;
-  call.reply.array(chosen->size());
-  for (const auto& [member, value] : *chosen) call.reply.bulk(member);
+  if (set) reply_random_elements(call, *set, *count, /*with_values=*/false);
 }
 
 void smove_command(Call& call) {

@@ -6,6 +6,7 @@
 
 #include "server/commands/sorted_sets/geo_query.h"
 #include "server/commands/sorted_sets/scores.h"
+#include "storage/types/element_budget.h"
 
 namespace syntropy {
 namespace {
@@ -80,8 +81,9 @@ std::vector<Nearby> find_nearby(const SortedSet& set, const GeoQuery& query) {
     if (query.any && found.size() == query.count) return false;
     const double score = decode_score(encoded);
     const std::optional<double> metres = query.area.distance_to(geo_point(score));
-    if (metres) found.push_back({std::string(member), score, *metres / query.unit});
-    return true;
+    if (!metres) return true;
+    found.push_back({std::string(member), score, *metres / query.unit});
+    return take_element_copy(member.size());
   };
   for (const auto& [from, to] : query.area.cover())
     set.walk({set.count_below(from, false), set.count_below(to, false)}, false, look);

@@ -240,6 +240,9 @@ class BitCombiner {
     }
   }
 
+  /// Of memory, at most.
+  uint64_t bytes() const { return (result_.pieces.size() + others_.pieces.size()) * kPieceBytes; }
+
   SparseString finish() && {
     if (bitop_ == Bitop::kNot) invert_string(&result_);
     if (bitop_ == Bitop::kAndOr) combine_strings(BitOperation::kAnd, others_, &result_);
@@ -260,12 +263,18 @@ void bitop_command(Call& call) {
   if (!bitop) return;
   StringReader first(call.tick, call.db(), call.args[3]);
   if (!check_type(call, first)) return;
+  RequestBudget& budget = RequestBudget::current();
   BitCombiner combiner(*bitop, first.read_sparse());
+  RequestBudget::Hold held(&budget);
+  // NOT fills the holes of its source.
+  if (!held.resize(*bitop == Bitop::kNot ? first.size() : combiner.bytes())) return;
   for (const std::string_view key : call.args.subspan(4)) {
     StringReader string(call.tick, call.db(), key);
     if (!check_type(call, string)) return;
     combiner.add(string.read_sparse());
+    if (!held.resize(combiner.bytes()) || !budget.take_steps(combiner.bytes() / kPieceBytes)) return;
   }
+  held.resize(0);  // each piece is freed as it becomes a row
   SparseString result = std::move(combiner).finish();
   const uint64_t size = result.size;
   notify_store(call, kStringEvent, "set", call.args[2], size);

@@ -155,7 +155,9 @@ bool read_strings(Call& call, std::string (&texts)[2]) {
   for (size_t i = 0; i < 2; ++i) {
     StringReader string(call.tick, call.db(), call.args[i + 1]);
     strings = strings && !string.is_other_type();
-    if (strings) texts[i] = string.all();
+    if (!strings) break;
+    string.add_input();
+    if (RequestBudget::current().take_bytes(2 * string.size())) texts[i] = string.all();
   }
   // A transaction keeps the lock that it has for all of its commands.
   if (!call.client.in_transaction) call.tick.end_shared();
@@ -178,6 +180,8 @@ void lcs_command(Call& call) {
     return call.reply.error(
         "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
   }
+  constexpr uint64_t kCellsPerStep = 16;
+  if (!RequestBudget::current().take_steps(a.size() * b.size() / kCellsPerStep)) return;
   const LcsTable table(a, b, !options.length_only);
   if (options.indexes) return reply_indexes(call, a, b, table, options);
   if (options.length_only) return call.reply.integer(table.length());

@@ -7,7 +7,6 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
-#include "server/commands/common/repeat_limit.h"
 
 namespace syntropy {
 namespace {
@@ -187,7 +186,6 @@ void getex_command(Call& call) {
 }
 
 void mget_command(Call& call) {
-  RepeatLimit limit(call.reply, call.args.subspan(1));
   call.reply.array(call.argc() - 1);
   for (size_t i = 1; i < call.argc(); ++i) {
     const std::optional<RowView> row = call.tick.get(call.db(), call.args[i]);
@@ -196,7 +194,6 @@ void mget_command(Call& call) {
     } else {
       call.reply.null();
     }
-    if (!limit.admit()) return;
   }
 }
 

@@ -9,6 +9,7 @@
 #include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/coding.h"
 #include "storage/base/limits.h"
+#include "storage/base/request_budget.h"
 
 namespace syntropy {
 namespace {
@@ -131,7 +132,12 @@ class StreamParser {
   }
 
   // Names that the dump has once are stored with each entry, so they count each time.
-  void count_bytes(size_t bytes) { expect((bytes_ += bytes) <= max_bytes_, "it is too large"); }
+  void count_bytes(size_t bytes) {
+    constexpr size_t kOverheadBytes = 3 * sizeof(std::string);
+    expect((bytes_ += bytes) <= max_bytes_, "it is too large");
+    if (ok() && has_kept_all() && !held_.add(kOverheadBytes + bytes))
+      status_ = held_.budget()->status();
+  }
   void count_element() {
     if (ok() && ++elements_ > kMostElementsAtOnce) status_ = too_large_collection();
   }
@@ -254,8 +260,10 @@ class StreamParser {
     expect(entry.id >= std::max(top_id_, EntryId{0, 1}), "its ids don't ascend");
     count_element();
     if (entries_++ == 0) first_id_ = entry.id;
-    if (take_piece_ && stream_.entries.size() >= kPieceEntries && entry.id != top_id_)
+    if (take_piece_ && stream_.entries.size() >= kPieceEntries && entry.id != top_id_) {
       take_piece_(std::exchange(stream_.entries, {}));
+      held_.resize(0);
+    }
     top_id_ = entry.id;
     if (has_kept_all()) stream_.entries.push_back(std::move(entry));
   }
@@ -328,6 +336,7 @@ class StreamParser {
   EntryId top_id_;                     // of the last entry so far
   std::optional<PackedReader> items_;  // of the node at hand
   std::optional<std::string> next_item_;
+  RequestBudget::Hold held_{&RequestBudget::current()};  // for the entries in stream_
   Status status_;
   StreamContent stream_;
 };

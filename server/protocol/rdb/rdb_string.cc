@@ -9,6 +9,8 @@
 #include <optional>
 #include <utility>
 
+#include "storage/base/request_budget.h"
+
 namespace syntropy {
 namespace {
 
@@ -177,6 +179,10 @@ Result<std::string> read_compressed(BodyReader* body, size_t max_bytes) {
       *size > compressed->size() * kMaxLzfExpansion) {
     return malformed("the length of the compressed string is invalid");
   }
+  // A value is as large an input when it comes compressed.
+  RequestBudget& budget = RequestBudget::current();
+  budget.add_input(*size);
+  if (!RequestBudget::Hold(&budget).add(*size)) return budget.status();
   std::string value(*size, '\0');
   const unsigned int written =
       lzf_decompress(compressed->data(), static_cast<unsigned int>(compressed->size()),

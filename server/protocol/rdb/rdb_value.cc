@@ -13,6 +13,7 @@
 #include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/coding.h"
 #include "storage/base/limits.h"
+#include "storage/base/request_budget.h"
 
 namespace syntropy {
 namespace {
@@ -73,6 +74,10 @@ class ValueReader {
     if (take_) hash_names();
     if (read.ok()) read = check_duplicates();
     if (!read.ok()) return read;
+    // The caller keeps the value longer than this reader lives.
+    const uint64_t kept_bytes = has_kept_all() ? held_.bytes() : 0;
+    held_.resize(0);
+    if (!held_.budget()->take_bytes(kept_bytes)) return held_.budget()->status();
     return std::move(value_);
   }
   bool has_kept_all() const { return count_ <= max_kept_; }
@@ -124,8 +129,10 @@ class ValueReader {
     if (!read.ok()) return read.status();
     *out = *std::move(read);
     left_ -= out->size();
-    return {};
+    return has_kept_all() ? hold(out->size()) : Status();
   }
+
+  Status hold(uint64_t bytes) { return held_.add(bytes) ? Status() : held_.budget()->status(); }
 
   Status add(ValueElement** element) {
     if (++count_ > kMostElementsAtOnce) return too_large_collection();
@@ -135,13 +142,14 @@ class ValueReader {
       hash_names();
       take_(value_);
       value_.elements.clear();
+      held_.resize(hashes_.capacity() * sizeof(size_t));
     }
     // Duplicates compress well. Looking at each doubling finds them before they fill the memory.
     if (count_ > kUncheckedElements && std::has_single_bit(count_)) {
       if (Status checked = check_duplicates(); !checked.ok()) return checked;
     }
     *element = &value_.elements.emplace_back();
-    return {};
+    return hold(2 * sizeof(ValueElement));  // with the vector's unused room
   }
 
   Status count(uint64_t* count) {
@@ -306,8 +314,9 @@ class ValueReader {
   size_t count_ = 0;
   ValueElement dropped_;  // takes what isn't kept
   ValueContent value_;
-  std::function<void(const ValueContent&)> take_;  // empty: all elements stay in value_
-  std::vector<size_t> hashes_;                     // with take_
+  std::function<void(const ValueContent&)> take_;        // empty: all elements stay in value_
+  std::vector<size_t> hashes_;                           // with take_
+  RequestBudget::Hold held_{&RequestBudget::current()};  // for value_ and hashes_
 };
 
 uint64_t first_expiry(const ValueContent& value) {

@@ -7,12 +7,16 @@
 // An aggregate is a header followed by its elements; the writer does not count them. Whoever has
 // announced n elements writes n.
 //
+// A writer with a budget charges it for all that it appends, as long as the writer lives. Once the budget
+// is exceeded, the writer appends nothing, so its bytes are no longer RESP and must be dropped.
+//
 // Thread safety: none; a writer belongs to one session.
 // Invariants: 1. a call appends or truncates, it never alters bytes before the last mark taken;
 // 2. no text that a client chose can end a line: error() and simple_string() see to that.
 // Source: Redis' RESP2 and RESP3 specifications; behaviour compared with redis-server 7.0.15.
 #pragma once
 
+#include <algorithm>
 #include <cassert>
 #include <charconv>
 #include <concepts>
@@ -22,13 +26,22 @@
 #include <string_view>
 
 #include "server/protocol/resp/double_text.h"
+#include "storage/base/request_budget.h"
 
 namespace syntropy {
 
 class ReplyWriter {
  public:
-  /// Appends to `*out`, which must outlive the writer. `protocol` is 2 or 3.
-  ReplyWriter(std::string* out, int protocol) : out_(out) { set_protocol(protocol); }
+  /// Appends to `*out`, which must outlive the writer. `protocol` is 2 or 3. `budget` may be null.
+  ReplyWriter(std::string* out, int protocol, RequestBudget* budget = nullptr)
+      : out_(out), held_(budget) {
+    set_protocol(protocol);
+  }
+
+  /// Null: the writer has none.
+  RequestBudget* budget() const { return held_.budget(); }
+  /// Whether the budget is exceeded. A long loop that only writes should end then.
+  bool is_over_budget() const { return budget() != nullptr && budget()->is_exceeded(); }
 
   /// 2 or 3; takes effect with the next reply (HELLO answers in the protocol it switches to).
   void set_protocol(int protocol) {
@@ -43,6 +56,7 @@ class ReplyWriter {
   /// Drops all that was appended after the mark `size` (CLIENT REPLY OFF, a failed command).
   void truncate(size_t size) {
     assert(size <= out_->size());
+    held_.resize(held_.bytes() - std::min<uint64_t>(held_.bytes(), out_->size() - size));
     out_->resize(size);
   }
 
@@ -63,12 +77,17 @@ class ReplyWriter {
       small_bulk(data);
     } else {
       bulk_header(data.size());
-      out_->append(data);
+      raw(data);
       end_bulk();
     }
   }
   /// A bulk in pieces: the header with the length of all, raw() for each piece, end_bulk().
-  void bulk_header(size_t length) { number_line('$', static_cast<int64_t>(length)); }
+  void bulk_header(size_t length) {
+    // A long bulk is refused before any of it is made, and its buffer grows only once.
+    if (length >= kLongBulk && RequestBudget::Hold(budget()).add(length))
+      out_->reserve(out_->size() + kMaxHeader + length + 2);
+    number_line('$', static_cast<int64_t>(length));
+  }
   void end_bulk() { raw("\r\n"); }
 
   /// Absence of a value; of an array (EXEC after a touched WATCH, a blocking pop's timeout).
@@ -133,11 +152,14 @@ class ReplyWriter {
   void verbatim(std::string_view ext, std::string_view text);
 
   /// Bytes that are RESP already.
-  void raw(std::string_view bytes) { out_->append(bytes); }
+  void raw(std::string_view bytes) {
+    if (held_.add(bytes.size())) out_->append(bytes);
+  }
 
  private:
   // Up to here copying twice and appending once beats appending three times.
   static constexpr size_t kSmallBulk = 256;
+  static constexpr size_t kLongBulk = size_t{1} << 20;
   static constexpr size_t kMaxHeader = 1 + 20 + 2;  // type, sign and 19 digits, CR LF
 
   static size_t format_header(char* to, char type, int64_t value) {
@@ -158,10 +180,11 @@ class ReplyWriter {
 
   void number_line(char type, int64_t value) {
     char header[kMaxHeader];
-    out_->append(header, format_header(header, type, value));
+    raw({header, format_header(header, type, value)});
   }
 
   void line(char type, std::string_view text) {
+    if (!held_.add(text.size() + 3)) return;
     out_->push_back(type);
     out_->append(text);
     out_->append("\r\n", 2);
@@ -175,16 +198,18 @@ class ReplyWriter {
     to += data.size();
     to[0] = '\r';
     to[1] = '\n';
-    out_->append(reply, static_cast<size_t>(to + 2 - reply));
+    raw({reply, static_cast<size_t>(to + 2 - reply)});
   }
 
   void insert_header(size_t mark, char type, size_t n) {
     assert(mark <= out_->size());
     char header[kMaxHeader];
-    out_->insert(mark, header, format_header(header, type, static_cast<int64_t>(n)));
+    const size_t bytes = format_header(header, type, static_cast<int64_t>(n));
+    if (held_.add(bytes)) out_->insert(mark, header, bytes);
   }
 
   std::string* out_;
+  RequestBudget::Hold held_;
   bool resp3_ = false;
 };
 
@@ -194,7 +219,7 @@ inline void ReplyWriter::error(std::string_view text) {
                             : text.substr(first, text.find_last_not_of("\r\n") + 1 - first);
   const size_t start = out_->size() + 1;
   line('-', text);
-  for (size_t i = start; i < start + text.size(); ++i) {
+  for (size_t i = start; i + 2 < out_->size(); ++i) {
     char& c = (*out_)[i];
     if (c == '\r' || c == '\n') c = ' ';
   }
@@ -210,7 +235,7 @@ inline void ReplyWriter::verbatim(std::string_view ext, std::string_view text) {
   if (!resp3_) return bulk(text);
   number_line('=', static_cast<int64_t>(text.size() + 4));
   raw(ext);
-  out_->push_back(':');
+  raw(":");
   raw(text);
   end_bulk();
 }

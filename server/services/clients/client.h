@@ -119,6 +119,8 @@ struct Client {
   bool in_transaction = false;  // EXEC or a script is executing commands
   /// Not null while a script runs, or a transaction that has one.
   ScriptAttempt* attempt = nullptr;
+  /// Not null while EXEC runs: each sends one of its messages, unless the transaction is rolled back.
+  std::vector<std::function<void()>>* publications = nullptr;
 
   // Cluster mode.
   bool proxied = false;  // it knows no cluster: what isn't for this node is forwarded

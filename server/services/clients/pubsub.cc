@@ -5,6 +5,7 @@
 
 #include "server/config/glob.h"
 #include "server/protocol/resp/reply.h"
+#include "storage/base/request_budget.h"
 
 namespace syntropy {
 namespace {
@@ -15,7 +16,7 @@ class Push {
   explicit Push(std::vector<std::string_view> parts) : parts_(std::move(parts)) {}
 
   void send_to(Client& client) {
-    if (!client.push) return;
+    if (!client.push || client.shared.closing.load(std::memory_order_relaxed)) return;
     const int protocol = client.shared.protocol.load(std::memory_order_relaxed);
     std::string& bytes = bytes_[protocol == 3 ? 1 : 0];
     if (bytes.empty()) {
@@ -156,9 +157,15 @@ size_t PubSub::deliver(Listening kind, std::string_view channel, std::string_vie
 
 size_t PubSub::publish(std::string_view channel, std::string_view message) {
   const std::lock_guard lock(mutex_);
+  // Matching may exceed the publisher's budget, and then nobody gets the message.
+  std::vector<const Names::value_type*> matches;
+  for (const Names::value_type& entry : names(Listening::kPattern)) {
+    if (glob_match(entry.first, channel)) matches.push_back(&entry);
+  }
+  if (RequestBudget::current().is_exceeded()) return 0;
   size_t receivers = deliver(Listening::kChannel, channel, message);
-  for (const auto& [pattern, listeners] : names(Listening::kPattern)) {
-    if (!glob_match(pattern, channel)) continue;
+  for (const Names::value_type* const match : matches) {
+    const auto& [pattern, listeners] = *match;
     Push push({"pmessage", pattern, channel, message});
     for (const auto& [id, client] : listeners) push.send_to(*client);
     receivers += listeners.size();

@@ -38,7 +38,7 @@ void* allocate(void* user, void* block, size_t old_bytes, size_t new_bytes) {
   if (new_bytes == 0) {
     std::free(block);
   } else {
-    if (new_bytes <= old_bytes || used <= context.limit_bytes) {
+    if (new_bytes <= old_bytes || (used <= context.limit_bytes && hold_memory(context, used))) {
       moved = block == nullptr ? std::malloc(new_bytes) : std::realloc(block, new_bytes);
     }
     if (moved == nullptr) {
@@ -189,6 +189,8 @@ ScriptEnd Interpreter::protect(const ScriptTerms& terms, const Body& body) {
   lua::LuaContext& context = *context_;
   context.host = &terms.host;
   context.limit_bytes = terms.memory_limit;
+  context.held.emplace(terms.budget);
+  context.unpaid_bytes = context.used_bytes;
   context.stopped = context.out_of_memory = context.muted = false;
   context.protocol = 2;
   context.place.clear();
@@ -201,6 +203,7 @@ ScriptEnd Interpreter::protect(const ScriptTerms& terms, const Body& body) {
   lua_pushlightuserdata(lua_, &job);
   const bool returned = lua_pcall(lua_, 1, 0, 0) == 0;
   context.limit_bytes = SIZE_MAX;
+  context.held.reset();
   if (!returned) fail("ERR ");
   lua_settop(lua_, 0);
   if (context.stopped) {

@@ -18,6 +18,7 @@
 #include "server/protocol/resp/reply.h"
 #include "server/services/lua/script.h"
 #include "server/services/lua/script_host.h"
+#include "storage/base/request_budget.h"
 
 struct lua_State;
 
@@ -33,6 +34,7 @@ struct ScriptTerms {
   uint32_t seed = 0;    // of math.random
   std::span<const std::string_view> keys = {};
   std::span<const std::string_view> args = {};
+  RequestBudget* budget = nullptr;  // pays for the interpreter's growth; null: nobody does
 };
 
 struct ScriptEnd {

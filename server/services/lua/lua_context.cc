@@ -36,8 +36,12 @@ void step(lua_State* lua) {
 
 void need_memory(lua_State* lua, size_t bytes) {
   LuaContext& context = context_of(lua);
-  if (context.used_bytes + bytes <= context.limit_bytes) return;
-  context.out_of_memory = true;
+  const size_t needed = context.used_bytes + bytes;
+  if (needed > context.limit_bytes || !hold_memory(context, needed)) stop_for_memory(lua);
+}
+
+void stop_for_memory(lua_State* lua) {
+  context_of(lua).out_of_memory = true;
   stop(lua);
 }
 

@@ -7,14 +7,17 @@
 // Thread safety: one thread at a time for each state.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <lua.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "server/services/lua/script.h"
 #include "server/services/lua/script_host.h"
+#include "storage/base/request_budget.h"
 
 namespace syntropy::lua {
 
@@ -30,6 +33,8 @@ struct LuaContext {
 
   // The current run.
   ScriptHost* host = nullptr;
+  std::optional<RequestBudget::Hold> held;  // what the interpreter has grown by; none between runs
+  size_t unpaid_bytes = 0;                  // used_bytes when the run began
   bool stopped = false;
   bool out_of_memory = false;  // that is why it stopped
   bool muted = false;          // redis.log writes nothing
@@ -46,13 +51,21 @@ struct LuaContext {
 
 LuaContext& context_of(lua_State* lua);
 
+/// Has the request's budget hold the memory of an interpreter of so many bytes. False: it is exceeded.
+inline bool hold_memory(LuaContext& context, size_t bytes) {
+  return !context.held ||
+         context.held->resize(std::max(bytes, context.unpaid_bytes) - context.unpaid_bytes);
+}
+
 /// Ends the script. Neither pcall nor a coroutine can hold that up.
 [[noreturn]] void stop(lua_State* lua);
+/// Ends the script as stop() does, because it needs more than it may have.
+[[noreturn]] void stop_for_memory(lua_State* lua);
 /// Stops the script if the host wants that.
 void poll(lua_State* lua);
 /// The same now and then, for loops in C.
 void step(lua_State* lua);
-/// Stops the script if so many bytes outside of Lua would exceed its memory limit.
+/// Stops the script if so many bytes outside of Lua would exceed its memory limit or its budget.
 void need_memory(lua_State* lua, size_t bytes);
 /// Sets LuaContext::place to the first Lua function at `level` of the stack or one above.
 void note_place(lua_State* lua, int level);

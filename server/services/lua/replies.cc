@@ -83,7 +83,9 @@ class ValueWriter {
  private:
   void element(int depth) {
     step(lua_);
-    need_memory(lua_, reply_.size() - begin_);
+    // The writer itself charges the budget.
+    const size_t bytes = context_of(lua_).used_bytes + reply_.size() - begin_;
+    if (reply_.is_over_budget() || bytes > context_of(lua_).limit_bytes) stop_for_memory(lua_);
     write(depth + 1);
   }
 

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "storage/base/coding.h"
+#include "storage/base/request_budget.h"
 #include "storage/keyspace/spool/spool_writer.h"
 
 namespace syntropy {
@@ -49,6 +50,15 @@ bool ElementSorter::comes_before(std::string_view key, size_t number, std::strin
 }
 
 void ElementSorter::add(std::string_view key, std::string_view value) {
+  constexpr uint64_t kSortingSteps = 4;
+  RequestBudget& budget = RequestBudget::current();
+  const size_t bytes = key.size() + value.size();
+  if (!budget.take_steps(kSortingSteps) || !budget.take_pass(bytes)) return;
+  constexpr uint64_t kStoredBytesPerStep = 8;  // of a run, which is written and read again
+  if (spool_ == nullptr ? !budget.take_bytes(sizeof(Entry) + bytes)
+                        : !budget.take_steps(bytes / kStoredBytesPerStep)) {
+    return;
+  }
   std::array<char, sizeof(uint64_t)> prefix{};
   key.copy(prefix.data(), prefix.size());
   const uint64_t flip = order_ == Order::kAscending ? 0 : UINT64_MAX;

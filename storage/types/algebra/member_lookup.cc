@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/base/request_budget.h"
 #include "storage/row/score.h"
 #include "storage/types/spread_collection.h"
 
 namespace syntropy {
 
 std::optional<double> MemberLookup::score_of(std::string_view name) {
+  if (!RequestBudget::current().take_pass(name.size())) return std::nullopt;
   if (way_ == Way::kReads) choose_way();
   const bool is_scored = has_scores(members_.kind());
   if (way_ == Way::kTable) {

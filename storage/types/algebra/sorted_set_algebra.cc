@@ -7,6 +7,7 @@
 #include "storage/keyspace/spool/element_sorter.h"
 #include "storage/types/algebra/member_lookup.h"
 #include "storage/types/algebra/name_table.h"
+#include "storage/types/element_budget.h"
 #include "storage/types/sorted_set.h"
 
 namespace syntropy {
@@ -74,15 +75,19 @@ void unite(const std::list<Operand>& operands, Combination::Aggregate how,
            const ScoreVisitor& visit) {
   NameTable members;
   std::vector<double> scores;  // by the number of the member
+  RequestBudget& budget = RequestBudget::current();
   for (const Operand& operand : operands) {
     operand.for_each([&](std::string_view member, double score) {
+      constexpr uint64_t kLookupSteps = 3;
+      constexpr uint64_t kTableBytes = 32;  // for each member, beside its name
       const auto [number, is_new] = members.add(member);
       if (is_new) {
         scores.push_back(score);
+        budget.take_bytes(kTableBytes + member.size());
       } else {
         scores[number] = aggregate(how, scores[number], score);
       }
-      return true;
+      return budget.take_steps(kLookupSteps) && budget.take_pass(member.size());
     });
   }
   for (size_t number = 0; number < scores.size(); ++number)
@@ -176,7 +181,8 @@ uint64_t combination_size(Tick& tick, const Combination& combination) {
 std::vector<NamedValue> combine(Tick& tick, const Combination& combination) {
   std::vector<NamedValue> members;
   visit_in_order(tick, combination, [&](std::string_view member, std::string_view score) {
-    members.push_back({std::string(member), std::string(score)});
+    if (take_element_copy(member.size()))
+      members.push_back({std::string(member), std::string(score)});
   });
   return members;
 }

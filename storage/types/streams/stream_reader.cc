@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "storage/types/element_budget.h"
+
 namespace syntropy {
 
 bool StreamCounts::has_gaps_from(EntryId id) const {
@@ -202,6 +204,7 @@ StreamContent StreamReader::content() const {
     StreamContent::Entry& copy = content.entries.emplace_back();
     copy.id = entry.id;
     for_each_entry_field(fields, [&](std::string_view text) { copy.fields.emplace_back(text); });
+    take_element_copy(fields.size() + (copy.fields.size() * sizeof(std::string)));
   });
   return content;
 }

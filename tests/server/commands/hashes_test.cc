@@ -86,7 +86,7 @@ TEST_F(HashesTest, RandomFieldsAreThoseThatThereAre) {
   EXPECT_EQ(run("HRANDFIELD h 5").substr(0, 4), "*3\r\n");
   EXPECT_EQ(run("HRANDFIELD h 2 WITHVALUES").substr(0, 4), "*4\r\n");
   EXPECT_EQ(run("HRANDFIELD h -7").substr(0, 4), "*7\r\n");
-  EXPECT_EQ(run("HRANDFIELD h -10000001"), error("ERR value is out of range"));
+  EXPECT_EQ(run("HRANDFIELD h -9223372036854770000"), error("ERR value is out of range"));
   EXPECT_EQ(run("HRANDFIELD nosuch"), kNull);
 }
 

@@ -1,4 +1,5 @@
-// Short requests that ask for much memory, and the memory that a key takes.
+// Values at their limits, and the memory that a key takes. dispatch/budget_test.cc has the requests that
+// ask for too much.
 #include "tests/server/commands/command_fixture.h"
 
 namespace syntropy {
@@ -14,36 +15,6 @@ class Limits : public CommandFixture {
 
   const std::string large_ = std::string(200'000, 'x');
 };
-
-TEST_F(Limits, ANameThatIsRepeatedCannotMultiplyAReplyWithoutBound) {
-  constexpr size_t kTimes = 10'000;
-  run_args({"SET", "s", large_});
-  run_args({"HSET", "h", "f", large_});
-  run_args({"XADD", "x", "1-1", "f", large_});
-  run("XGROUP CREATE x g 0");
-  run("XREADGROUP GROUP g c STREAMS x >");
-  const std::string pending = run("XPENDING x g - + 1");
-  for (const std::vector<std::string>& request :
-       {with({"MGET"}, kTimes, "s"), with({"HMGET", "h"}, kTimes, "f"),
-        with({"HGETEX", "h", "EX", "9", "FIELDS", std::to_string(kTimes)}, kTimes, "f"),
-        with(with({"XREAD", "STREAMS"}, kTimes, "x"), kTimes, "0"),
-        with(with({"XREADGROUP", "GROUP", "g", "c", "STREAMS"}, kTimes, "x"), kTimes, "0"),
-        with({"XCLAIM", "x", "g", "other", "0"}, kTimes, "1-1"),
-        with({"COMMAND", "DOCS"}, 10 * kTimes, "client")}) {
-    EXPECT_EQ(run_args(request).substr(0, 80),
-              error("ERR the reply would repeat more than 512 MiB; give each name only once"))
-        << request[0];
-  }
-  EXPECT_EQ(run("HTTL h FIELDS 1 f"), array({integer(-1)}));
-  EXPECT_EQ(run("XPENDING x g - + 1"), pending);
-  EXPECT_GT(run_args(with({"MGET"}, 100, "s")).size(), 100 * large_.size());
-}
-
-TEST_F(Limits, RandomFieldsCountOnlyWhatIsReplied) {
-  run_args({"HSET", "h", "f", large_});
-  EXPECT_EQ(run("HRANDFIELD h -5000"), array(std::vector<std::string>(5000, bulk("f"))));
-  EXPECT_EQ(run("HRANDFIELD h -5000 WITHVALUES"), error("ERR value is out of range"));
-}
 
 TEST_F(Limits, AFieldThatWouldOverflowKeepsItsValue) {
   run("HSET h n 9223372036854775807 text x");
