@@ -6,6 +6,7 @@ syntropy_library(
     json.cc
     lua_context.cc
     msgpack.cc
+    pattern_cost.cc
     read_only.cc
     redis_table.cc
     registration.cc

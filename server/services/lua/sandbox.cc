@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <climits>
 #include <cmath>
+#include <cstring>
 #include <ctime>
+#include <utility>
 
 #include "server/services/lua/modules.h"
+#include "server/services/lua/pattern_cost.h"
 #include "server/services/lua/read_only.h"
 
 extern "C" int luaopen_bit(lua_State* lua);
@@ -78,17 +81,73 @@ int guard_coroutine(lua_State* lua) {
   return call_guarded(lua);
 }
 
-int guard_pattern(lua_State* lua) {
-  if (lua_type(lua, 2) == LUA_TSTRING && lua_objlen(lua, 2) > kMostPatternItems) {
-    size_t items = 0;
-    for (const char c : view_at(lua, 2)) items += c == '?' || c == '*' || c == '+' || c == '-';
-    if (items > kMostPatternItems) return luaL_error(lua, "pattern too complex");
+// The third argument of find() and match(), from 0 on and within the text.
+size_t start_of_search(lua_State* lua, size_t size) {
+  const auto length = static_cast<lua_Integer>(size);
+  const lua_Integer given = luaL_optinteger(lua, 3, 1);
+  const lua_Integer position = given < 0 ? given + length + 1 : given;
+  return static_cast<size_t>(std::clamp<lua_Integer>(position, 1, length + 1) - 1);
+}
+
+// A search has the work of one command. Its trial also lets the host stop the script.
+int search_within_budget(lua_State* lua, PatternSearch search, bool may_be_anchored = true) {
+  if (search.pattern.size() > kMostPatternItems) {
+    const auto repeats = [](char c) { return c == '?' || c == '*' || c == '+' || c == '-'; };
+    if (std::cmp_greater(std::ranges::count_if(search.pattern, repeats), kMostPatternItems))
+      return luaL_error(lua, "pattern too complex");
   }
+  search.is_anchored = may_be_anchored && search.pattern.starts_with('^');
+  search.pattern.remove_prefix(search.is_anchored ? 1 : 0);
+  if (!may_be_slow(search)) return call_guarded(lua);
+  constexpr uint64_t kBytesPerStep = 4;
+  LuaContext& context = context_of(lua);
+  RequestBudget* const budget = context.held ? context.held->budget() : nullptr;
+  if (budget != nullptr) budget->renew_steps();
+  // No Lua error may pass the std::function, so the script is stopped only behind the trial.
+  const bool has_ended = try_search(search, [&](uint64_t bytes) {
+    return (budget == nullptr || budget->take_steps(bytes / kBytesPerStep)) &&
+           context.host->goes_on();
+  });
+  if (!has_ended) stop(lua);
   return call_guarded(lua);
 }
 
+int guard_match(lua_State* lua) {
+  const std::string_view text = check_view(lua, 1);
+  return search_within_budget(lua, {text, check_view(lua, 2), start_of_search(lua, text.size())});
+}
+
+int guard_gmatch(lua_State* lua) {
+  const PatternSearch search{
+      .text = check_view(lua, 1), .pattern = check_view(lua, 2), .max_matches = UINT64_MAX};
+  return search_within_budget(lua, search, /*may_be_anchored=*/false);
+}
+
+int guard_gsub(lua_State* lua) {
+  const PatternSearch search{
+      .text = check_view(lua, 1),
+      .pattern = check_view(lua, 2),
+      .max_matches = static_cast<uint64_t>(std::max(luaL_optint(lua, 4, INT_MAX), 0))};
+  return search_within_budget(lua, search);
+}
+
+// Lua's search for plain text may compare each byte of it at each place. memmem() takes linear time.
 int guard_find(lua_State* lua) {
-  return lua_toboolean(lua, 4) != 0 ? call_guarded(lua) : guard_pattern(lua);
+  const std::string_view text = check_view(lua, 1);
+  const std::string_view wanted = check_view(lua, 2);
+  const bool is_plain =
+      lua_toboolean(lua, 4) != 0 || std::strpbrk(lua_tostring(lua, 2), "^$*+?.([%-") == nullptr;
+  if (!is_plain) return guard_match(lua);
+  const std::string_view rest = text.substr(start_of_search(lua, text.size()));
+  const void* const found = ::memmem(rest.data(), rest.size(), wanted.data(), wanted.size());
+  if (found == nullptr) {
+    lua_pushnil(lua);
+    return 1;
+  }
+  const lua_Integer before = static_cast<const char*>(found) - text.data();
+  lua_pushinteger(lua, before + 1);
+  lua_pushinteger(lua, before + std::ssize(wanted));
+  return 2;
 }
 
 // Fails before the work, not after it.
@@ -171,9 +230,9 @@ void push_base(lua_State* lua) {
 
 void add_string(lua_State* lua) {
   push_opened(lua, luaopen_string);
-  for (const char* name : {"gfind", "gmatch", "gsub", "match"}) {
-    guard_function(lua, name, guard_pattern);
-  }
+  for (const char* name : {"gfind", "gmatch"}) guard_function(lua, name, guard_gmatch);
+  guard_function(lua, "gsub", guard_gsub);
+  guard_function(lua, "match", guard_match);
   guard_function(lua, "find", guard_find);
   guard_function(lua, "rep", guard_rep);
   add_module(lua, "string");
