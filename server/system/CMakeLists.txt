@@ -5,6 +5,7 @@ syntropy_library(
     byte_buffer.cc
     event_loop.cc
     figure_text.cc
+    printable.cc
     process_limits.cc
     process_stats.cc
     sd_notify.cc

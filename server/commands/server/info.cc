@@ -7,6 +7,7 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/diagnosis.h"
+#include "server/system/printable.h"
 
 namespace syntropy {
 namespace {
@@ -71,7 +72,7 @@ void InfoSection::text(std::string_view name, std::string_view value) {
   std::string line(value);
   std::replace_if(
       line.begin(), line.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
-  field(name, line);
+  out_.append(printable_line(name)).append(":").append(printable_line(line)).append("\r\n");
 }
 
 void InfoSection::bytes(std::string_view name, uint64_t value) {

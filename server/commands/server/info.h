@@ -17,12 +17,12 @@ class InfoSection {
  public:
   explicit InfoSection(std::string* out) : out_(*out) {}
 
-  /// "name:value". The value must not hold a line's end.
+  /// "name:value", as text() writes it.
   template <class Value>
   void field(std::string_view name, const Value& value) {
-    out_ += fmt::format("{}:{}\r\n", name, value);
+    text(name, fmt::format("{}", value));
   }
-  /// For any text: line ends become blanks.
+  /// For any text: line ends become blanks, and the rest passes printable_line().
   void text(std::string_view name, std::string_view value);
   void flag(std::string_view name, bool value) { field(name, value ? 1 : 0); }
   /// With so many decimals.

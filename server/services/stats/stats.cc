@@ -5,6 +5,7 @@
 #include <cmath>
 #include <numeric>
 
+#include "server/services/stats/error_codes.h"
 #include "server/system/process_stats.h"
 
 namespace syntropy {
@@ -122,13 +123,17 @@ void ServerStats::record_slot(ThreadStats& thread, uint16_t slot, const SlotTota
 
 void ServerStats::record_error(ThreadStats& slot, std::string_view error) {
   slot.add(kErrorReplies);
-  const std::string_view prefix =
-      error.substr(0, std::min(error.find_first_of(" \r\n"), kMaxErrorPrefixBytes));
+  std::string prefix(error.substr(0, std::min(error.find_first_of(" \r\n"), kMaxErrorPrefixBytes)));
   if (prefix.empty()) return;
+  // A script chooses its own prefix, and that becomes part of a field's name in INFO.
+  const auto is_unsafe = [](char c) {
+    return c <= ' ' || c > '~' || c == ':' || c == '#' || c == ',' || c == '=';
+  };
+  std::ranges::replace_if(prefix, is_unsafe, '_');
   std::lock_guard lock(slot.errors_mutex_);
   if (const auto at = slot.errors_.find(prefix); at != slot.errors_.end()) {
     ++at->second;
-  } else if (slot.errors_.size() < kMaxErrorPrefixes) {
+  } else if (slot.errors_.size() < kMaxErrorPrefixes || is_own_error_code(prefix)) {
     slot.errors_.emplace(prefix, 1);
   }
 }
