@@ -70,10 +70,10 @@ class E2ETest(unittest.TestCase):
 
 
 def main():
+    """Runs the tests of the calling file. Exit code 77 when every test was skipped."""
     # The tool would ask its questions at the terminal of whoever runs the tests.
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
-    """Runs the tests of the calling file. Exit code 77 when every test was skipped."""
     verbosity = 2 if os.environ.get("SYNTROPY_E2E_VERBOSE", "1") != "0" else 1
     program = unittest.main(module="__main__", exit=False, verbosity=verbosity)
     result = program.result
