@@ -120,6 +120,7 @@ struct ClientConfig {
   int timeout_s = 0;                   // an idle client is closed after this; 0 = never
   int authentication_timeout_s = 600;  // one that has yet to give the password is; 0 = never
   std::uint64_t proto_max_bulk_len = 512 * kMiB;
+  std::uint64_t request_budget = 128 * kMiB;  // RequestBudget::Limits::base_bytes
   std::uint64_t query_buffer_limit = 1 * kGiB;
   std::array<OutputLimit, kClientClassCount> output_limits = {
       OutputLimit{1 * kGiB, 256 * kMiB, 60},

@@ -105,6 +105,10 @@ void add_clients(TableBuilder& table) {
   table.add(
       "proto-max-bulk-len", kChangeable | kOfSet, "Maximum size of an argument or value.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, clients.proto_max_bulk_len), kMiB, kMaxBytes));
+  table.add("request-budget", kChangeable | kOfSetOnceChanged,
+            "Memory that a request may use beyond four times the data that it sends and reads. The "
+            "limit on its work grows with it.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, clients.request_budget), kMiB, kMaxBytes));
   table.add(
       "client-query-buffer-limit", kChangeable | kOfSet,
       "A client whose unexecuted input exceeds this is closed.",

@@ -8,6 +8,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
+#include "server/execution/execution.h"
 #include "server/protocol/resp/reply_reader.h"
 #include "server/protocol/resp/reply_scanner.h"
 #include "server/proxy/proxy_link.h"
@@ -255,8 +256,17 @@ void ProxyPool::broke(Errand errand, Loss loss, const std::string& why) {
                              advice));
 }
 
-void ProxyPool::finish(const Errand& errand, std::string reply) {
+void ProxyPool::finish(const Errand& errand, std::string reply) const {
   Job& job = *errand.job;
+  // Each owner has applied its budget to one part. Here the parts add up, and joining copies them.
+  job.reply_bytes += reply.size();
+  constexpr uint64_t kSmallBytes = uint64_t{1} << 20;
+  if (job.replies.size() > 1 && job.reply_bytes > kSmallBytes &&
+      2 * job.reply_bytes > budget_limits(*server_.config.current()).max_bytes) {
+    reply =
+        "-ERR the request exceeds its budget of memory at the proxy. Ask for fewer keys at a "
+        "time.\r\n";
+  }
   job.replies[errand.index] = std::move(reply);
   if (--job.missing != 0) return;
   job.request.done(join_replies(job.request.plan, std::move(job.replies)));

@@ -76,6 +76,7 @@ class ProxyPool {
     ProxyRequest request;
     std::vector<std::string> replies;
     size_t missing = 0;
+    uint64_t reply_bytes = 0;  // of the parts that are answered
     uint64_t deadline_ms = 0;  // monotonic
     uint64_t sent_ms = 0;      // the same; when one that waits was last sent
   };
@@ -109,7 +110,7 @@ class ProxyPool {
   void send_later(Errand errand);
   void answered(Errand errand, ProxyAnswer answer);
   void broke(Errand errand, Loss loss, const std::string& why);
-  static void finish(const Errand& errand, std::string reply);
+  void finish(const Errand& errand, std::string reply) const;
   bool late(const Errand& errand) const;
   uint64_t now_ms() const;
 

@@ -1,9 +1,12 @@
 // The reading half of a tick and the life of a command; tick_write.cc has the writing half.
 #include "storage/keyspace/tick.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <cassert>
 
+#include "storage/base/request_budget.h"
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/spool/spool_writer.h"
@@ -145,6 +148,9 @@ Status Tick::finish_feeds() {
 }
 
 Status Tick::commit() {
+  // A command may commit its tick, which has the writes of other requests too. No budget may stop that.
+  const RequestBudget::Scope no_request(nullptr);
+  const TickRows::Charging unpaid(rows_, nullptr);
   end_shared();
   expired_.clear();
   const Status finished = finish_feeds();
@@ -298,7 +304,13 @@ Result<std::optional<ScanPosition>> Tick::scan_on(uint16_t physical_db, ScanPosi
   std::optional<ScanPosition> group;
   bool stop = false;
   uint64_t visited = 0;
+  RequestBudget& request = RequestBudget::current();
   for (uint64_t passed = 0; walk.valid(); walk.next(), ++passed) {
+    constexpr uint64_t kRowSteps = 8;
+    const std::string_view row_key = walk.row_key();
+    request.add_stored_input(XXH3_64bits(row_key.data(), row_key.size()),
+                             RequestBudget::kInputBytesPerItem + row_key.size());
+    if (!request.take_steps(kRowSteps)) return request.status();
     const RowKeyView& at = walk.key();
     const bool same_group = group && group->slot == at.slot && group->hash == at.hash;
     const bool is_spent = visited >= budget || passed - std::min(passed, kMaxDeadRows) >= budget;

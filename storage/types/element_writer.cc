@@ -5,6 +5,7 @@
 
 #include "storage/row/library_row.h"
 #include "storage/row/spool_records.h"
+#include "storage/types/element_budget.h"
 
 namespace syntropy {
 namespace {
@@ -37,6 +38,10 @@ bool ElementWriter::add(const ElementChange& change) {
   constexpr size_t kSpooledAtOnceBytes = size_t{64} << 10;
   if (!tick_.error().ok() || !tick_.long_command().allow_write(++count_, gathered_.size()))
     return false;
+  if (tick_.long_command().spool() == nullptr) {
+    if (count_ > kFewBudgetElements) add_rewritten_input(change.name);
+    if (!take_element_copy(change.name.size() + change.value.size())) return false;
+  }
   append_spooled_change(&gathered_, change);
   if (tick_.long_command().spool() != nullptr && gathered_.size() >= kSpooledAtOnceBytes)
     write_gathered();
@@ -44,6 +49,7 @@ bool ElementWriter::add(const ElementChange& change) {
 }
 
 void ElementWriter::finish() {
+  if (RequestBudget::current().is_exceeded()) return;
   if (!tick_.long_command().is_too_long() && (target_.replaces || !gathered_.empty()))
     write_gathered();
 }

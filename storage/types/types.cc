@@ -13,6 +13,7 @@
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
+#include "storage/types/element_budget.h"
 #include "storage/types/json/document_editor.h"
 #include "storage/types/list.h"
 #include "storage/types/piece_collector.h"
@@ -255,6 +256,10 @@ ValueContent collect(Tick& tick, const StoredValue& value,
     return whole;
   }
   export_elements(tick, value, [&](const ExportedElement& element) {
+    if (piece_bytes == SIZE_MAX) {
+      add_rewritten_input(element.name);
+      if (!take_element_copy(element.name.size() + element.value.size())) return false;
+    }
     pieces.add(element);
     return true;
   });

@@ -47,6 +47,10 @@ syntropy_test(
   LINK memory_engine syntropy_backup syntropy_node syntropy::jemalloc)
 
 syntropy_test(
+  budget_tests SOURCES dispatch/budget_test.cc test_node.cc ../support/test_services.cc
+  LINK memory_engine syntropy_dispatch)
+
+syntropy_test(
   store_tests SOURCES node/disk_reserve_test.cc node/open_store_test.cc
   LINK memory_engine syntropy_node syntropy::jemalloc)
 

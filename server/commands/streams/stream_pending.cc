@@ -3,7 +3,6 @@
 #include <map>
 
 #include "server/commands/common/arguments.h"
-#include "server/commands/common/repeat_limit.h"
 #include "server/commands/streams/stream_arguments.h"
 
 namespace syntropy {
@@ -115,6 +114,7 @@ bool parse_claim_option(Call& call, size_t* at, uint64_t now_ms, StreamClaim* cl
 struct Claimed {
   void operator()(TaggedId entry, std::string_view fields) {
     if (fields.empty()) return deleted.push_back(entry.id);
+    if (!just_id && !RequestBudget::current().take_bytes(fields.size())) return;
     ReplyWriter writer(&replies, protocol);
     just_id ? reply_id(writer, entry.id) : entry_replier(writer)(entry, fields);
     ++count;
@@ -152,21 +152,13 @@ void xclaim_command(Call& call) {
   for (size_t at = 5 + ids.size(); at < call.argc(); ++at) {
     if (!parse_claim_option(call, &at, consumer.now_ms, &claim, &last_id)) return;
   }
-  const Tick::Savepoint unclaimed = call.tick.savepoint();
   // So a redis-server tells its replicas of each entry that a group reads.
   stream.advance_group(consumer.group, last_id,
                        call.client.is_upstream && ids == std::vector{last_id});
   Claimed claimed{call.reply.protocol(), claim.just_id};
-  std::vector<std::string> texts(ids.size());  // an id has many spellings
-  std::ranges::transform(ids, texts.begin(), &EntryId::text);
-  const std::vector<std::string_view> names(texts.begin(), texts.end());
-  ReplyWriter entries(&claimed.replies, claimed.protocol);
-  RepeatLimit limit(entries, names);
   for (const EntryId id : ids) {
     stream.claim(consumer, id, claim, std::ref(claimed));
-    if (limit.admit()) continue;
-    call.tick.rollback_to(unclaimed);
-    return call.reply.raw(claimed.replies);
+    if (call.reply.is_over_budget()) return;
   }
   claimed.reply(call, stream, consumer);
 }

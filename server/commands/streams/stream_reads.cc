@@ -5,7 +5,6 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/pops.h"
-#include "server/commands/common/repeat_limit.h"
 #include "server/commands/streams/stream_arguments.h"
 #include "server/services/clients/waiters.h"
 
@@ -220,9 +219,6 @@ std::optional<uint64_t> read_stream(Call& call, const ReadRequest& request, std:
 bool read_streams(Call& call, const ReadRequest& request) {
   ReplyWriter& reply = call.reply;
   const size_t begin = reply.size();
-  RepeatLimit limit(reply, request.keys);
-  std::optional<Tick::Savepoint> undelivered;
-  if (request.consumer && request.keys.size() > 1) undelivered = call.tick.savepoint();
   size_t streams = 0;
   for (size_t i = 0; i < request.keys.size(); ++i) {
     const size_t before_key = reply.size();
@@ -235,9 +231,7 @@ bool read_streams(Call& call, const ReadRequest& request) {
     } else {
       reply.truncate(before_key);
     }
-    if (limit.admit()) continue;
-    if (undelivered) call.tick.rollback_to(*undelivered);
-    return true;
+    if (reply.is_over_budget()) return true;
   }
   if (streams == 0) return false;
   reply.is_resp3() ? reply.insert_map_header(begin, streams)

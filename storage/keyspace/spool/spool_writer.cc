@@ -5,6 +5,7 @@
 #include <memory>
 #include <mutex>
 
+#include "storage/base/request_budget.h"
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -74,6 +75,13 @@ void SpoolWriter::add(const ElementChange& change) {
   assert(target_.has_value());
   if (!status_.ok() || is_unfit_) return;
   const PartLimits& limits = keyspace_.shared().part_limits;
+  // A spool holds the key once, but each row that is applied from it has a copy.
+  RequestBudget& budget = RequestBudget::current();
+  if (changes_ < limits.tick_changes) budget.take_bytes(target_->key.size());
+  constexpr uint64_t kStoredBytesPerStep = 8;
+  const size_t bytes = change.name.size() + change.value.size();
+  if (!budget.take_pass(target_->key.size()) || !budget.take_steps(bytes / kStoredBytesPerStep))
+    return;
   std::string& chunk = held_.back();
   const size_t before = chunk.size();
   append_spooled_change(&chunk, change);

@@ -5,6 +5,7 @@ syntropy_test(
           hlc_test.cc
           job_threads_test.cc
           random_test.cc
+          request_budget_test.cc
           sectioned_search_test.cc
           shell_quote_test.cc
           slot_ranges_test.cc
