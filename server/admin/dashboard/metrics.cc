@@ -9,6 +9,7 @@
 #include "server/commands/table.h"
 #include "server/services/health/health_board.h"
 #include "server/services/health/problems.h"
+#include "server/services/stats/error_codes.h"
 #include "server/services/stats/latency.h"
 #include "server/services/stats/stats.h"
 
@@ -135,7 +136,7 @@ constexpr FieldMetric kErrorMetric = {"count", "redis_errors_total", "Error repl
 std::string metric_label(std::string_view name, std::string_view value) {
   std::string text = std::string(name) + "=\"";
   for (const char c : value) {
-    // A script can choose the prefix of an error. One byte that isn't UTF-8 would fail the scrape.
+    // An operator or a replica chooses some values. One byte that isn't UTF-8 would fail the scrape.
     const auto byte = static_cast<unsigned char>(c);
     const bool plain = byte >= ' ' && byte <= '~' && c != '"' && c != '\\' && c != '%';
     text += plain ? std::string(1, c) : fmt::format("%{:02X}", byte);
@@ -234,6 +235,7 @@ void add_site_metrics(const InfoFields& parts, Exposition* out) {
 
 void add_labelled_metrics(const InfoFields& info, Exposition* out) {
   constexpr std::string_view kLatency = "latency_percentiles_usec_";
+  int64_t other_errors = 0;
   for (const auto& [name, value] : info) {
     const InfoFields parts = parse_info_parts(value);
     const std::string subject = name.substr(name.find('_') + 1);
@@ -244,7 +246,12 @@ void add_labelled_metrics(const InfoFields& info, Exposition* out) {
       for (const FieldMetric& metric : kDatabaseMetrics)
         out->add(metric, parts, metric_label("db", name));
     } else if (name.starts_with("errorstat_")) {
-      out->add(kErrorMetric, parts, metric_label("err", subject));
+      // A script can put a stored secret into its prefix, and metrics need no login.
+      if (is_own_error_code(subject)) {
+        out->add(kErrorMetric, parts, metric_label("err", subject));
+      } else {
+        other_errors += field_number(parts, kErrorMetric.field);
+      }
     } else if (name.starts_with(kLatency)) {
       for (const auto& part : parts) {
         out->add({part.first.c_str(), "syntropy_command_latency_seconds",
@@ -259,6 +266,9 @@ void add_labelled_metrics(const InfoFields& info, Exposition* out) {
       add_replica_metrics(info, name, parts, out);
     }
   }
+  if (other_errors == 0) return;
+  out->add(kErrorMetric.name, kErrorMetric.help, metric_label("err", "other"),
+           static_cast<double>(other_errors));
 }
 
 void add_histograms(const ServerContext& server, Exposition* out) {
