@@ -33,6 +33,7 @@ inline DatabaseScope database_scope(const ServerContext& server, const Client& c
 void note_queued(const ServerContext& server, Client& client, const CommandSpec& spec,
                  std::span<const std::string_view> args);
 
+/// A key that names a feed of the scope's server also needs the right to read the feed's prefixes.
 /// The result points into `args`.
 Denial check_access(const User& user, const CommandSpec& spec,
                     std::span<const std::string_view> args, const DatabaseScope& scope = {},
@@ -72,8 +73,8 @@ LoginOutcome log_in(const ServerContext& server, Client& client, std::string_vie
 /// The client becomes "default", and is authenticated if that needs no password.
 void log_out(const ServerContext& server, Client& client);
 
-/// After a change of users: closes the clients whose user is gone, or that listen to a channel they have lost.
-/// `asking` gets its reply first.
+/// After a change of users: closes the clients whose user is gone, that listen to a channel they have lost, or
+/// that subscribe, track, monitor or replicate by a command that they have lost. `asking` gets its reply first.
 void close_revoked_clients(const ServerContext& server, Client* asking = nullptr);
 
 }  // namespace syntropy

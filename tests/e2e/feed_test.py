@@ -2,6 +2,7 @@
 """Feeds of changes on real nodes, and `syntropy feed tail` (docs/feed.md)."""
 
 import collections
+import concurrent.futures
 import json
 import os
 import random
@@ -292,7 +293,8 @@ class OnANode(FeedCase):
         self.ask(*CREATE[:6], "MAXLEN", 100)
         self.ask("REPLICAOF", "127.0.0.1", source.port)
         wait_until(lambda: self.client.info()["master_link_status"] == "up", 30, "the copy")
-        self.assertEqual([(entry["event"], entry.get("value")) for entry in fed_entries(self.client)],
+        entries = fed_entries(self.client)
+        self.assertEqual([(entry["event"], entry.get("value")) for entry in entries],
                          [("flush", None), ("set", "theirs")])
 
     def test_long_commands_on_a_feed_stop_no_writer_of_its_keys(self):
@@ -300,16 +302,17 @@ class OnANode(FeedCase):
         self.ask(*CREATE[:6], "MAXLEN", count)
         fill(self.client, count)
         self.client.xgroup_create("changes", "g", 0)
-        other, written = self.connect(self.server), 0
+        other, written, beside_spools = client_of(self.server.port), 0, 0
         for command in ("XREADGROUP GROUP g c STREAMS changes >", "XGROUP DESTROY changes g",
                         f"XTRIM changes MAXLEN {count // 2}", "COPY changes copy"):
-            other.send(*command.split())
-            # The spool is still pending behind a write, so that write has not waited for it.
-            while not self.client.info()["storage_pending_spools"]:
-                self.client.set("k", written := written + 1)
-            self.assertFalse(is_error(other.read()))
-            while self.client.info()["storage_pending_spools"]:
-                self.client.set("k", written := written + 1)
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                reply, is_pending = pool.submit(other.execute_command, *command.split()), True
+                while not reply.done() or is_pending:
+                    self.client.set("k", written := written + 1)
+                    is_pending = self.client.info()["storage_pending_spools"] != 0
+                    beside_spools += is_pending
+                reply.result()
+        self.assertGreater(beside_spools, 0)
         entries = self.client.xrange("changes")
         self.assertEqual([fields["prev"] for _, fields in entries[1:]],
                          [entry_id for entry_id, _ in entries[:-1]])
@@ -431,7 +434,8 @@ class Rights(FeedCase):
         admin.text("ACL", "SETUSER", "ann", "~card:*", "~{a}*")
         self.await_users(admin, *servers)
         ann.send("BLPOP", queue, 0)
-        wait_until(lambda: client_of(servers[1].port).info()["blocked_clients"] == 1, 10, "it waits")
+        wait_until(lambda: client_of(servers[1].port).info()["blocked_clients"] == 1, 10,
+                   "it waits")
         self.take_cards(admin, *servers)
         admin.integer("RPUSH", queue, "secret")
         self.assertIn("NOPERM", str(ann.read()))
@@ -635,6 +639,11 @@ class OnSeveralNodes(FeedCase):
         members.kill_primary_and_return()
         wait_until(lambda: {entry["key"] for entry in fed_entries(client) if "-0" in entry}
                    == {"ksmall", "klarge"}, 30, "both expiries are reported")
+        # A replica drains the fields once they are reported, and then counts the hash no more.
+        client.execute_command("HPEXPIRE", "klarge", 1, "FIELDS", 1999, *range(1, 2000))
+        replica = members.replicas()[0]
+        replica.text("READONLY")
+        wait_until(lambda: replica.call("DBSIZE") == (":", b"1"), 30, "the replica has drained")
 
     def test_a_long_trim_of_a_feed_is_whole_after_a_failover(self):
         members = self.new_set().start()

@@ -3,6 +3,7 @@
 //   open      a SpoolWriter fills it. Its command's keys are locked against writers.
 //   pending   its header is committed. Its value is locked against all, until the header is erased.
 //
+// The stream of a feed is locked by the feed's name, which the feed's own appends don't use.
 // A lock holds for a key's name in all databases. Spool records of any other id are *garbage* on the
 // writer of the log. On a replica they may belong to a spool that is open on its primary, or was on an earlier one.
 //
@@ -49,7 +50,7 @@ class SpoolTable {
   // --- locks ---------------------------------------------------------------------------------------
 
   bool is_locked(std::string_view key, bool for_writing) const;
-  /// The keys of the pending spools.
+  /// The keys of the pending spools, as the store has them.
   std::vector<std::string> pending_keys() const;
   /// The keys of the open and the pending spools. A key may come twice.
   std::vector<std::string> locked_keys() const;

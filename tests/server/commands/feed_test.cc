@@ -168,6 +168,19 @@ TEST_F(FeedTest, ACommandThatDrainsReportsNoKeyOfAnotherShard) {
   EXPECT_THAT(news(), ElementsAre("expired k2"));
 }
 
+TEST_F(FeedTest, AFieldThatExpiresBeforeTheNodeServesItsSlotIsReportedThen) {
+  create();
+  run("HSET kh a 1 b 2");
+  run("HPEXPIRE kh 10 FIELDS 1 a");
+  news();
+  keyspace().feeds().set_claim({}, 1);
+  advance_ms(10);
+  expire_keys();
+  keyspace().feeds().set_claim(SlotRanges::all(), 2);
+  expire_keys();
+  EXPECT_THAT(news(), ElementsAre("update kh hash cause=expiry -a="));
+}
+
 TEST_F(FeedTest, AFlushIsAnEntryAndLeavesTheFeedWithItsGroups) {
   create();
   run("XGROUP CREATE f g 0");

@@ -604,7 +604,8 @@ class SpoolTestOfFeed : public SpoolTest {
 
 TEST_F(SpoolTestOfFeed, ALongTrimLocksOnlyTheReadersOfTheFeed) {
   // The write leaves an entry in the tick of the trim.
-  const std::string trim = request({"SET", "k", "before"}) + request({"XTRIM", "f", "MAXLEN", "10"});
+  const std::string trim =
+      request({"SET", "k", "before"}) + request({"XTRIM", "f", "MAXLEN", "10"});
   ASSERT_EQ(node_.exchange(node_.connect(), trim), std::string(kOk) + integer(90));
   ASSERT_EQ(node_.pending(), 1U);
   EXPECT_TRUE(waits(request({"XLEN", "f"})));
