@@ -14,6 +14,7 @@
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
 #include "server/services/upkeep/disk_reserve.h"
+#include "server/system/stop_token.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/types.h"
 
@@ -135,7 +136,8 @@ struct Node::State {
             admission_error(admission, request, node)};
   }
 
-  /// Waits while the shard's quorum for a request with these keys is awaited.
+  /// Waits while the shard's quorum for a request with these keys is awaited. If call_stop_token()
+  /// asks for a stop, the result guarantees nothing, and the request must not run.
   template <class Keys>
   Guarantee guarantee_for(const Keys& keys, bool writes) {
     if (server->context().cluster == nullptr) return {};
@@ -161,6 +163,7 @@ struct Node::State {
       return written;
     };
     const Guarantee guarantee = guarantee_for(keys, /*writes=*/true);
+    if (call_stop_token().stop_requested()) return interrupted_error();
     return run_alone(context, {context.clock.wall_ms(), RunLock::kExclusive}, admitted, guarantee);
   }
 
@@ -173,6 +176,7 @@ struct Node::State {
       return refused.ok() ? body(tick) : refused;
     };
     const Guarantee guarantee = guarantee_for(std::array{key}, /*writes=*/false);
+    if (call_stop_token().stop_requested()) return interrupted_error();
     return run_alone(context, {.now_ms = context.clock.wall_ms()}, admitted, guarantee);
   }
 

@@ -21,6 +21,7 @@ sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
 from harness.case import main  # noqa: E402
 from harness.quick import heavy  # noqa: E402
+from harness.server import free_port  # noqa: E402
 from harness.sites_case import SitesCase  # noqa: E402
 
 PREFIX, BUILD = pathlib.Path(sys.argv.pop(1)), pathlib.Path(sys.argv.pop(1))
@@ -30,7 +31,7 @@ ENVIRONMENT = {**os.environ, "PKG_CONFIG_PATH": str(LIBRARY.parent / "pkgconfig"
                "LD_LIBRARY_PATH": str(LIBRARY.parent), "PYTHONPATH": str(HOME / "packages")}
 
 PRELUDE = """
-import logging, multiprocessing, os, signal, sys, threading, redis, syntropy
+import contextlib, logging, multiprocessing, os, signal, sys, threading, redis, syntropy
 signal.signal(signal.SIGINT, signal.default_int_handler)
 node = syntropy.Node(sys.argv[1])
 def await_blocked(count):
@@ -174,6 +175,29 @@ class Programs(SitesCase):
             except syntropy.Error as error:
                 print(error.code.name)
             """), "UNAVAILABLE\n")
+
+    def test_ctrl_c_ends_a_write_that_waits_for_a_lost_majority(self):
+        port = next(port for port in iter(free_port, None) if port < 55_000)
+        options = {"replica-set": "shop", "seeds": "127.0.0.1,127.0.0.2,127.0.0.3", "port": port,
+                   "cluster-write-acks-timeout": 3_600_000}
+        self.assert_ends(self.python(f"""
+            logging.disable()
+            first, *others = (syntropy.Node(f"{{sys.argv[1]}}/{{number}}", {{
+                **{options}, "bind": f"127.0.0.{{number}}", "replica-priority": int(number == 1)
+            }}) for number in (1, 2, 3))
+            while True:
+                with contextlib.suppress(syntropy.Error):
+                    if first.execute("SET", "k", 1) and first.execute("WAIT", 2, 100) == 2:
+                        break
+            for other in others:
+                other.close()
+            signal.signal(signal.SIGALRM, signal.default_int_handler)
+            signal.setitimer(signal.ITIMER_REAL, 0.3)
+            try:
+                first.put("k", 2)
+            except KeyboardInterrupt:
+                print("interrupted")
+            """), "interrupted\n")
 
 
 class Module(unittest.TestCase):

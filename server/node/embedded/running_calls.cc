@@ -3,31 +3,21 @@
 #include <utility>
 #include <vector>
 
+#include "server/system/stop_token.h"
+
 namespace syntropy {
-namespace {
-
-thread_local std::stop_token token_of_this_thread;
-
-}  // namespace
-
-const std::stop_token& call_stop_token() { return token_of_this_thread; }
-
-Status interrupted_error() {
-  return Status::unavailable(
-      "the call was interrupted, or the node was closed; a command may or may not have run");
-}
 
 RunningCalls::Call::Call(RunningCalls& calls) : calls_(calls) {
   const std::lock_guard lock(calls_.mutex_);
   if (calls_.has_ended_) return;
   const auto entry = calls_.entries_.insert(calls_.entries_.end(), {::pthread_self(), {}});
-  outer_token_ = std::exchange(token_of_this_thread, entry->stop.get_token());
+  outer_token_ = std::exchange(call_stop_token(), entry->stop.get_token());
   entry_ = entry;
 }
 
 RunningCalls::Call::~Call() {
   if (!entry_) return;
-  token_of_this_thread = std::move(outer_token_);
+  call_stop_token() = std::move(outer_token_);
   const std::lock_guard lock(calls_.mutex_);
   calls_.entries_.erase(*entry_);
   if (calls_.entries_.empty()) calls_.idle_.notify_all();

@@ -12,15 +12,7 @@
 #include <optional>
 #include <stop_token>
 
-#include "storage/base/status.h"
-
 namespace syntropy {
-
-/// Of the call that this thread is in. A wait that may have no end must watch it. Outside a
-/// RunningCalls::Call, it never asks for a stop.
-const std::stop_token& call_stop_token();
-/// The error of a call whose wait was ended.
-Status interrupted_error();
 
 class RunningCalls {
   struct Entry {
@@ -29,7 +21,7 @@ class RunningCalls {
   };
 
  public:
-  /// One call of this thread, for as long as the object lives.
+  /// One call of this thread, for as long as the object lives. It sets call_stop_token().
   class Call {
    public:
     explicit Call(RunningCalls& calls);

@@ -14,8 +14,8 @@
 
 #include "server/commands/table.h"
 #include "server/node/embedded/fork_guard.h"
-#include "server/node/embedded/running_calls.h"
 #include "server/protocol/client/node_connection.h"
+#include "server/system/stop_token.h"
 #include "storage/base/text.h"
 #include "storage/base/threads/child_processes.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <future>
 
-#include "server/node/embedded/running_calls.h"
 #include "server/protocol/resp/reply.h"
+#include "server/system/stop_token.h"
 #include "storage/row/collection.h"
 #include "storage/row/part.h"
 #include "storage/row/score.h"
@@ -13,8 +13,6 @@
 
 namespace syntropy {
 namespace {
-
-constexpr std::chrono::milliseconds kStopPollInterval{50};
 
 // `owner` is the kind of the key's first row.
 std::optional<std::string> lost_value(RowKind owner, const RowView& row) {
@@ -38,10 +36,7 @@ Status sync_links(const Sites& sites, std::chrono::milliseconds timeout) {
   node->sync(static_cast<uint64_t>(std::max<int64_t>(timeout.count(), 1)),
              [synced](const Status& status) { synced->set_value(status); });
   std::future<Status> result = synced->get_future();
-  while (result.wait_for(kStopPollInterval) != std::future_status::ready) {
-    if (call_stop_token().stop_requested()) return interrupted_error();
-  }
-  return result.get();
+  return await_unless_stopped(result) ? result.get() : interrupted_error();
 }
 
 }  // namespace

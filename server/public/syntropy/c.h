@@ -79,7 +79,7 @@ syntropy_code syntropy_close(syntropy_node* node);
 /// Closes the node, but doesn't free it, so other calls may run meanwhile. It interrupts those, and waits
 /// for their end. Later calls fail with SYNTROPY_UNAVAILABLE. A listener must not call it. Null is allowed.
 syntropy_code syntropy_shutdown(syntropy_node* node);
-/// If `thread` waits in syntropy_sync() or for a command such as BLPOP, that call fails with
+/// If `thread` waits for other nodes, or for a command such as BLPOP, that call fails with
 /// SYNTROPY_UNAVAILABLE. A command that waits is withdrawn, but one that has begun to run goes on.
 syntropy_code syntropy_interrupt(syntropy_node* node, pthread_t thread);
 
