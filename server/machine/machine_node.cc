@@ -15,6 +15,8 @@
 #include "server/machine/node_folders.h"
 #include "server/machine/node_process.h"
 #include "server/services/health/health_board.h"
+#include "server/services/settings/setting_rules.h"
+#include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
 #include "storage/base/text.h"
 #include "storage/base/thread_role.h"
@@ -132,6 +134,16 @@ Result<std::string> MachineNode::answer(const std::vector<std::string>& request)
   if (name == "READY") {
     const HttpResponse ready = readiness(*server_);
     return ready.status == 200 ? std::string() : ready.body.empty() ? "not-ready\n" : ready.body;
+  }
+  if (const std::vector<std::string_view> words = split_words(name);
+      words.size() == 3 && words[0] == "EVICTS") {
+    constexpr uint64_t kCountMs = 1000;  // the front waits for two seconds
+    Config next = with_options(
+        *server_->config.current(),
+        {{"maxmemory-policy", std::string(words[1])}, {"max-stored-bytes", std::string(words[2])}});
+    // The front asks only if the new options confirm nothing.
+    next.eviction.evict_down_to = 0;
+    return std::string(server_->evictor->check(next, kCountMs).message());
   }
   std::vector<ConfigStore::Pair> pairs;
   for (size_t i = 1; i + 1 < request.size(); i += 2) pairs.emplace_back(request[i], request[i + 1]);

@@ -59,7 +59,7 @@ class Eviction(E2ETest):
         self.assertEqual(info(client)["maxmemory_policy"], "noeviction")
         self.assertEqual(client.integer("DBSIZE"), 100)
         server.kill()
-        server.args += CACHE[2:]
+        server.args += [*CACHE[2:], "--evict-down-to", str(LIMIT)]
         client = self.connect(server.start())
         self.assertGreater(settled_bytes(client), LIMIT * 0.9)
         for number in range(20, 30):
@@ -71,7 +71,7 @@ class Eviction(E2ETest):
 
     def test_the_primary_evicts_and_then_its_successor(self):
         primary, replica = Cluster(self, 2, node_timeout_ms=20000, options=CACHE).create(1).nodes
-        replica.text("CONFIG", "SET", "maxmemory", 1000)
+        replica.text("CONFIG", "SET", "maxmemory", 1000, "evict-down-to", 1000)
         self.fill(self.connect(primary), "a", 3000)
         wait_until(lambda: settled_bytes(primary) == settled_bytes(replica), WAIT_S, "equal sizes")
         self.assertEqual(info(replica)["evicted_keys"], "0")

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "server/cluster/cluster.h"
+#include "server/commands/json/json_module.h"
 #include "server/commands/scripting/script_loading.h"
 #include "server/commands/server/info.h"
 #include "server/commands/server/memory_report.h"
@@ -15,9 +16,9 @@
 #include "server/protocol/resp/dialect.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/stats/stats.h"
+#include "server/services/upkeep/evictor.h"
 #include "server/services/version.h"
 #include "server/system/process_stats.h"
-#include "server/commands/json/json_module.h"
 #include "storage/base/clock.h"
 #include "storage/base/format_level.h"
 #include "storage/engine/engine.h"
@@ -78,7 +79,7 @@ void info_limits(const Call& call, InfoSection& out) {
   out.field("maxmemory_policy", kEvictionPolicyNames[static_cast<size_t>(config->eviction.policy)]);
   out.field("stored_bytes_status", kStates[static_cast<size_t>(state)]);
   if (state != SizeLedger::State::kOff) out.bytes("stored_bytes", keyspace.sizes().bytes());
-  out.bytes("stored_bytes_limit", config->stored_bytes_limit());
+  out.bytes("stored_bytes_limit", call.server.evictor->limit_in_force().bytes);
   out.field("mem_key_uses", keyspace.uses().bytes());
 }
 

@@ -21,7 +21,13 @@ class EvictorTest : public ::testing::Test {
     evictor().configure(*node_.config.current());
     while (evictor().tend(eviction_admission(node_.context))) continue;
   }
-  void limit_to(uint64_t bytes) { configure("maxmemory " + std::to_string(bytes)); }
+  void limit_to(uint64_t bytes) { configure("evict-down-to 1 maxmemory " + std::to_string(bytes)); }
+  /// As when another node has made the change.
+  void receive(const std::vector<ConfigStore::Pair>& pairs) {
+    ASSERT_TRUE(node_.config.set(pairs).ok());
+    evictor().configure(*node_.config.current());
+    while (evictor().tend(eviction_admission(node_.context))) continue;
+  }
 
   /// Sends `before` N `after` for each N; how many replies were `reply`.
   int repeat(int count, const std::string& before, const std::string& after,
@@ -103,7 +109,7 @@ TEST_F(EvictorTest, OneLargeValueInASwappedDatabaseMakesRoomAlone) {
   repeat(1000, "HSET large ", "value", integer(1));
   say("SWAPDB 0 1\r\nSWAPDB 1 2");
   fill("k", 2);
-  configure("maxmemory-samples 64 maxmemory 2000");
+  configure("maxmemory-samples 64 maxmemory 2000 evict-down-to 2000");
   EXPECT_EQ(evictor().evicted_keys(), 1u);
   EXPECT_EQ(touch("k", 2), 2);
 }
@@ -111,10 +117,52 @@ TEST_F(EvictorTest, OneLargeValueInASwappedDatabaseMakesRoomAlone) {
 TEST_F(EvictorTest, NothingIsEvictedWhileWritesArePaused) {
   fill("k", 10);
   say("CLIENT PAUSE 500 WRITE");
-  configure("maxmemory-policy allkeys-random maxmemory 1");
+  configure("maxmemory-policy allkeys-random maxmemory 1 evict-down-to 1");
   EXPECT_EQ(touch("k", 10), 10);
   limit_to(2);
   EXPECT_EQ(touch("k", 10), 0);
+}
+
+TEST_F(EvictorTest, ASettingThatWouldEvictMuchIsRefusedUnlessItsLimitIsConfirmed) {
+  configure("maxmemory 10000");
+  fill("k", 1000);
+  for (const std::string more : {"", " max-stored-bytes 90000", " evict-down-to 10001"})
+    EXPECT_TRUE(say("CONFIG SET maxmemory-policy allkeys-lru" + more).contains("evict-down-to"));
+  configure("maxmemory-policy volatile-lru");
+  EXPECT_TRUE(say("CONFIG SET maxmemory-policy allkeys-lru").contains("'evict-down-to 10000'"));
+  EXPECT_EQ(say("DBSIZE"), integer(1000));
+  configure("maxmemory-policy allkeys-lru max-stored-bytes " + std::to_string(stored() * 9 / 10));
+  EXPECT_NEAR(touch("k", 1000), 890, 20);
+  configure("max-stored-bytes 0 evict-down-to 10000");
+  EXPECT_LE(stored(), 10000U);
+}
+
+TEST_F(EvictorTest, ALimitFromAnotherNodeThatWouldEvictMuchLeavesTheFormerOneInForce) {
+  configure("maxmemory-policy allkeys-lru maxmemory 200000");
+  fill("k", 1000);
+  receive({{"maxmemory", "10000"}});
+  EXPECT_EQ(say("DBSIZE"), integer(1000));
+  EXPECT_EQ(evictor().limit_in_force().bytes, 200'000U);
+  EXPECT_NE(evictor().refusal(), "");
+  receive({{"evict-down-to", "10000"}});
+  EXPECT_LE(stored(), 10000U);
+  EXPECT_EQ(evictor().refusal(), "");
+}
+
+TEST_F(EvictorTest, AReplicaThatHasOutgrownItsLimitEvictsNothingWhenItIsPromoted) {
+  fill("k", 1000);
+  // The limit comes into force while it is confirmed, and the node may not evict.
+  ASSERT_EQ(say("CONFIG SET maxmemory-policy allkeys-lru maxmemory 10000 evict-down-to 1"), kOk);
+  evictor().configure(*node_.config.current());
+  ASSERT_EQ(say("CONFIG SET evict-down-to 0"), kOk);
+  evictor().configure(*node_.config.current());
+  for (int seconds = 0; seconds < 3; ++seconds) {
+    while (evictor().tend([](EvictionTerms*) { return false; })) continue;
+    node_.clock.advance_ms(1000);
+  }
+  while (evictor().tend(eviction_admission(node_.context))) continue;
+  EXPECT_EQ(say("DBSIZE"), integer(1000));
+  EXPECT_NE(evictor().refusal(), "");
 }
 
 TEST_F(EvictorTest, ADeletionMakesRoomForTheNextCommandOfItsPipeline) {
