@@ -53,6 +53,8 @@ class AsioSockets final : public Wire {
   void set_tls(std::unique_ptr<boost::asio::ssl::context> tls) { tls_ = std::move(tls); }
   /// TlsFiles::is_optional.
   void allow_plain(bool allows) { allows_plain_ = allows; }
+  /// As AsioTransport::confine_to_loopback().
+  void confine_to_loopback(bool confines);
 
  private:
   struct Connection;
@@ -86,6 +88,7 @@ class AsioSockets final : public Wire {
   uint64_t alarm_number_ = 0;
   std::vector<char> buffer_;  // all plain connections read into it
   bool allows_plain_ = false;
+  bool is_confined_ = false;  // to peers on loopback
   Resolver resolver_;
 };
 

@@ -74,6 +74,10 @@ Status AsioTransport::reload_tls(const TlsFiles& tls) {
   return Status();
 }
 
+void AsioTransport::confine_to_loopback(bool confines) {
+  post([this, confines] { loop_->sockets.confine_to_loopback(confines); });
+}
+
 Status AsioTransport::listen(const PeerAddress& address) { return loop_->sockets.listen(address); }
 uint16_t AsioTransport::port() const { return loop_->sockets.port(); }
 

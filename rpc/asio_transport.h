@@ -37,6 +37,8 @@ class AsioTransport final : public Bus {
 
   /// For new connections. Any thread. Errors as make(); the old files then stay in use.
   Status reload_tls(const TlsFiles& tls);
+  /// While this is true, the bus has no connection with a peer that is not on loopback. Any thread.
+  void confine_to_loopback(bool confines);
 
   Status listen(const PeerAddress& address) override;
   uint16_t port() const override;

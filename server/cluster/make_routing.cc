@@ -113,6 +113,11 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
     if (role.ok()) node.primary = role->primary;
     // A contact has told nothing yet, and this node's own record may be of its last start.
     if (role.ok() && member->id != routing->self) node.formats = formats_read_by(*member);
+    const auto software = fact_or_default<SoftwareFact>(member->value(EntryKey::kSoftware));
+    if (member->id != routing->self &&
+        (software.version.starts_with("0.") || software.version.starts_with("1."))) {
+      routing->has_version_1 = true;
+    }
     routing->nodes.push_back(std::move(node));
   }
   routing->owner.fill(Routing::kNobody);

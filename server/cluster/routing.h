@@ -99,6 +99,7 @@ struct Routing {
   NodeId self;
   NodeId primary;        // whom this node replicates; no node: it is a primary
   bool covered = false;  // every slot has a living owner, or that isn't required
+  bool has_version_1 = false;  // a node runs a version that takes no hash in place of a password
   std::vector<Node> nodes;
   std::array<uint16_t, kSlotCount> owner{};  // index into nodes; kNobody
   /// Slots on their way: to or from whom (index into nodes). Few.

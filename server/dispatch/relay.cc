@@ -6,7 +6,9 @@
 #include "server/cluster/primary_watch.h"
 #include "server/commands/table.h"
 #include "server/protocol/resp/request_writer.h"
+#include "server/services/access/user.h"
 #include "server/services/clients/pubsub.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -72,6 +74,52 @@ bool are_sentinel_events(std::span<const std::string_view> channels) {
   return std::ranges::all_of(channels, [](std::string_view name) {
     return name.starts_with('+') || name.starts_with('-') || name.starts_with("__sentinel__:");
   });
+}
+
+// What goes to the primary in place of a password of AUTH or HELLO.
+std::string hashed_password(Client& client, const std::string& password, const Routing& routing) {
+  constexpr size_t kMaxRemembered = 16;
+  std::vector<std::string>& made = client.hashed_passwords;
+  if (std::ranges::count(made, password) != 0) return password;  // the request is passed on again
+  // The primary trusts what looks like a hash. So that never passes as the client has sent it.
+  const bool looks_hashed = password.starts_with(kRelayedHashPrefix);
+  if (password.size() > User::kMaxPasswordBytes)
+    return looks_hashed ? password.substr(1) : password;
+  if (routing.has_version_1 && !looks_hashed) return password;
+  if (made.size() == kMaxRemembered) made.erase(made.begin());
+  return made.emplace_back(std::string(kRelayedHashPrefix) + sha256_hex(password));
+}
+
+// The request with hashes in place of its passwords. Nullopt if it is to be passed on as it is.
+template <class Args>
+std::optional<std::string> with_hashed_passwords(Client& client, const CommandSpec* command,
+                                                 const Args& args, const Routing& routing) {
+  // The member of a guest has done this already.
+  if (command == nullptr || client.is_guest || args.size() < 2) return std::nullopt;
+  if ((command->flags & kNoAuth) == 0 && command->subcommands.empty()) return std::nullopt;
+  const CommandSpec* const sub =
+      command->subcommands.empty() ? command : find_subcommand(*command, args[1]);
+  const std::string_view name = sub != nullptr ? full_name(*sub) : std::string_view();
+  if (name != "auth" && name != "hello" && name != "acl|setuser") return std::nullopt;
+  std::vector<std::string> words(args.begin(), args.end());
+  if (name == "auth") {
+    words.back() = hashed_password(client, words.back(), routing);
+  } else if (name == "hello") {
+    // As hello_command() reads the options: SETNAME has one argument, and AUTH two.
+    for (size_t i = 2; i + 2 < words.size(); i += 2) {
+      if (!equals_ignoring_case(words[i], "auth")) continue;
+      words[i + 2] = hashed_password(client, words[i + 2], routing);
+      ++i;
+    }
+  } else {
+    for (size_t i = 3; i < words.size(); ++i) {
+      if (words[i].starts_with('>') && words[i].size() < User::kMostBytes)
+        words[i] = "#" + sha256_hex(words[i].substr(1));
+    }
+  }
+  std::string request;
+  append_request(&request, words);
+  return request;
 }
 
 }  // namespace
@@ -214,7 +262,9 @@ Relay::Route Relay::pass_on(Client& client, const CommandSpec* command,
     open(client, routing.relay_link, {});
   }
   if (!std::exchange(uses_guest_, true) && client.transaction.is_queueing())
-    pass_transaction(client);
+    pass_transaction(client, routing);
+  const std::optional<std::string> hashed = with_hashed_passwords(client, command, args, routing);
+  if (hashed) bytes = *hashed;
   output_.requests.append(bytes);
   if (command != nullptr) follow_transaction(*command);
   resumption_.note_request(
@@ -234,12 +284,17 @@ void Relay::follow_transaction(const CommandSpec& command) {
 }
 
 // None of its commands has run.
-void Relay::pass_transaction(Client& client) {
+void Relay::pass_transaction(Client& client, const Routing& routing) {
   assert(output_.requests.empty() && !is_busy());
   append_request(&output_.requests, {"MULTI"});
   repeated_ = "+OK\r\n";
   for (const QueuedCommand& queued : client.transaction.take().queue) {
-    append_request(&output_.requests, queued.args);
+    if (const std::optional<std::string> hashed =
+            with_hashed_passwords(client, find_command(queued.args[0]), queued.args, routing)) {
+      output_.requests += *hashed;
+    } else {
+      append_request(&output_.requests, queued.args);
+    }
     repeated_ += "+QUEUED\r\n";
   }
   if (is_silent(client)) repeated_.clear();

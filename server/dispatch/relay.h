@@ -14,6 +14,8 @@
 //   needs no data (AUTH, SELECT, PING, ...)        at the primary if that is in reach, or else here
 //   any other, and all in MULTI                    at the primary; it waits for one
 //
+// One thing changes on the way: a password in AUTH, HELLO or ACL SETUSER is replaced by its hash.
+//
 // A client has a guest even while it sends nothing there. So the primary's list of clients is the set's,
 // and CLIENT LIST, CLIENT KILL and ACL DELUSER need no other node.
 //
@@ -113,7 +115,7 @@ class Relay {
                                           const Routing& routing);
   Route pass_on(Client& client, const CommandSpec* command, std::span<const std::string_view> args,
                 std::string_view bytes, const Routing& routing);
-  void pass_transaction(Client& client);
+  void pass_transaction(Client& client, const Routing& routing);
   void follow_transaction(const CommandSpec& command);
 
   /// What has been passed on since the last MULTI, up to its end.

@@ -164,6 +164,7 @@ std::optional<Bond> apply_origin(const ServerContext& server, std::string_view b
       !read_text(&reader, &client.local_address)) {
     return std::nullopt;
   }
+  client.is_guest = true;
   return apply_state(server, reader.rest(), /*is_from_primary=*/false, client);
 }
 

@@ -11,6 +11,7 @@
 
 #include "server/admin/step_runner.h"
 #include "server/services/health/health_board.h"
+#include "server/services/settings/settings_keeper.h"
 #include "server/system/logger.h"
 #include "storage/base/thread_role.h"
 
@@ -188,7 +189,11 @@ void Front::start(unsigned number, Child* child) {
   child->source = server_.config.current();
   child->front = identity_;
   child->config = node_config(*child->source, identity_, number);
-  Result<std::shared_ptr<NodeProcess>> process = NodeProcess::start(child->config);
+  // The node must not serve by older users while it catches up.
+  const Status merged =
+      merge_settings(child->config.storage.dir, server_.settings->table().snapshot().first);
+  Result<std::shared_ptr<NodeProcess>> process =
+      merged.ok() ? NodeProcess::start(child->config) : merged;
   if (!process.ok())
     return logger().error("machine: node {} can't be started: {}", number,
                           process.status().message());

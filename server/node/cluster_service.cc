@@ -293,6 +293,7 @@ void ClusterService::close_clients(bool is_set) const {
 
 Status ClusterService::listen(const Config& config) {
   const auto bus_port = static_cast<uint16_t>(config.effective_cluster_port());
+  outer_address_ = address_beyond_loopback(config);
   Status refused;
   for (const BindAddress& address : config.network.bind) {
     // Where any port will do, all addresses have the same.
@@ -335,6 +336,24 @@ Status ClusterService::start(const Config& config, uint16_t client_port) {
   }
   logger().info("cluster: node {}, bus port {}", identity_.membership.id.hex(), transport_->port());
   return Status();
+}
+
+bool ClusterService::is_exposed(const Config& config) const {
+  return !outer_address_.empty() && node_->node_login() == nullptr && !bus_requires_tls(config);
+}
+
+Status ClusterService::check_guard(const Config& config, const Users& users) const {
+  return is_exposed(config) && clients_need_password(users) ? unguarded_bus(outer_address_)
+                                                            : Status();
+}
+
+Status ClusterService::check_guard(const Config& config, const Users& users,
+                                   const SecretRequest& request) const {
+  const bool removes_secret =
+      request.action == SecretRequest::Action::kSet && request.secret.empty();
+  const bool relies_on_secret =
+      !outer_address_.empty() && !bus_requires_tls(config) && clients_need_password(users);
+  return removes_secret && relies_on_secret ? unguarded_bus(outer_address_) : Status();
 }
 
 Result<std::string> ClusterService::run(const SecretRequest& request) {

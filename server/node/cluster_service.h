@@ -18,6 +18,7 @@
 #include "server/cluster/primary_watch.h"
 #include "server/config/config.h"
 #include "server/execution/context.h"
+#include "server/node/bus_guard.h"
 #include "server/node/cluster_secret.h"
 #include "server/node/store_threads.h"
 #include "storage/base/random.h"
@@ -64,6 +65,15 @@ class ClusterService {
   /// kUnavailable, with the reason: the shard can't become strict now.
   Status check_strict() const;
 
+  /// The rule of bus_guard.h, for the running bus with these options and users. Any thread, after start().
+  Status check_guard(const Config& config, const Users& users) const;
+  /// Whether the bus listens beyond loopback with neither a secret nor TLS. Any thread, after start().
+  bool is_exposed(const Config& config) const;
+  /// As AsioTransport::confine_to_loopback().
+  void confine_to_loopback(bool confines) { transport_->confine_to_loopback(confines); }
+  /// kInvalidArgument: the request removes the secret on which that rule relies.
+  Status check_guard(const Config& config, const Users& users, const SecretRequest& request) const;
+
   /// CLUSTER SECRET, on a worker. Errors as in ClusterSecret. Only kShow has a result.
   Result<std::string> run(const SecretRequest& request);
   /// For new links of the bus.
@@ -88,6 +98,7 @@ class ClusterService {
   StateStore::Stored identity_;
   uint16_t client_port_ = 0;
   std::vector<std::string> listening_;  // ClusterNodeOptions
+  std::string outer_address_;           // on which the bus listens beyond loopback; empty: none
   std::atomic<bool> started_{false};
   std::unique_ptr<ClusterSecret> secret_;
   // On the loop.

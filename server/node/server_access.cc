@@ -4,10 +4,13 @@
 
 #include "server/commands/table.h"
 #include "server/execution/access_checks.h"
+#include "server/node/bus_guard.h"
 #include "server/node/certificates.h"
 #include "server/node/server.h"
+#include "server/node/settings_check.h"
 #include "server/services/access/user_files.h"
 #include "server/services/settings/settings_keeper.h"
+#include "server/services/upkeep/evictor.h"
 #include "server/system/logger.h"
 
 namespace syntropy {
@@ -20,14 +23,45 @@ Status Server::open_access() {
     logger().warn("the line 'user default' allows no channels. For Pub/Sub, add '&*' to it");
   Status opened = context_->access->open(command_catalog());
   if (!opened.ok()) return opened;
+  const Result<StartSettings> start = read_start_settings(
+      *config, context_->access->users(), context_->access->catalog(), clock_.wall_ms());
+  opened = start.ok() ? check_start_settings(*start, keyspace_.get()) : start.status();
+  if (!opened.ok()) return opened;
   context_->settings->table().set_listener([this] {
     if (cluster_) cluster_->review_settings();
     tend_settings();
   });
-  opened = context_->settings->open([this](SettingsGoal goal) {
+  const auto await = [this](SettingsGoal goal) {
     return cluster_->await_settings(goal, config_.current()->cluster.node_timeout_ms);
-  });
-  return opened.ok() ? use_certificates(*config) : opened;
+  };
+  context_->settings->open(*start, await, std::bind_front(&Server::check_bus, this));
+  context_->evictor->open(config->storage.dir);
+  return use_certificates(*config_.current());
+}
+
+// Without a cluster, the options may be those with which the node is to become a member.
+Status Server::check_bus(const Config& config, const Users& users) const {
+  return context_->cluster != nullptr ? cluster_->check_guard(config, users)
+                                      : check_bus_at_start(config, users);
+}
+
+// A member whose own bus is on loopback accepts a password, and shares it with this node. This node must
+// ask its clients for that password, so it has to close its bus.
+void Server::review_bus() {
+  const bool must_confine =
+      cluster_->is_exposed(*config_.current()) && clients_need_password(context_->access->users());
+  if (!context_->settings->note_bus_confined(must_confine)) return;
+  cluster_->confine_to_loopback(must_confine);
+  if (!must_confine) return logger().info("the bus is open to other machines again");
+  logger().error("the bus is closed to other machines: {}",
+                 check_bus(*config_.current(), context_->access->users()).message());
+}
+
+Result<std::string> Server::run_secret_request(const SecretRequest& request) {
+  const Status guarded =
+      cluster_->check_guard(*config_.current(), context_->access->users(), request);
+  if (!guarded.ok()) return guarded;
+  return cluster_->run(request);
 }
 
 Status Server::use_certificates(const Config& config) {
@@ -54,6 +88,10 @@ Status Server::apply_access(const Config& previous, const Config& next) {
   if (previous.tls == next.tls && previous.cluster.tls_optional == next.cluster.tls_optional &&
       previous.site.tls == next.site.tls)
     return move_listener(previous, next);
+  if (context_->cluster != nullptr && bus_requires_tls(previous)) {
+    if (const Status guarded = check_bus(next, context_->access->users()); !guarded.ok())
+      return guarded;
+  }
   if (cluster_ && previous.tls.between_nodes() != next.tls.between_nodes())
     return Status::invalid_argument("in a cluster, 'tls-cluster' needs a restart of all nodes");
   if (const Status used = use_certificates(next); !used.ok()) return used;
@@ -88,12 +126,21 @@ Status Server::move_listener(const Config& previous, const Config& next) {
 }
 
 void Server::tend_settings() {
-  if (context_->cluster == nullptr || stopping_ || !context_->settings->is_due()) return;
+  // Until the node has started, it may not know that it is a replica, and must evict nothing.
+  if (context_->sites == nullptr || stopping_) return;
+  const bool may_confine =
+      context_->cluster != nullptr &&
+      (cluster_->is_exposed(*config_.current()) || context_->settings->is_bus_confined());
+  if (!may_confine && !context_->settings->is_due()) return;
   if (are_settings_due_.exchange(true)) return;
   settings_thread_.post([this] {
     are_settings_due_ = false;
     const uint64_t generation = context_->access->generation();
+    const uint64_t options = config_.generation();
     context_->settings->tend();
+    if (context_->cluster != nullptr) review_bus();
+    // A new limit is checked against the data as they are now, before more writes arrive.
+    if (config_.generation() != options) tend_evictor();
     if (context_->access->generation() != generation) close_revoked_clients(*context_);
   });
 }

@@ -34,6 +34,8 @@ syntropy_library(
     clients/watch_list.cc
     upkeep/disk_keeper.cc
     upkeep/disk_reserve.cc
+    upkeep/eviction_limit.cc
+    settings/start_settings.cc
   LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog syntropy_health syntropy_settings syntropy_types
   PRECOMPILED precompiled_logging)

@@ -4,6 +4,7 @@
 import os
 import re
 import subprocess
+from hashlib import sha256
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S
@@ -137,7 +138,10 @@ class Options(SettingsCase):
 
         def check():
             for node in members.nodes:
-                self.assertEqual({name: option(node, name) for name in expected}, expected)
+                shown = {name: option(node, name) for name in expected}
+                if shown["requirepass"] == "#" + sha256(VALUES["requirepass"].encode()).hexdigest():
+                    shown["requirepass"] = VALUES["requirepass"]  # the member has only the hash
+                self.assertEqual(shown, expected)
                 self.assertNotIn("settings-differ", node.text("INFO", "problems"))
                 self.assertTrue(self.accepts(node, "ann", "pw"))
         log_in_with(members.nodes, VALUES["requirepass"])

@@ -1,12 +1,15 @@
 #include "server/cluster/settings/setting_table.h"
 
 #include <fmt/format.h>
+#include <openssl/sha.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <limits>
 
 #include "storage/base/coding.h"
+#include "storage/base/text.h"
 #include "storage/row/unit.h"
 
 namespace syntropy {
@@ -22,6 +25,19 @@ std::string& piece_with_room(std::vector<std::string>& pieces) {
 }
 
 }  // namespace
+
+std::string password_setting(std::string_view password) {
+  if (password.empty()) return {};
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+  ::SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(), digest.data());
+  return std::string(kPasswordHashPrefix) + to_hex(digest);
+}
+
+void SettingTable::hash_plain_password() {
+  const auto found = by_key.find(kPasswordKey);
+  if (found != by_key.end() && !found->second.value.starts_with(kPasswordHashPrefix))
+    found->second.value = password_setting(found->second.value);
+}
 
 Result<SettingTable> SettingTable::decode(std::string_view bytes) {
   SettingTable table;

@@ -2,7 +2,9 @@
 // Setting wins. Deleted users stay in the table, so that no file and no old node brings them back.
 //
 //   table := (key:text stamp:varint is_from_file:u8 value:text)*     text: as in storage/row/unit.h
-//   key   := "user " name / "option " name / "founded"
+//   key   := "user " name / "option " name / "founded" / "login key"
+//
+// Invariant: once hash_plain_password() has run, the table holds passwords only as hashes.
 //
 // Older versions know only users, in this form:
 //
@@ -27,6 +29,17 @@ inline constexpr std::string_view kOptionKeyPrefix = "option ";
 inline constexpr std::string_view kFoundedKey = "founded";
 /// The stamp of those settings. Every change has a greater one.
 inline constexpr uint64_t kFoundingStamp = 1;
+
+/// A random secret, by which nodes without a `cluster-secret` log in at each other's client ports.
+inline constexpr std::string_view kLoginKey = "login key";
+
+/// Its value is empty if there is no password, or else kPasswordHashPrefix and the SHA-256 in hex digits.
+inline constexpr std::string_view kPasswordKey = "option requirepass";
+/// No text begins with its first byte. So of two settings with one stamp, the hash wins over the password.
+inline constexpr std::string_view kPasswordHashPrefix = "\xff#";
+
+/// The value of kPasswordKey for this `requirepass`.
+std::string password_setting(std::string_view password);
 
 struct Setting {
   uint64_t stamp = 0;         // Unix ms, or kFoundingStamp
@@ -54,6 +67,8 @@ struct SettingTable {
   uint64_t next_stamp(std::string_view key, uint64_t now_ms) const;
   /// Returns whether this table has changed.
   bool merge(const SettingTable& other);
+  /// Version 1.1.0 has stored and sent `requirepass` itself. Replaces that by its hash.
+  void hash_plain_password();
 
   bool operator==(const SettingTable&) const = default;
 

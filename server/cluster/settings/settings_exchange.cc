@@ -20,11 +20,13 @@ Status SettingsExchange::step(const NodeId& from, std::string_view message) {
   if (message.starts_with(kAsk)) return on_state(from, message.substr(kAsk.size()), true);
   if (message.starts_with('a')) return on_state(from, message.substr(1), false);
   if (message.starts_with('t') || message.starts_with('!')) {
-    const Result<SettingTable> theirs = message[0] == 't'
-                                            ? SettingTable::decode(message.substr(1))
-                                            : SettingTable::parse_user_lines(message.substr(1));
-    if (theirs.ok()) settings_.merge(*theirs);
-    return theirs.status();
+    Result<SettingTable> theirs = message[0] == 't'
+                                      ? SettingTable::decode(message.substr(1))
+                                      : SettingTable::parse_user_lines(message.substr(1));
+    if (!theirs.ok()) return theirs.status();
+    theirs->hash_plain_password();
+    settings_.merge(*theirs);
+    return {};
   }
   if (!message.starts_with('?') && !message.starts_with('='))
     return Status::corruption("a message about settings is of no known kind");

@@ -195,11 +195,9 @@ constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
                 changes ? kToAllNodes : "");
 }
 
-// With peers, a change waits for the disk, and in a replica set for other members.
+// A change waits for the disk, and in a replica set for other members.
 constexpr CommandSpec changing_users(CommandSpec spec) {
   spec.flags |= kWorker;
-  spec.is_light = [](std::span<const std::string_view> /*args*/, const Client& /*client*/,
-                     const ServerContext& server) { return server.cluster == nullptr; };
   return spec;
 }
 

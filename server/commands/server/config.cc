@@ -1,5 +1,7 @@
 // CONFIG: reading and changing options at run time (server/config/config_store.h).
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -13,6 +15,7 @@
 #include "server/execution/command.h"
 #include "server/execution/context.h"
 #include "server/services/access/access_control.h"
+#include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
 #include "server/services/settings/settings_keeper.h"
 #include "server/services/stats/stats.h"
@@ -46,8 +49,30 @@ void config_get_command(Call& call) {
   const std::vector<std::string> patterns(call.args.begin() + 2, call.args.end());
   std::vector<ConfigStore::Pair> pairs = call.server.config.get(patterns);
   put_followed(call, patterns, &pairs);
+  for (auto& [name, value] : pairs) {
+    if (equals_ignoring_case(name, "requirepass")) value = call.server.settings->shown_password();
+  }
   call.reply.map(pairs.size());
   for (const auto& [name, value] : pairs) call.reply.field(name, value);
+}
+
+/// Refuses options that would at once evict much of the data.
+Status check_eviction(const Call& call, const Config& next) {
+  constexpr uint64_t kCountMs = 10'000;
+  const bool may_wait = !call.client.in_transaction && !call.tick.holds_lock();
+  const Status own = call.server.evictor->check(next, may_wait ? kCountMs : 0);
+  const EvictionLimit limit = EvictionLimit::of(next);
+  const bool is_new = limit.evicts() && limit != EvictionLimit::of(*call.server.config.current());
+  if (!own.ok() || !is_new || !next.machine.is_front || confirms_mass_eviction(next)) return own;
+  // A machine's data are in its nodes (server/machine/machine_node.h).
+  const std::string request = fmt::format(
+      "EVICTS {} {}", kEvictionPolicyNames.at(static_cast<size_t>(next.eviction.policy)),
+      configured_limit_bytes(next));
+  for (const MachineBoard::Answer& answer : call.server.health->machines().ask_nodes(request)) {
+    if (const std::string refusal = answer.text.value_or(""); !refusal.empty())
+      return Status::invalid_argument(refusal);
+  }
+  return {};
 }
 
 void config_set_command(Call& call) {
@@ -56,7 +81,8 @@ void config_set_command(Call& call) {
   for (size_t i = 2; i < call.argc(); i += 2) {
     pairs.emplace_back(call.args[i], call.args[i + 1]);
   }
-  const Status set = call.server.settings->set_options(pairs);
+  Status set = check_eviction(call, with_options(*call.server.config.current(), pairs));
+  if (set.ok()) set = call.server.settings->set_options(pairs);
   // The same path may hold a new certificate.
   const bool reloads = set.ok() && call.server.reload_certificates &&
                        std::ranges::any_of(pairs, [](const auto& pair) {
@@ -65,11 +91,9 @@ void config_set_command(Call& call) {
   reply_ok_or_error(call, error_text(reloads ? call.server.reload_certificates() : set));
 }
 
-// To become a member of a replica set, the node holds all I/O threads. A member waits for the others.
 bool set_is_light(std::span<const std::string_view> args, const Client& /*client*/,
-                  const ServerContext& server) {
-  return !server.settings->is_shared(args) && std::ranges::none_of(
-      args, [](std::string_view arg) { return equals_ignoring_case(arg, "replica-set"); });
+                  const ServerContext& /*server*/) {
+  return !SettingsKeeper::is_lasting(args);
 }
 
 void config_rewrite_command(Call& call) {

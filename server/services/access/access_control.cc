@@ -42,17 +42,11 @@ std::unique_lock<std::mutex> AccessControl::enter() {
   const auto config = config_.current();
   if (required_ == config->security.require_pass) return lock;
   required_ = config->security.require_pass;
-  if (std::exchange(ignored_, std::nullopt) == required_) return lock;
   const auto user = std::make_shared<User>(*user_in(users_, kDefaultUser));
   user->require(required_);
   users_[user->name()] = user;
   ++generation_;
   return lock;
-}
-
-void AccessControl::ignore_requirepass(std::string password) {
-  const auto lock = enter();
-  ignored_ = std::move(password);
 }
 
 void AccessControl::install(const Users& changed) {
@@ -98,12 +92,14 @@ Result<Users> AccessControl::plan_delete_users(std::span<const std::string_view>
   return deleted;
 }
 
-Result<Users> AccessControl::plan_load() {
-  const auto config = config_.current();
-  if (config->security.acl_file.empty()) return no_acl_file();
-  const Result<Users> configured = read_users(*config, catalog_);
-  if (!configured.ok()) return configured.status();
-  Users changed = *configured;
+Result<Users> AccessControl::read_file() {
+  Config config = *config_.current();
+  if (config.security.acl_file.empty()) return no_acl_file();
+  config.security.require_pass.clear();
+  return read_users(config, catalog_);
+}
+
+Users AccessControl::plan_replace_users(Users changed) {
   const auto lock = enter();
   for (const auto& [name, user] : users_) changed.emplace(name, nullptr);
   return changed;

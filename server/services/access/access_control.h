@@ -46,11 +46,11 @@ class AccessControl {
   // of the command's reply.
   Result<Users> plan_set_user(std::string_view name, std::span<const std::string_view> rules);
   Result<Users> plan_delete_users(std::span<const std::string_view> names);
-  Result<Users> plan_load();
+  Users plan_replace_users(Users changed);
   void install(const Users& changed);
-  /// A new `requirepass` replaces the passwords of "default", unless it is next set to this password.
-  void ignore_requirepass(std::string password);
 
+  /// The users of `aclfile` as they stand there, without `requirepass`. The result has "default".
+  Result<Users> read_file();
   /// ACL SAVE. Returns the users that it has written.
   Result<Users> save_file();
   /// CONFIG REWRITE, with the users unless they are in `aclfile`.
@@ -67,7 +67,6 @@ class AccessControl {
   std::mutex mutex_;  // guards what follows
   Users users_;
   std::string required_;  // the `requirepass` that was seen last
-  std::optional<std::string> ignored_;
 };
 
 }  // namespace syntropy

@@ -115,9 +115,16 @@ void User::require(std::string_view password) {
   if (!password.empty()) hashes_.push_back(sha256_hex(password));
 }
 
+void User::require_hash(std::string hash) {
+  needs_no_password_ = false;
+  hashes_ = {std::move(hash)};
+}
+
 bool User::has_password(std::string_view password) const {
-  if (password.size() > kMaxPasswordBytes) return false;
-  const std::string given = sha256_hex(password);
+  return password.size() <= kMaxPasswordBytes && has_hash(sha256_hex(password));
+}
+
+bool User::has_hash(std::string_view given) const {
   return std::ranges::any_of(
       hashes_, [&](const std::string& hash) { return equal_in_constant_time(hash, given); });
 }

@@ -18,6 +18,9 @@ namespace syntropy {
 
 inline constexpr std::string_view kDefaultUser = "default";
 
+/// Begins what a member of a set passes on in place of a password. The SHA-256 follows, in hex digits.
+inline constexpr std::string_view kRelayedHashPrefix = "\xff#";
+
 class User {
  public:
   static constexpr size_t kMostBytes =
@@ -37,9 +40,15 @@ class User {
                     bool all_channels = false) const;
   /// As `requirepass`: the only password. Empty: none is needed.
   void require(std::string_view password);
+  /// As require(), with the password's SHA-256 in hex digits.
+  void require_hash(std::string hash);
 
   bool accepts(std::string_view password) const {
     return is_on_ && (needs_no_password_ || has_password(password));
+  }
+  /// As accepts(), by the password's SHA-256 in hex digits. No client may log in by that.
+  bool accepts_hash(std::string_view hash) const {
+    return is_on_ && (needs_no_password_ || has_hash(hash));
   }
   bool has_password(std::string_view password) const;
   /// Of several denials, that of the selector that came furthest.
@@ -65,6 +74,7 @@ class User {
  private:
   Status apply(std::string_view rule, const CommandCatalog& catalog, bool all_channels);
   Status apply_to_passwords(std::string_view rule);
+  bool has_hash(std::string_view given) const;
 
   std::string name_;
   bool is_on_ = false;

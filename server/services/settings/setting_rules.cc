@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <set>
 
+#include "server/config/load.h"
+#include "server/system/logger.h"
+
 namespace syntropy {
 namespace {
 
@@ -13,9 +16,16 @@ std::string value_in(const SettingValues& values, std::string_view key) {
   return found != values.end() ? found->second : "";
 }
 
+// A password's hash is the digest of that password already.
+std::string digest_of(std::string_view value) {
+  return value.starts_with(kPasswordHashPrefix)
+             ? std::string(value.substr(kPasswordHashPrefix.size()))
+             : sha256_hex(value);
+}
+
 // Whether this value lets a client in without a password.
 bool is_open(std::string_view key, std::string_view value) {
-  if (!is_user(key)) return value.empty() && option_of_key(key) == find_option("requirepass");
+  if (!is_user(key)) return value.empty() && key == kPasswordKey;
   const std::vector<std::string_view> rules = split_words(value);
   return std::ranges::count(rules, "on") != 0 && std::ranges::count(rules, "nopass") != 0;
 }
@@ -35,6 +45,15 @@ std::set<std::string> contested_keys(const SettingTable& in_force, const Setting
 Setting setting_in(const SettingTable& in_force, std::string_view key) {
   const Setting* const found = in_force.find(key);
   return found != nullptr ? *found : Setting{kFoundingStamp, "", /*is_from_file=*/true};
+}
+
+// Null for a deleted user.
+UserPtr parse_user(const std::string& name, std::string_view rules, const CommandCatalog& catalog) {
+  if (rules.empty()) return nullptr;
+  const Result<User> user = User(name).with(split_words(rules), catalog);
+  if (user.ok()) return std::make_shared<const User>(*user);
+  logger().warn("user {} is off on this node: {}", shown(name), shown(user.status().message()));
+  return std::make_shared<const User>(name);
 }
 
 }  // namespace
@@ -60,12 +79,13 @@ SettingValues values_of(const Config& config) {
   for (const Option& option : all_options()) {
     if (option.scope != OptionScope::kNode) values[option_key(option)] = option.get(config);
   }
+  values[std::string(kPasswordKey)] = password_setting(config.security.require_pass);
   return values;
 }
 
 SettingValues digests_of(const SettingValues& values) {
   SettingValues digests;
-  for (const auto& [key, value] : values) digests[key] = sha256_hex(value);
+  for (const auto& [key, value] : values) digests[key] = digest_of(value);
   return digests;
 }
 
@@ -94,11 +114,10 @@ SettingTable edited_settings(const SettingTable& in_force, const SettingValues& 
     const std::string present = setting_in(in_force, key).value;
     const auto last = last_digests.find(key);
     // An option that the last version didn't share has no earlier value to differ from.
-    const bool is_edited = last != last_digests.end() ? last->second != sha256_hex(value)
+    const bool is_edited = last != last_digests.end() ? last->second != digest_of(value)
                                                       : is_user(key) && !value.empty();
-    // A member that is started without its password by mistake must not open the set.
-    const bool removes_password =
-        in_force.is_founded() && !present.empty() && !is_open(key, present) && is_open(key, value);
+    // A node that is started without its password by mistake must stay closed, and so must its set.
+    const bool removes_password = !present.empty() && !is_open(key, present) && is_open(key, value);
     if (is_edited && value != present && !removes_password)
       edits.by_key[key] = {in_force.next_stamp(key, now_ms), value, /*is_from_file=*/true};
   }
@@ -127,6 +146,63 @@ std::vector<std::string> overruled_keys(const SettingTable& in_force, const Sett
     if (present.is_from_file && present.value != value_in(files, key)) keys.push_back(key);
   }
   return keys;
+}
+
+Users changed_users(const SettingTable& in_force, const Users& present,
+                    const CommandCatalog& catalog) {
+  Users changed;
+  for (const auto& [name, user] : present) {
+    if (in_force.is_founded() && !in_force.find(user_key(name))) changed[name] = nullptr;
+  }
+  for (const auto& [key, setting] : in_force.by_key) {
+    if (!is_user(key)) continue;
+    const std::string name = key.substr(kUserKeyPrefix.size());
+    const auto user = present.find(name);
+    if (setting.value != (user != present.end() ? user->second->text() : ""))
+      changed[name] = parse_user(name, setting.value, catalog);
+  }
+  return changed;
+}
+
+std::vector<ConfigStore::Pair> changed_options(const SettingTable& in_force,
+                                               const Config& present) {
+  std::vector<ConfigStore::Pair> pairs;
+  for (const auto& [key, setting] : in_force.by_key) {
+    const Option* const option = key != kPasswordKey ? option_of_key(key) : nullptr;
+    if (option != nullptr && option->changeable && option->get(present) != setting.value)
+      pairs.emplace_back(option->name, setting.value);
+  }
+  return pairs;
+}
+
+Users with_users(Users users, const Users& changed) {
+  for (const auto& [name, user] : changed) {
+    if (user) {
+      users[name] = user;
+    } else if (name != kDefaultUser) {
+      users.erase(name);
+    }
+  }
+  return users;
+}
+
+Config with_options(Config config, const std::vector<ConfigStore::Pair>& pairs) {
+  for (const auto& [name, value] : pairs) {
+    const Option* const option = find_option(name);
+    if (option == nullptr || option->file_only) continue;
+    if (option->adds_up) static_cast<void>(option->set(config, {""}).ok());
+    static_cast<void>(set_from_string(*option, config, value).ok());
+  }
+  return config;
+}
+
+Users with_requirepass(Users users, std::string_view password) {
+  UserPtr& user = users.at(std::string(kDefaultUser));
+  if (password.empty() || !user->needs_no_password()) return users;
+  User closed = *user;
+  closed.require_hash(digest_of(password));
+  user = std::make_shared<const User>(std::move(closed));
+  return users;
 }
 
 bool has_lost_login(const User* before, const User* now) {

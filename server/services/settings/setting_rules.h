@@ -4,11 +4,11 @@
 //      then count for nothing, and a member reports where its own differ.
 //   2. A later change wins, whether a command has made it or an *edit*: a difference between a node's
 //      files at this start and at its last one.
-//   3. No file removes a password. If the table has a user from a file that needs none, a member whose
-//      files protect that user replaces it.
+//   3. No file removes a password that the table has. If the table has a user from a file that needs
+//      none, a member whose files protect that user replaces it.
 //
 // A cluster that has grown from a set keeps that founding. In any other cluster, each node goes by its
-// own files, and by the changes.
+// own files, and by the changes. So does a node without peers.
 //
 // Thread safety: pure functions.
 #pragma once
@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "server/cluster/settings/setting_table.h"
+#include "server/config/config_store.h"
 #include "server/config/options.h"
 #include "server/services/access/user.h"
 
@@ -35,7 +36,7 @@ const Option* option_of_key(std::string_view key);
 
 /// A null user has an empty value.
 SettingValues values_of(const Users& users);
-/// Of each option whose scope isn't the node.
+/// Of each option whose scope isn't the node. Of `requirepass`, only the hash.
 SettingValues values_of(const Config& config);
 /// The SHA-256 of each value, which shows an edit and keeps no password.
 SettingValues digests_of(const SettingValues& values);
@@ -54,6 +55,19 @@ SettingTable kept_passwords(const SettingTable& in_force, const SettingValues& f
                             uint64_t now_ms);
 /// The keys in which the node's files differ from the files that have won.
 std::vector<std::string> overruled_keys(const SettingTable& in_force, const SettingValues& files);
+
+/// The users that differ from `present` under these settings. A null user is deleted.
+Users changed_users(const SettingTable& in_force, const Users& present,
+                    const CommandCatalog& catalog);
+/// The changeable options that differ from `present` under these settings. `requirepass` is never among
+/// them: the user "default" has its hash.
+std::vector<ConfigStore::Pair> changed_options(const SettingTable& in_force, const Config& present);
+/// What changed_users() or a plan of AccessControl makes of these users.
+Users with_users(Users users, const Users& changed);
+/// What CONFIG SET would make of these options. A pair that it would refuse is left out.
+Config with_options(Config config, const std::vector<ConfigStore::Pair>& pairs);
+/// If these users leave "default" without a password, it gets the one of `password`, a value of kPasswordKey.
+Users with_requirepass(Users users, std::string_view password);
 
 /// Whether some login that the user accepted before is refused now. Null: there is no such user.
 bool has_lost_login(const User* before, const User* now);

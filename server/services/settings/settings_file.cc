@@ -49,16 +49,21 @@ Result<StoredSettings> decode_file(std::string_view bytes) {
   ByteReader reader(body);
   std::string table_bytes;
   std::string digest_bytes;
+  std::string own_bytes;
   if (bytes.substr(kHeader.size(), kChecksumBytes) != sha256_hex(body) ||
-      !read_text(&reader, &table_bytes) || !read_text(&reader, &digest_bytes)) {
+      !read_text(&reader, &table_bytes) || !read_text(&reader, &digest_bytes) ||
+      (!reader.at_end() && !read_text(&reader, &own_bytes))) {
     return Status::corruption(
-        "the file is damaged. If another node has the users and options, remove the file");
+        "the file is damaged. If you remove it, the node takes its users and options from its own "
+        "files, and from its peers if it has any");
   }
   const Result<SettingTable> table = SettingTable::decode(table_bytes);
   const Result<SettingTable> digests = SettingTable::decode(digest_bytes);
+  const Result<SettingTable> own = SettingTable::decode(own_bytes);
   if (!table.ok()) return table.status();
   if (!digests.ok()) return digests.status();
-  return StoredSettings{*table, values_in(*digests)};
+  if (!own.ok()) return own.status();
+  return StoredSettings{*table, values_in(*digests), *own};
 }
 
 }  // namespace
@@ -80,8 +85,15 @@ Status store_settings(const std::string& dir, const StoredSettings& settings) {
   std::string body;
   put_text(&body, settings.table.encode());
   put_text(&body, digests.encode());
+  put_text(&body, settings.own.encode());
   const std::string path = dir + "/settings";
   return naming(path, replace_file(path, std::string(kHeader) + sha256_hex(body) + body));
+}
+
+Status merge_settings(const std::string& dir, const SettingTable& table) {
+  Result<StoredSettings> stored = load_settings(dir);
+  if (!stored.ok()) return stored.status();
+  return stored->table.merge(table) ? store_settings(dir, *stored) : Status();
 }
 
 }  // namespace syntropy

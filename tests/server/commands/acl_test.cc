@@ -147,7 +147,7 @@ TEST_F(AclFile, LoadDropsWhoIsNotInItAndSaveWritesWhereLoadReads) {
   ASSERT_TRUE(access.open(command_catalog()).ok());
   write("user ann on >pw\n");
   const uint64_t generation = access.generation();
-  access.install(*access.plan_load());
+  access.install(access.plan_replace_users(*access.read_file()));
   EXPECT_EQ(access.find("bob"), nullptr);
   EXPECT_GT(access.generation(), generation);
   access.install(*access.plan_set_user("ann", split_words("off")));

@@ -5,6 +5,7 @@
 #include <array>
 #include <deque>
 #include <fstream>
+#include <sstream>
 
 #include "server/services/access/user_files.h"
 #include "server/services/clients/client.h"
@@ -65,13 +66,22 @@ class SharedSettingsTest : public ::testing::Test {
     node.clock.advance_ms(1);
     node.process.emplace(node.files, node.clock);
     ASSERT_TRUE(at(index).access.open({}).ok());
-    const Status opened = at(index).keeper.open([this, index](SettingsGoal goal) {
+    const Result<StartSettings> settings =
+        read_start_settings(node.files, at(index).access.users(), {}, node.clock.wall_ms());
+    ASSERT_TRUE(settings.ok()) << settings.status().message();
+    const auto await = [this, index](SettingsGoal goal) {
       std::optional<SettingsOutcome> outcome;
       at(index).exchange.await(goal, [&outcome](SettingsOutcome found) { outcome = found; });
       while (!outcome) step();
       return *outcome;
-    });
-    ASSERT_TRUE(opened.ok()) << opened.message();
+    };
+    at(index).keeper.open(*settings, await, guard_);
+  }
+
+  std::string stored_bytes(size_t index) {
+    std::ostringstream bytes;
+    bytes << std::ifstream(nodes_.at(index).dir / "settings").rdbuf();
+    return bytes.str();
   }
 
   void start_all() {
@@ -113,8 +123,10 @@ class SharedSettingsTest : public ::testing::Test {
       if (other.id != nodes_.at(index).id) view.others.push_back({other.id});
     }
     at(index).exchange.tick(view, now_ms_);
-    for (auto& [to, message] : at(index).exchange.take_sends())
+    for (auto& [to, message] : at(index).exchange.take_sends()) {
+      sent_bytes_ += message;
       letters_.push_back({index, to, std::move(message)});
+    }
     at(index).keeper.tend();
   }
 
@@ -149,6 +161,8 @@ class SharedSettingsTest : public ::testing::Test {
   SeededRandom random_{1};
   std::array<SettingsNode, kNodes> nodes_;
   std::deque<Letter> letters_;
+  SettingsKeeper::Guard guard_;
+  std::string sent_bytes_;  // of all messages
   size_t primary_ = 0;
   uint64_t loses_one_in_ = 0;
   uint64_t now_ms_ = 0;
@@ -223,6 +237,123 @@ TEST_F(SharedSettingsTest, AnOptionOfAClusterStaysAtItsNode) {
   settle();
   EXPECT_FALSE(accepts(0, "default", ""));
   EXPECT_TRUE(accepts(1, "default", ""));
+  start_all();
+  EXPECT_FALSE(accepts(0, "default", ""));
+  EXPECT_TRUE(accepts(1, "default", ""));
+}
+
+TEST_F(SharedSettingsTest, ANodeWithoutPeersKeepsItsChangesUntilItsFilesAreEdited) {
+  files(0).cluster.replica_set.clear();
+  files(0).security.users = {{"ann", "on", ">pw"}};
+  start(0);
+  ASSERT_TRUE(set_option(0, "requirepass", "later").ok());
+  ASSERT_TRUE(set_option(0, "timeout", "7").ok());
+  ASSERT_TRUE(delete_user(0, "ann").ok());
+  ASSERT_TRUE(set_user(0, "bob", "on >pw").ok());
+  const std::string before = listed(0);
+  start(0);
+  EXPECT_EQ(listed(0), before);
+  EXPECT_FALSE(accepts(0, "default", "wrong"));
+  files(0).security.require_pass = "edited";
+  files(0).clients.timeout_s = 9;
+  start(0);
+  EXPECT_TRUE(accepts(0, "default", "edited"));
+  EXPECT_EQ(option(0, "timeout"), "9");
+  files(0).security.require_pass.clear();
+  start(0);
+  EXPECT_FALSE(accepts(0, "default", "wrong")) << "only a command removes a password";
+  ASSERT_TRUE(set_option(0, "requirepass", "").ok());
+  start(0);
+  EXPECT_TRUE(at(0).access.default_user()->is_open());
+}
+
+TEST_F(SharedSettingsTest, AMemberThatHasLeftItsSetKeepsThePassword) {
+  files(0).security.require_pass = "first";
+  start_all();
+  files(1).cluster.replica_set.clear();
+  start(1);
+  EXPECT_FALSE(accepts(1, "default", "wrong"));
+  ASSERT_TRUE(set_option(1, "requirepass", "own").ok());
+  start(1);
+  EXPECT_TRUE(accepts(1, "default", "own"));
+}
+
+TEST_F(SharedSettingsTest, ANodesOwnChangesDoNotOverruleTheSetThatItJoins) {
+  files(2).cluster.replica_set.clear();
+  start(2);
+  ASSERT_TRUE(set_user(2, "eve", "on >pw").ok());
+  files(2).cluster.replica_set = "shop";
+  start_all();
+  EXPECT_EQ(at(0).access.find("eve"), nullptr);
+  EXPECT_EQ(listed(2), listed(0));
+}
+
+TEST_F(SharedSettingsTest, AclLoadKeepsAPasswordThatIsKnownOnlyByItsHash) {
+  files(0).cluster.replica_set.clear();
+  files(0).security.require_pass = "old";
+  files(0).security.acl_file = nodes_[0].dir / "users";
+  std::ofstream(files(0).security.acl_file) << "user ann on >pw\n";
+  start(0);
+  ASSERT_TRUE(set_option(0, "requirepass", "new").ok());
+  for (int starts = 0; starts < 2; ++starts) {
+    start(0);
+    EXPECT_TRUE(accepts(0, "default", "new"));
+    ASSERT_TRUE(at(0).keeper.load_users().ok());
+    EXPECT_TRUE(accepts(0, "default", "new"));
+    EXPECT_FALSE(accepts(0, "default", "old"));
+  }
+}
+
+TEST_F(SharedSettingsTest, OnlyTheHashOfAPasswordIsStoredAndSent) {
+  files(0).security.require_pass = "from-a-file";
+  start_all();
+  ASSERT_TRUE(set_option(1, "requirepass", "from-a-command").ok());
+  start_all();
+  EXPECT_FALSE(sent_bytes_.contains("from-a-"));
+  for (size_t index = 0; index < kNodes; ++index) {
+    EXPECT_FALSE(stored_bytes(index).contains("from-a-"));
+    EXPECT_NE(at(index).keeper.node_login(), nullptr);
+  }
+  const std::string shown = at(2).keeper.shown_password();
+  EXPECT_EQ(shown, "#" + sha256_hex("from-a-command"));
+  ASSERT_TRUE(set_option(2, "requirepass", shown).ok());
+  EXPECT_TRUE(accepts(2, "default", "from-a-command"));
+  // The option has this value at the first member, and the user has another.
+  ASSERT_TRUE(set_option(0, "requirepass", "from-a-file").ok());
+  EXPECT_TRUE(accepts(0, "default", "from-a-file"));
+}
+
+TEST_F(SharedSettingsTest, APlainPasswordOfTheLastReleaseIsReadAndReplaced) {
+  User user = User::open_default();
+  user.require("plain-text");
+  SettingTable old;
+  old.by_key[std::string(kPasswordKey)] = {5, "plain-text"};
+  old.by_key[user_key(kDefaultUser)] = {5, user.text()};
+  ASSERT_TRUE(store_settings(files(0).storage.dir, {old, {}}).ok());
+  start_all();
+  ASSERT_TRUE(at(1).exchange.step(nodes_[2].id, "t" + old.encode()).ok());
+  settle();
+  EXPECT_FALSE(sent_bytes_.contains("plain-text"));
+  for (size_t index = 0; index < kNodes; ++index) {
+    EXPECT_FALSE(stored_bytes(index).contains("plain-text"));
+    EXPECT_TRUE(accepts(index, "default", "plain-text"));
+    EXPECT_FALSE(accepts(index, "default", "wrong"));
+  }
+  // A member of that release takes the hash too, so the tables become equal.
+  old.merge(at(0).keeper.table().snapshot().first);
+  EXPECT_EQ(old, at(0).keeper.table().snapshot().first);
+}
+
+TEST_F(SharedSettingsTest, AChangeThatTheGuardRefusesLeavesNoTrace) {
+  guard_ = [](const Config&, const Users& users) {
+    return users.at("default")->is_open() ? Status() : Status::invalid_argument("unguarded");
+  };
+  start_all();
+  EXPECT_EQ(set_option(1, "requirepass", "pw").message(), "unguarded");
+  EXPECT_EQ(set_user(1, "default", "off").message(), "unguarded");
+  start_all();
+  for (size_t index = 0; index < kNodes; ++index)
+    EXPECT_TRUE(at(index).access.default_user()->is_open());
 }
 
 TEST_F(SharedSettingsTest, AClusterThatHasGrownFromASetKeepsItsSettings) {
