@@ -44,6 +44,14 @@ PeerAddress address_of(const AsioSockets::Tcp::endpoint& endpoint) {
   return {address.to_string(), endpoint.port()};
 }
 
+constexpr const char* kConfinedToLoopback = "the bus is closed to other machines";
+
+bool is_on_loopback(const PeerAddress& peer) {
+  error_code error;
+  const asio::ip::address address = asio::ip::make_address(peer.host, error);
+  return !error && address.is_loopback();
+}
+
 }  // namespace
 
 struct AsioSockets::Connection {
@@ -141,6 +149,7 @@ void AsioSockets::admit(Tcp::socket socket) {
   const Tcp::endpoint remote = socket.remote_endpoint(error);
   const Tcp::endpoint local = error ? Tcp::endpoint() : socket.local_endpoint(error);
   if (error) return;  // already gone
+  if (is_confined_ && !is_on_loopback(address_of(remote))) return;
   set_options(socket);
   const auto connection = std::make_shared<Connection>(0, std::move(socket));
   connection->remote = address_of(remote);
@@ -149,6 +158,18 @@ void AsioSockets::admit(Tcp::socket socket) {
   connections_.emplace(connection->id, connection);
   if (tls_) return allows_plain_ ? await_first_byte(connection) : start_tls(connection, false);
   read(connection);
+}
+
+void AsioSockets::confine_to_loopback(bool confines) {
+  is_confined_ = confines;
+  if (!confines) return;
+  std::vector<ConnectionId> remote;
+  for (const auto& [id, connection] : connections_) {
+    // A connection that is still being dialed is refused in on_dialed().
+    const bool is_connected = !connection->local_host.empty();
+    if (is_connected && !is_on_loopback(connection->remote)) remote.push_back(id);
+  }
+  for (const ConnectionId id : remote) bus_->lost(id, Status::unavailable(kConfinedToLoopback));
 }
 
 void AsioSockets::set_options(Tcp::socket& socket) {
@@ -218,6 +239,8 @@ void AsioSockets::on_dialed(const ConnectionPtr& connection, const error_code& e
     return dial_failed(connection, refused ? Unreachable::kRefused : Unreachable::kNoAnswer,
                        error ? error.message() : gone.message());
   }
+  if (is_confined_ && !is_on_loopback(connection->remote))
+    return dial_failed(connection, Unreachable::kNotAdmitted, kConfinedToLoopback);
   connection->local_host = address_of(local).host;
   set_options(connection->socket);
   if (tls_ && !connection->is_plain_retry) return start_tls(connection, true);

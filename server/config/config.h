@@ -226,6 +226,7 @@ struct StorageConfig {
 struct EvictionConfig {
   EvictionPolicy policy = EvictionPolicy::kNone;
   std::uint64_t max_stored_bytes = 0;  // 0 = see Config::stored_bytes_limit()
+  std::uint64_t evict_down_to = 0;     // the lowest limit that may evict much at once; 0 = none may
   std::uint32_t samples = 5;           // at least 1
   std::uint32_t lfu_log_factor = 10;
   std::uint32_t lfu_decay_minutes = 1;  // 0 = never

@@ -313,6 +313,11 @@ void add_eviction(TableBuilder& table) {
             "Limit on the stored data, before compression. 0 is maxmemory if that is set and "
             "maxmemory-policy evicts, and no limit otherwise.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, eviction.max_stored_bytes), 0, kMaxBytes));
+  table.add("evict-down-to", kChangeable | kOfSet,
+            "A new policy or limit is refused if it would at once evict more than a fifth of the "
+            "stored data. This option allows that for limits of at least this size; 0 allows it "
+            "for none.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, eviction.evict_down_to), 0, kMaxBytes));
   table.add("maxmemory-samples", kChangeable | kOfSet,
             "Number of keys sampled per eviction; values above 64 count as 64.",
             integer_option(SYNTROPY_FIELD(std::int64_t, eviction.samples), "keys", 1, kMaxInt));

@@ -341,7 +341,12 @@ LoginOutcome log_in(const ServerContext& server, Client& client, std::string_vie
   UserPtr user = server.access->find(name);
   const std::optional<uint64_t> fingerprint = login_fingerprint(name, password);
   const bool is_repeated = fingerprint && server.logins->remember(*fingerprint);
-  if (user && user->accepts(password)) {
+  // A hash counts only if a member has made it of a password (server/dispatch/relay.h).
+  const bool is_hashed =
+      password.starts_with(kRelayedHashPrefix) &&
+      (client.is_guest || std::ranges::count(client.hashed_passwords, password) != 0);
+  if (user && (is_hashed ? user->accepts_hash(password.substr(kRelayedHashPrefix.size()))
+                         : user->accepts(password))) {
     assign_user(client, std::move(user));
     client.authenticated = true;
     return LoginOutcome::kAccepted;

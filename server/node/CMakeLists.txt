@@ -2,6 +2,7 @@
 syntropy_library(
   syntropy_node
   SOURCES
+    bus_guard.cc
     certificates.cc
     cluster_secret.cc
           cluster_service.cc
@@ -19,6 +20,7 @@ syntropy_library(
     peer_rows.cc
     server.cc
           server_access.cc
+    settings_check.cc
     site_bus.cc
     site_service.cc
     store_options.cc

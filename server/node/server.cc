@@ -352,9 +352,7 @@ Status Server::start_cluster(const Config& config) {
   context_->cluster = &cluster_->cluster();
   context_->is_set = config.cluster.is_set();
   sites_->use_cluster(cluster_->cluster());
-  context_->cluster_secret = [this](const SecretRequest& request) {
-    return cluster_->run(request);
-  };
+  context_->cluster_secret = std::bind_front(&Server::run_secret_request, this);
   hold_notifications(*context_);
   proxy_ = std::make_unique<ProxyPool>(*context_, [this](Descriptor socket) {
     threads_->serve_own(std::move(socket), std::make_shared<Client>());

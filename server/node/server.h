@@ -98,6 +98,9 @@ class Server {
 
   // server_access.cc
   Status open_access();
+  Status check_bus(const Config& config, const Users& users) const;
+  void review_bus();
+  Result<std::string> run_secret_request(const SecretRequest& request);
   Status apply_access(const Config& previous, const Config& next);
   Status move_listener(const Config& previous, const Config& next);
   Status use_certificates(const Config& config);
@@ -161,7 +164,7 @@ class Server {
   std::unique_ptr<Listener> listener_;
   std::unique_ptr<SiteService> sites_;
   std::unique_ptr<ClusterService> cluster_;
-  /// With peers. A disk that hangs in the write of the settings holds up nothing else.
+  /// A disk that hangs in the write of the settings holds up nothing else.
   JobThreads settings_thread_{1, [] { name_this_thread("settings"); }};
   std::unique_ptr<ProxyPool> proxy_;         // null unless in a cluster
   std::unique_ptr<RedisFollower> follower_;  // null in a cluster

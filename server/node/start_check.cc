@@ -24,9 +24,9 @@
 #include "server/machine/node_folders.h"
 #include "server/node/certificates.h"
 #include "server/node/cluster_service.h"
+#include "server/node/settings_check.h"
 #include "server/node/store_options.h"
 #include "server/services/access/user_files.h"
-#include "server/services/settings/settings_file.h"
 #include "server/system/descriptor.h"
 #include "server/system/process_limits.h"
 #include "storage/engine/rocks/rocks_inspection.h"
@@ -101,9 +101,22 @@ Status check_folders(const Config& config) {
   return {};
 }
 
+Result<StartSettings> check_settings(Config config) {
+  config.storage.memory_bytes = process_limits().memory_bytes;
+  const CommandCatalog catalog = command_catalog();
+  const Result<Users> users = read_users(config, catalog);
+  if (!users.ok()) return users.status();
+  Result<StartSettings> start =
+      read_start_settings(config, *users, catalog, SystemClock().wall_ms());
+  const Status safe = start.ok() ? check_start_settings(*start, nullptr) : start.status();
+  if (!safe.ok()) return safe;
+  return start;
+}
+
 // --- the store -------------------------------------------------------------------------------------
 
-Status check_store(const Config& config, RocksInspection& store) {
+// `settings` is null if they are refused already.
+Status check_store(const Config& config, const StartSettings* settings, RocksInspection& store) {
   const bool needs_whole_log =
       config.storage.wal_recovery == WalRecovery::kStrict || store.log().breaks_tables;
   if (needs_whole_log && !store.log().damage.ok()) return store.log().damage;
@@ -117,6 +130,9 @@ Status check_store(const Config& config, RocksInspection& store) {
   options.new_writer_id = 1;
   const Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine, clock, purge, options);
   if (!keyspace.ok()) return keyspace.status();
+  const Status safe =
+      settings != nullptr ? check_start_settings(*settings, keyspace->get()) : Status();
+  if (!safe.ok()) return safe;
   if (!config.cluster.has_peers()) return check_lone_store(**keyspace, if_member(config));
   const Status fits = ClusterService::check_databases(config, **keyspace);
   return fits.ok() ? StateStore(engine).load().status() : fits;
@@ -242,20 +258,19 @@ StartCheck check_start(const Config& config) {
   };
   note(check_log_file(config));
   note(rename_commands(config.security.rename_command));
-  note(read_users(config, command_catalog()).status());
+  const Result<StartSettings> settings = check_settings(config);
+  note(settings.status());
   note(load_certificates(config.tls).status());
   note(NodeArchiver::check_options(config));
-  if (config.cluster.has_peers()) {
-    note(load_settings(config.storage.dir).status());
-    note(ClusterService::check_options(config));
-  }
+  if (config.cluster.has_peers()) note(ClusterService::check_options(config));
   if (note(check_folders(config))) {
     const Result<std::unique_ptr<RocksInspection>> store =
         RocksInspection::open(config.storage.dir);
     check.is_running = store.status().is(StatusCode::kUnavailable);
     const bool is_new = store.status().is(StatusCode::kNotFound);
     if (!check.is_running && !is_new)
-      note(store.ok() ? check_store(config, **store) : store.status());
+      note(store.ok() ? check_store(config, settings.ok() ? &*settings : nullptr, **store)
+                      : store.status());
   }
   if (config.machine.is_front && !check.is_running) note(NodeFolders::check(config).status());
   note((config.machine.is_front ? check_machine : check_ports)(config, check.is_running));

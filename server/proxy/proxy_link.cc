@@ -15,6 +15,7 @@
 #include "rpc/node_login.h"
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
+#include "server/services/settings/settings_keeper.h"
 #include "storage/base/threads/child_processes.h"
 
 namespace syntropy {
@@ -133,7 +134,8 @@ void ProxyLink::connect(const ResolvedHost& hosts, std::deque<uint16_t> ports, b
 // By what the nodes share: the password may just be changing, one node after the other.
 void ProxyLink::log_in() {
   const ServerContext& server = pool_.server_;
-  const auto login = server.cluster->node_login();
+  auto login = server.cluster->node_login();
+  if (login == nullptr) login = server.settings->node_login();
   if (login == nullptr || !member_) return greet(server.config.current()->security.require_pass);
   state_ = State::kLoggingIn;
   login_.emplace(login->dial(server.cluster->gate().routing()->self, *member_));
@@ -142,8 +144,13 @@ void ProxyLink::log_in() {
 }
 
 void ProxyLink::receive_login(std::string_view reply) {
-  if (reply.starts_with('-')) return close(answered_with(reply));
-  const Result<NodeLogin::Step> next = NodeLogin::hear(*login_, bulk_of(reply).value_or(""));
+  const Result<NodeLogin::Step> next = reply.starts_with('-')
+                                           ? Status::unavailable(answered_with(reply))
+                                           : NodeLogin::hear(*login_, bulk_of(reply).value_or(""));
+  const ServerContext& server = pool_.server_;
+  // Without a secret, the other node may have yet to get the key of the settings.
+  if (!next.ok() && server.cluster->node_login() == nullptr)
+    return greet(server.config.current()->security.require_pass);
   if (!next.ok()) return close(std::string(next.status().message()));
   if (next->known) return greet({});
   output_ += encode_request({"CLIENT", "NODE-LOGIN", hello_, next->frame});

@@ -251,6 +251,7 @@ class OnANode(FeedCase):
                    "the expiry")
         self.assertEqual(copy_of(tail_once(self.server.port)), {"kh2": fields})
         self.client.config_set("maxmemory-policy", "allkeys-random")
+        self.client.config_set("evict-down-to", 1)
         self.client.config_set("max-stored-bytes", 1)
         wait_until(lambda: fed_entries(self.client)[-1]["event"] == "evicted", 10, "the eviction")
 

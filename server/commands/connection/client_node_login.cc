@@ -10,6 +10,7 @@
 #include "server/commands/table.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/context.h"
+#include "server/services/settings/settings_keeper.h"
 
 namespace syntropy {
 namespace {
@@ -28,8 +29,9 @@ bool may_run_scripts(const User& user) {
 void client_node_login_command(Call& call) {
   if (call.argc() > 4) return reply_wrong_arity(call);
   const Cluster* const cluster = call.server.cluster;
-  const auto login =
-      cluster == nullptr || call.client.uses_set_port ? nullptr : cluster->node_login();
+  const bool serves_nodes = cluster != nullptr && !call.client.uses_set_port;
+  auto login = serves_nodes ? cluster->node_login() : nullptr;
+  if (serves_nodes && login == nullptr) login = call.server.settings->node_login();
   if (login == nullptr) {
     return call.reply.error("ERR CLIENT NODE-LOGIN is for nodes of a cluster with cluster-secret");
   }

@@ -51,6 +51,8 @@ void add_store_facts(const ServerContext& server, HealthFacts* facts) {
   facts->sync_failed = !server.durability.last_sync_ok();
   facts->snapshot_failed = !server.snapshots.info().last_ok;
   facts->store_full = server.evictor->is_full();
+  facts->eviction_refusal = server.evictor->refusal();
+  facts->is_bus_confined = server.settings->is_bus_confined();
   facts->free_bytes = free_disk_bytes(server);
   const EngineStats engine = server.engine.stats();
   facts->has_damaged_log = engine.has_damaged_log;

@@ -113,6 +113,9 @@ struct Client {
   uint64_t stranger_since_ms = 0;  // monotonic; while it isn't authenticated
   uint64_t login_ticket = 0;       // not 0: its password is yet to be looked at (login_throttle.h)
   bool login_failed = false;       // its last password was wrong
+  bool is_guest = false;           // another member has passed it on, and hashes its passwords
+  /// The last ones that this member has passed on. After a failover, those requests may run here.
+  std::vector<std::string> hashed_passwords;
   std::optional<WriteAcks> write_acks;  // unset: as cluster-write-acks says
 
   Transaction transaction;

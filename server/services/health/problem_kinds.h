@@ -94,6 +94,11 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "From half of the limit on it is critical."},
     {"settings-differ", Severity::kWarning, AlertRule::kAttention,
      "The files of a member disagree with its set, or the member can't take a value of the set."},
+    {"eviction-refused", Severity::kWarning, AlertRule::kAttention,
+     "The node's policy and limit would at once evict much of its data, so they are not in force."},
+    {"bus-unguarded", Severity::kWarning, AlertRule::kAttention,
+     "Another member has set a password, and this node's bus has neither a secret nor TLS. The "
+     "node talks only to nodes on its own machine."},
     {"certificate-expiry", Severity::kWarning, AlertRule::kAttention,
      "A certificate expires within a week. Once it has expired, the problem is critical."},
     {"backup-lost", Severity::kWarning, AlertRule::kAttention,

@@ -336,6 +336,15 @@ void ProblemFinder::check_access() {
             "Give all members the same files and flags, or decide with CONFIG SET or ACL. The "
             "values of the set hold, as far as this member can take them while it runs.");
   }
+  if (!facts_.eviction_refusal.empty()) {
+    add_own(Severity::kWarning, "eviction-refused", "refuses its limit on the stored data",
+            facts_.eviction_refusal + ".");
+  }
+  if (facts_.is_bus_confined) {
+    add_own(Severity::kWarning, "bus-unguarded",
+            "has closed its bus to other machines, because clients need a password now",
+            "Restart all nodes with the same 'cluster-secret-file', or with 'tls-cluster yes'.");
+  }
   const int64_t life_s = facts_.certificate_life_s.value_or(kCertificateWarningS);
   if (life_s >= kCertificateWarningS) return;
   add_own(life_s > 0 ? Severity::kWarning : Severity::kCritical, "certificate-expiry",

@@ -102,6 +102,8 @@ struct HealthFacts {
   std::vector<HealthProblem> of_machines;
   std::optional<int64_t> certificate_life_s;    // until the first one expires; negative: it has
   std::vector<std::string> differing_settings;  // from those of its set, as "user ann"
+  std::string eviction_refusal;  // why the limit of its options is not in force; or empty
+  bool is_bus_confined = false;  // to loopback, for lack of a secret or TLS
   // Only in a replica set or a strict shard (server/cluster/standing.h).
   std::string unreached_primary;  // address of its primary, if it can't reach that; or empty
   std::string uncounted;  // why it doesn't count in the majority, as "is ..."; empty: it counts
