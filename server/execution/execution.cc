@@ -18,6 +18,7 @@
 #include "server/services/follower.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/system/process_limits.h"
+#include "server/system/stop_token.h"
 #include "storage/base/clock.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/spool/spool_applier.h"
@@ -201,7 +202,7 @@ Copies copies_for(const Guarantee& guarantee, const ServerContext& server) {
 
 Guarantee await_quorum(const ServerContext& server, const Request& request) {
   constexpr std::chrono::milliseconds kPollInterval{2};
-  while (server.cluster != nullptr) {
+  while (server.cluster != nullptr && !call_stop_token().stop_requested()) {
     const WriteAcks acks = server.config.current()->cluster.write_acks;
     const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
     if (routing == nullptr || !wants_copies(request, acks, *routing)) break;
@@ -238,8 +239,13 @@ ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server,
   if (!gate.is_waiting()) return gate;
   const auto ended = std::make_shared<std::promise<ReplyGate>>();
   await_gate(gate, gate_waits(server, server.durability, 1),
-             [ended](const ReplyGate& passed) { ended->set_value(passed); });
-  return ended->get_future().get();
+             [ended](const ReplyGate& result) { ended->set_value(result); });
+  std::future<ReplyGate> passed = ended->get_future();
+  // Only other nodes can keep the caller waiting for long.
+  if (gate.state() != ReplyGate::State::kAwaitsCopies || await_unless_stopped(passed))
+    return passed.get();
+  gate.copied(interrupted_error());
+  return gate;
 }
 
 Status run_alone(const ServerContext& server, const RunTerms& terms,
