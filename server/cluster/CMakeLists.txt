@@ -20,7 +20,7 @@ syntropy_library(
           duplicate_node_check.cc
           health_log.cc
           known_hosts.cc
-          lone_store.cc
+          opening/lone_store.cc
           make_routing.cc
           membership_log.cc
           replication/oldest_reader.cc

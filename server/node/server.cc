@@ -10,7 +10,7 @@
 
 #include "rpc/crypto.h"
 #include "server/cluster/announce_disk.h"
-#include "server/cluster/open_store.h"
+#include "server/cluster/opening/open_store.h"
 #include "server/commands/table.h"
 #include "server/config/options.h"
 #include "server/config/secrets.h"

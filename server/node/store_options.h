@@ -3,7 +3,7 @@
 // Thread safety: no shared state.
 #pragma once
 
-#include "server/cluster/lone_store.h"
+#include "server/cluster/opening/lone_store.h"
 #include "server/config/config.h"
 #include "storage/engine/durability.h"
 #include "storage/engine/rocks/rocks_engine.h"

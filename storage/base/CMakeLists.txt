@@ -1,6 +1,6 @@
 syntropy_library(
   syntropy_storage_base
-  SOURCES changed_ranges.cc
+  SOURCES splices/changed_ranges.cc
           clock.cc
           hlc.cc
           lineage_id.cc
@@ -11,7 +11,7 @@ syntropy_library(
           slot_ranges.cc
           slot_stamps.cc
           row_block.cc
-          splice.cc
+          splices/splice.cc
           threads/job_threads.cc
   LINK syntropy::xxhash Threads::Threads)
 syntropy_lump(syntropy_storage_base 13)

@@ -37,7 +37,7 @@
 
 #include "storage/base/prefetch.h"
 #include "storage/base/row_digest.h"
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 
 namespace syntropy {
 

@@ -24,7 +24,7 @@
 #include <string_view>
 #include <vector>
 
-#include "storage/base/changed_ranges.h"
+#include "storage/base/splices/changed_ranges.h"
 #include "storage/base/hlc.h"
 #include "storage/keyspace/cache/row_cache.h"
 #include "storage/engine/engine.h"

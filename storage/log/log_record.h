@@ -46,7 +46,7 @@
 #include <string_view>
 
 #include "storage/base/coding.h"
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 #include "storage/base/status.h"
 #include "storage/row/version.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "storage/base/compare_short.h"
-#include "storage/base/equal_bytes.h"
+#include "storage/base/splices/equal_bytes.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
 #include "storage/row/score.h"

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 #include "storage/base/status.h"
 #include "storage/row/collection.h"
 #include "storage/row/element_index.h"

@@ -16,7 +16,7 @@
 #include <optional>
 #include <string_view>
 
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "storage/base/coding.h"
-#include "storage/base/equal_bytes.h"
+#include "storage/base/splices/equal_bytes.h"
 #include "storage/row/kinds.h"
 
 namespace syntropy {

@@ -17,7 +17,7 @@
 #include <string>
 #include <string_view>
 
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "server/cluster/announce_disk.h"
-#include "server/cluster/open_store.h"
+#include "server/cluster/opening/open_store.h"
 #include "storage/feed/feed_listing.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 
 namespace syntropy::testing {
 

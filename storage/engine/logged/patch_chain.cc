@@ -6,7 +6,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/row_digest.h"
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 #include "storage/engine/logged/value_patch.h"
 
 namespace syntropy {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <cstring>
 
-#include "storage/base/equal_bytes.h"
+#include "storage/base/splices/equal_bytes.h"
 
 namespace syntropy {
 namespace {

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "storage/base/coding.h"
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 
 namespace syntropy {
 

@@ -16,7 +16,7 @@
 #include <string_view>
 
 #include "storage/base/coding.h"
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 
 namespace syntropy {
 

@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <string_view>
 
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {

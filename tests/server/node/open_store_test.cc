@@ -1,5 +1,5 @@
 // What a start takes from the store, whatever the options say.
-#include "server/cluster/open_store.h"
+#include "server/cluster/opening/open_store.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "storage/base/equal_bytes.h"
 #include "storage/base/random.h"
+#include "storage/base/splices/equal_bytes.h"
 
 namespace syntropy {
 namespace {

@@ -1,5 +1,5 @@
 // Splices, and the blocks and patches that are made of them, against std::string::replace().
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 
 #include <gtest/gtest.h>
 
@@ -7,9 +7,9 @@
 #include <thread>
 #include <vector>
 
-#include "storage/base/changed_ranges.h"
 #include "storage/base/random.h"
 #include "storage/base/row_block.h"
+#include "storage/base/splices/changed_ranges.h"
 #include "storage/engine/logged/value_patch.h"
 #include "tests/support/apply_patch.h"
 #include "tests/support/soak.h"

@@ -8,7 +8,7 @@
 #include <cstring>
 #include <filesystem>
 
-#include "server/cluster/lone_store.h"
+#include "server/cluster/opening/lone_store.h"
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/unwritten_engine.h"

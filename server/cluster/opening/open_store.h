@@ -10,7 +10,7 @@
 #include <functional>
 #include <memory>
 
-#include "server/cluster/lone_store.h"
+#include "server/cluster/opening/lone_store.h"
 #include "storage/base/random.h"
 #include "storage/feed/feed_recorder.h"
 #include "storage/keyspace/keyspace.h"

@@ -1,4 +1,4 @@
-#include "server/cluster/lone_store.h"
+#include "server/cluster/opening/lone_store.h"
 
 #include <cassert>
 #include <optional>

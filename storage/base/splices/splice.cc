@@ -1,4 +1,4 @@
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 
 #include <algorithm>
 #include <cassert>

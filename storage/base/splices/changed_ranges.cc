@@ -1,4 +1,4 @@
-#include "storage/base/changed_ranges.h"
+#include "storage/base/splices/changed_ranges.h"
 
 #include <algorithm>
 #include <span>

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "storage/base/splice.h"
+#include "storage/base/splices/splice.h"
 
 namespace syntropy {
 
