@@ -11,6 +11,7 @@ import sys
 import threading
 
 from harness.case import E2ETest, main, wait_until
+from harness.certificates import Certificate
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.machines import Machines
 from harness.server import free_port
@@ -100,6 +101,15 @@ class Bus(SafeCase):
         self.assert_no_start(self.open_node(), UNGUARDED, "--requirepass", "pw")
         guarded = self.open_node("--requirepass", PASSWORD, "--cluster-secret", "of-the-nodes")
         self.assert_closed(guarded.start())
+
+    def test_tls_guards_the_bus_unless_it_is_optional(self):
+        server = self.open_node("--requirepass", PASSWORD)
+        certificate = Certificate(server.home)
+        server.args += ["--cluster-tls-cert-file", certificate.cert, "--cluster-tls-key-file",
+                        certificate.key, "--cluster-tls-ca-cert-file", certificate.cert]
+        self.assert_no_start(server, UNGUARDED, "--cluster-tls-optional", "yes")
+        client = self.assert_closed(server.start())
+        self.assert_refused(client, "CONFIG SET cluster-tls-optional yes", UNGUARDED)
 
     def test_no_command_brings_a_password_to_an_unguarded_bus(self):
         server = self.open_node()
@@ -261,6 +271,13 @@ class Eviction(SafeCase):
         small.kill()
         members.start()
         self.assertEqual(int(large.text("DBSIZE")), KEYS + 1)
+
+    def test_a_witness_cannot_tell_and_refuses(self):
+        members = self.new_set("--maxmemory", LIMIT)
+        witness = members.nodes[2]
+        witness.server.args += ["--replica-set-witness", "yes"]
+        members.start()
+        self.assert_refused(witness, "CONFIG SET maxmemory-policy allkeys-lru", "another member")
 
     def test_a_machine_asks_its_nodes(self):
         first = Machines(self.new_server).start().all[0]
