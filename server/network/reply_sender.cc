@@ -219,6 +219,11 @@ void ReplySender::flush(const ConnectionPtr& connection) {
     stats_.add(kOutputBytes, *taken);
     stats_.add(kWrites);
   }
+  if (connection->guest && connection->unsent() >= LongReplies::kMinBytes) {
+    // The link would copy the replies, and so would the member.
+    check_limits(connection, server_.clock.monotonic_us() / 1000);
+    if (connection->closed) return;
+  }
   if (connection->is_relayed()) events_.relay(connection);
   drop_sent(*connection);
   if (connection->unsent() != 0) connection->writing = true;
@@ -282,8 +287,11 @@ void ReplySender::check_limits(const ConnectionPtr& connection, uint64_t now_ms)
       unsent == 0 ? 0 : std::min(output.capacity(), output.size() + LongReplies::kMinBytes);
   Client& client = connection->session.client();
   client.shared.output_bytes.store(used, std::memory_order_relaxed);
-  const uint64_t of_others = connection->long_replies.count(used);
-  if (of_others != 0 && of_others + used > client_memory_limit(*server_.config.current()) &&
+  // What a guest has yet to read may still be in the queue of its link.
+  const uint64_t relayed = connection->guest ? connection->guest->unread_bytes : 0;
+  const uint64_t of_others = connection->long_replies.count(used + relayed);
+  if (of_others != 0 && used >= LongReplies::kMinBytes &&
+      of_others + used > client_memory_limit(*server_.config.current()) &&
       !client.shared.no_evict && !client.shared.replica) {
     stats_.add(kClientsEvicted);
     logger().warn("closing client {}: client buffers exceed 'maxmemory-clients' with its {} bytes",

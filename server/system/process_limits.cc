@@ -151,11 +151,12 @@ std::optional<uint64_t> memory_left(const std::string& group, bool unified) {
   return *limit - std::min(*limit, held);
 }
 
+// These limits count addresses. Stacks, and buffers that double, reserve about twice what they use.
 uint64_t memory_to_run_in() {
   uint64_t bytes = machine_memory();
   for (const auto resource : {RLIMIT_AS, RLIMIT_DATA}) {
     rlimit limit{};
-    if (::getrlimit(resource, &limit) == 0) bytes = std::min<uint64_t>(bytes, limit.rlim_cur);
+    if (::getrlimit(resource, &limit) == 0) bytes = std::min<uint64_t>(bytes, limit.rlim_cur / 2);
   }
   return bytes;
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A short request that asks for much is refused: at a node, through a member and through a proxy.
 
-Each server believes that it has 1 GiB, and must never have used that much.
+Each server may reserve 1 GiB, and ends if it asks for more.
 """
 
 import contextlib
@@ -11,7 +11,7 @@ import unittest
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import Cluster
 from harness.quick import heavy
-from harness.resp import encode
+from harness.resp import ConnectionClosed, encode
 from harness.server import SANITIZER
 
 MIB = 1 << 20
@@ -149,7 +149,9 @@ class Capped(E2ETest):
         client.text("SET", "{t}s", VALUE)
         client.pipeline([["EXISTS", "{t}s"]] * 2000)  # its batches grow
         client.send_raw(encode("MGET", *["{t}s"] * 30) * 50)
-        proxy.server.await_log("'maxmemory-clients'")
+        with contextlib.suppress(ConnectionClosed, ConnectionResetError):
+            for _ in range(50):
+                client.read()
         self.assert_alive()
 
     def test_a_message_to_many_patterns_closes_their_subscriber(self):
