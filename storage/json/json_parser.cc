@@ -3,6 +3,7 @@
 #include <simdjson.h>
 
 #include <algorithm>
+#include <new>
 #include <utility>
 
 #include "storage/base/request_budget.h"
@@ -119,6 +120,21 @@ uint64_t count_json_tokens(std::string_view text) {
   return tokens;
 }
 
+// simdjson reserves addresses for the worst case, and touches few of them. Under `ulimit -v`, that reserve
+// may leave none for the tree or for other threads, where a failed allocation ends the process.
+bool has_addresses_for(std::string_view text, uint64_t tokens) {
+  constexpr size_t kReservedPerByte = 15;
+  constexpr size_t kHeadroomBytes = size_t{128} << 20;
+  constexpr size_t kHarmlessTextBytes = size_t{4} << 20;
+  if (text.size() <= kHarmlessTextBytes) return true;
+  const size_t tree = text.size() + (tokens * sizeof(JsonValue));
+  void* const trial =
+      ::operator new((kReservedPerByte * text.size()) + tree + kHeadroomBytes, std::nothrow);
+  const bool is_granted = trial != nullptr;
+  ::operator delete(trial);
+  return is_granted;
+}
+
 // Pays for a run of simdjson. `memory` holds its buffers: a copy of the text, the strings, and the tape.
 bool afford_simdjson(std::string_view text, bool builds_all, RequestBudget::Hold* memory) {
   constexpr uint64_t kTextBytesPerStep = 32;
@@ -131,8 +147,12 @@ bool afford_simdjson(std::string_view text, bool builds_all, RequestBudget::Hold
   const uint64_t buffers = (2 * text.size()) + (kTapeBytesPerToken * tokens);
   // If the tree won't fit, the refusal comes before the buffers are filled.
   const uint64_t least_tree = builds_all ? tokens / 2 * sizeof(JsonValue) : 0;
-  return budget.take_steps(tokens / 4) && memory->resize(buffers + least_tree) &&
-         memory->resize(buffers);
+  if (!budget.take_steps(tokens / 4) || !memory->resize(buffers + least_tree)) return false;
+  memory->resize(buffers);
+  if (has_addresses_for(text, tokens)) return true;
+  // The text is not at fault, so the request must fail as one that has too little memory.
+  budget.take_bytes(RequestBudget::kUnlimited);
+  return false;
 }
 
 // False: the budget is exceeded, simdjson refuses the text, or `use` has returned false.

@@ -298,6 +298,7 @@ class Budget(CompareCase):
                         ("JSON.DEL", "text", f"$[?(@ =~ '{pattern}')]")):
             with self.assertRaisesRegex(redis.ResponseError, "exceeds its budget"):
                 ask(*request)
+        self.assertLess(members.primary().server.peak_bytes(), 900 << 20)
         self.assertEqual((ask("JSON.GET", "zeros"), ask("JSON.ARRLEN", "text")), (zeros, 1))
 
     @heavy

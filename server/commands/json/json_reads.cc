@@ -156,7 +156,9 @@ void json_mget_command(Call& call) {
   const auto keys = call.args.subspan(1, call.argc() - 2);
   call.reply.array(keys.size());
   for (const std::string_view key : keys) {
-    if (!is_within_budget()) return;
+    if (!is_within_budget() || call.tick.long_command().is_too_long()) return;
+    // The budget has got back the memory of the key before, so its rows must go too.
+    call.tick.next_in_command();
     const std::optional<StoredValue> value = find_value(call.tick, call.db(), key);
     if (!value || value->row.kind != RowKind::kJson ||
         !reply_selection(call, *value, paths, ReplyFormat::kText, {})) {

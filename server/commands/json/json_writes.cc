@@ -145,6 +145,8 @@ void json_mset_command(Call& call) {
   const Tick::Savepoint before = call.tick.savepoint();
   Outcome of_all = Outcome::kWritten;
   for (size_t i = 1; i < call.argc(); i += 3) {
+    // The budget has got back the memory of the key before, so its rows must go too.
+    call.tick.next_in_command();
     const Outcome outcome = set_value(call, call.args.subspan(i, 3), {});
     if (outcome == Outcome::kFailed) return call.tick.rollback_to(before);
     if (outcome == Outcome::kSkipped) of_all = outcome;
