@@ -458,7 +458,9 @@ class Shards(BackupCase):
                 length = chance.randint(0, len(content)) if name == torn else None
                 (self.folder / name).write_bytes(content[:length])
             run(copy, "FLUSHALL")
-            named = re.search(r"state of (.*) UTC", self.restore(target))[1]
+            code, text, error = cli("restore", self.folder, "-p", target.port)
+            self.assertEqual(code, int("newest whole moment" in text), text + error)
+            named = re.search(r"state of (.*) UTC", text)[1]
             then = round(datetime.datetime.fromisoformat(named + "+00:00").timestamp() * 1000)
             lists = (plain(copy.call("LRANGE", name, 0, -1)) for name in "ab")
             found = sorted(map(int, itertools.chain(*lists)))

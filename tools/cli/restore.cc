@@ -217,7 +217,9 @@ Result<int> restore_backup(const RestoreRequest& request) {
         "  these slots had no keys then; if they were lost before, name a moment with --at\n");
   RestoreTarget target(request.address, request.existing());
   if (Status fits = check_restore_target(request, *survey, target); !fits.ok()) return fits;
-  if (request.dry_run) return kExitOk;
+  // The folder once reached further, so the target lacks writes that the user has asked for.
+  const int least_code = point->shortfalls.empty() ? kExitOk : kExitUnhealthy;
+  if (request.dry_run) return least_code;
   std::optional<EventUndo> undo;
   if (undoes_event) {
     undo.emplace(
@@ -227,7 +229,7 @@ Result<int> restore_backup(const RestoreRequest& request) {
   const Result<int> done =
       write_and_report(request, state, *survey, target, undo ? &*undo : nullptr,
                        users.ok() ? *users : std::vector<std::string>(), line);
-  if (done.ok()) return done;
+  if (done.ok()) return std::max(*done, least_code);
   const char* const again = request.replace  ? "--replace"
                             : request.replay ? "--replay"
                                              : "--missing";
@@ -320,7 +322,7 @@ void add_restore_command(CLI::App& app, int* exit_code) {
       "have any number of shards. If the backup is damaged or lacks the moment, nothing is\n"
       "written. Keys keep their expiry times. Keys that are only in the target are never deleted.\n"
       "\n"
-      "Exit code: 0 restored; 1 some keys were not restored; 2 failed.\n"
+      "Exit code: 0 restored; 1 some keys, or the newest writes, were not restored; 2 failed.\n"
       "\n"
       "Examples:\n"
       "  syntropy restore backups -h new1\n"
