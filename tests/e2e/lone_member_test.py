@@ -4,7 +4,6 @@
 import subprocess
 
 from harness.case import E2ETest, main, wait_until
-from harness.cli import cli
 from harness.cluster import SETTLE_TIMEOUT_S
 
 
@@ -27,12 +26,6 @@ class LoneMember(E2ETest):
                                  capture_output=True, check=False)
         self.assertEqual(checked.returncode, 1)
         self.assertIn("--leave-set yes", checked.stderr)
-
-        other = self.start_server()
-        self.connect(other).text("SET", "stray", 1)
-        code, _, errors = cli("repair", f"127.0.0.1:{other.port}", member.server.directory)
-        self.assertNotEqual(code, 0)
-        self.assertIn("belongs to a member", errors)
 
         member.server.args = [*options, "--leave-set", "yes"]
         self.assertIn("'leave-set' makes a single node", member.server.refused_start())

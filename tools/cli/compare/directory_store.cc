@@ -43,15 +43,15 @@ Result<uint32_t> databases_of(Engine& engine) {
   return databases;
 }
 
-/// Refuses a store whose rows are decided together with other nodes.
-Status check_repairable(Engine& engine, const std::string& dir) {
+Status check_no_site(Engine& engine, const std::string& dir) {
   SiteState site;
   if (Status loaded = site.load(engine); !loaded.ok()) return loaded;
-  if (site.is_linked()) return linked_site_refusal(dir);
-  const Result<std::optional<StateStore::Stored>> stored = StateStore(engine).load();
-  if (!stored.ok() || !stored->has_value()) return stored.status();
-  const MembershipState& member = (*stored)->membership;
-  if (member.others.empty() || member.shard.config.mode == Consistency::kMerge) return {};
+  return site.is_linked() ? linked_site_refusal(dir) : Status();
+}
+
+Status check_no_member(Keyspace& keyspace, const std::string& dir) {
+  const Status is_alone = check_lone_store(keyspace, IfMember::kRefuse);
+  if (!is_alone.is(StatusCode::kInvalidArgument)) return is_alone;
   return Status::invalid_argument(
       dir +
       " is the store of a member of a replica set or a cluster, so nothing was changed. When the "
@@ -140,8 +140,9 @@ Result<std::unique_ptr<DirectoryStore>> DirectoryStore::open_for_writing(const s
   Result<std::unique_ptr<Engine>> engine = open_rocks_engine(options, &store->purge_);
   if (!engine.ok()) return engine.status();
   store->engine_ = std::move(*engine);
-  Status begun = check_repairable(*store->engine_, dir);
+  Status begun = check_no_site(*store->engine_, dir);
   if (begun.ok()) begun = store->begin(*store->engine_, dir + "/trees");
+  if (begun.ok()) begun = check_no_member(*store->keyspace_, dir);
   if (begun.ok()) begun = store->lead();
   if (begun.ok()) begun = SpoolApplier(*store->keyspace_).finish();
   if (!begun.ok()) return begun;
