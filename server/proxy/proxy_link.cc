@@ -15,6 +15,7 @@
 #include "rpc/node_login.h"
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
+#include "server/execution/execution.h"
 #include "server/services/settings/settings_keeper.h"
 #include "storage/base/threads/child_processes.h"
 
@@ -44,7 +45,8 @@ ProxyLink::ProxyLink(ProxyPool& pool, const ProxyPool::LinkKey& key)
       key_(key),
       socket_(pool.loop_),
       mailbox_(std::make_shared<Mailbox>()),
-      matcher_(secure_random_hex(kTokenDigits), /*shared=*/std::get<1>(key) == 0) {
+      matcher_(secure_random_hex(kTokenDigits), /*shared=*/std::get<1>(key) == 0,
+               budget_limits(*pool.server_.config.current()).max_bytes / 2) {
   mailbox_->loop = &pool.loop_;
 }
 

@@ -266,6 +266,7 @@ void ProxyPool::finish(const Errand& errand, std::string reply) const {
     reply =
         "-ERR the request exceeds its budget of memory at the proxy. Ask for fewer keys at a "
         "time.\r\n";
+    reply.shrink_to_fit();
   }
   job.replies[errand.index] = std::move(reply);
   if (--job.missing != 0) return;

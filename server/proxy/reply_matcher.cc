@@ -17,8 +17,8 @@ Status out_of_step(std::string_view what) {
 
 }  // namespace
 
-ReplyMatcher::ReplyMatcher(std::string token, bool shared)
-    : token_(std::move(token)), shared_(shared) {}
+ReplyMatcher::ReplyMatcher(std::string token, bool shared, uint64_t max_held_bytes)
+    : token_(std::move(token)), shared_(shared), max_held_bytes_(max_held_bytes) {}
 
 void ReplyMatcher::greet(std::string* out) const { *out += encode_request({kCheckpoint, token_}); }
 
@@ -69,13 +69,27 @@ Status ReplyMatcher::receive(std::string reply, std::vector<ProxyAnswer>* answer
   if (!checks) {
     note(first, std::move(reply));
     if (first.received < first.replies) return {};
-    held_.push_back(answer_of(std::move(first)));
+    hold(answer_of(std::move(first)));
   }
   expected_.pop_front();
   if (shared_ && !checks) return {};
   for (ProxyAnswer& answer : held_) answers->push_back(std::move(answer));
   held_.clear();
+  held_bytes_ = 0;
   return {};
+}
+
+// Each reply is within its budget at the owner, but kMaxUnchecked of them may wait here.
+void ReplyMatcher::hold(ProxyAnswer answer) {
+  constexpr size_t kLongReplyBytes = size_t{256} << 10;
+  if (held_bytes_ >= max_held_bytes_ && answer.reply.size() > kLongReplyBytes) {
+    answer.reply = std::string(
+        "-ERR the request exceeds its budget of memory at the proxy. It has run, but its reply was "
+        "dropped. Ask for less at a time.\r\n");
+    answer.reply.shrink_to_fit();
+  }
+  held_bytes_ += answer.reply.size();
+  held_.push_back(std::move(answer));
 }
 
 // In a transaction it is a queued command that is refused; EXEC only fails then.

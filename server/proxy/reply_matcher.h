@@ -38,7 +38,8 @@ struct ProxyAnswer {
 class ReplyMatcher {
  public:
   /// `token` is secret, and has no blanks. `shared`: the link carries the requests of many clients.
-  ReplyMatcher(std::string token, bool shared);
+  /// While answers of `max_held_bytes` wait for a checkpoint, each further long one becomes an error.
+  ReplyMatcher(std::string token, bool shared, uint64_t max_held_bytes = UINT64_MAX);
 
   /// Appends the first checkpoint to `out`. Its reply goes to take_greeting().
   void greet(std::string* out) const;
@@ -73,13 +74,16 @@ class ReplyMatcher {
   bool is_checkpoint(std::string_view reply) const;
   static void note(Expected& part, std::string reply);
   static ProxyAnswer answer_of(Expected part);
+  void hold(ProxyAnswer answer);
 
   const std::string token_;
   const bool shared_;
+  const uint64_t max_held_bytes_;
   bool marks_ = false;    // the owner marks its refusals
   size_t unchecked_ = 0;  // parts behind the last checkpoint
   std::deque<Expected> expected_;
   std::vector<ProxyAnswer> held_;  // until the next checkpoint
+  uint64_t held_bytes_ = 0;        // of their replies
 };
 
 }  // namespace syntropy
