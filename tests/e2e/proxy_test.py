@@ -330,8 +330,8 @@ class SharedLinks(E2ETest):
         self.assertRaises(BlockingIOError, trap.accept)
 
     def use_all_shards(self, client):
-        client.text("MSET", "a", 1, "b", 2)
-        self.assertEqual(client.call("MGET", "a", "b"), ("*", [("$", b"1"), ("$", b"2")]))
+        client.pipeline([("SET", "a", 1), ("SET", "b", 2)])
+        self.assertEqual(client.pipeline([("GET", "a"), ("GET", "b")]), [("$", b"1"), ("$", b"2")])
         self.assertEqual(len(client.call("KEYS", "*")[1]), 2)
         client.text("FLUSHALL")
         self.assertEqual(client.integer("DBSIZE"), 0)

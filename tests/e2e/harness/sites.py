@@ -31,7 +31,8 @@ class Site:
         if nodes == 1:
             self.nodes = [Node(server_with_port(), None)]
             return
-        kind = (("--cluster-routing", "proxy", "--cluster-replicas", nodes // shards - 1)
+        kind = (("--cluster-routing", "proxy", "--proxy-split-requests", "yes",
+                 "--cluster-replicas", nodes // shards - 1)
                 if shards else ())
         self.members = ReplicaSet(server_with_port, *kind, count=nodes, shards=shards)
         self.nodes = self.members.nodes
