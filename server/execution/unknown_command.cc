@@ -33,7 +33,6 @@ constexpr std::array kLacks = {
     Lack{"'syntropy compare' instead", " debug|digest "},
     Lack{"no generator of keys; use redis-benchmark or a script", " debug|populate "},
     Lack{"no modules", " module|load module|loadex module|unload "},
-    Lack{"no powers of JSON numbers; use a script", " json.numpowby "},
     Lack{"no search engine", " ft. "},
     Lack{"no Bloom filters or other sketches, except HyperLogLogs",
          " bf. cf. cms. tdigest. topk. "},

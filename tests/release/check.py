@@ -4,7 +4,8 @@ The checks, and stores that the release wrote, are not part of the project. They
 that SYNTROPY_RELEASE names, or in shared/release beside the project. Exits with 77 (skipped, for
 ctest) if there is no such folder.
 
-allowed.txt excuses changed defaults and removed names, by lines of `beginning of the message # reason`.
+allowed.txt excuses changed defaults and removed names, by lines of
+`beginning of the message # reason`.
 """
 
 import fcntl

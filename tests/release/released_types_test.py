@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """The stores and backups of the releases open with every value, of every type and size.
 
-    store-c26971a.tar.xz     store format 2, backup format 1: a node
-    store-0ee27506.tar.xz    store format 3 at level 6, backup format 2: a member, and a node's archive
-    store-49bab07d.tar.xz    level 9, and the archive of `backup-to`: a member with documents and a feed
+    store-c26971a.tar.xz     store format 2, and backup format 1: a node
+    store-0ee27506.tar.xz    store format 3, and backup format 2: a member, and a node's archive
+    store-49bab07d.tar.xz    level 9, and `backup-to`: a member with documents and a feed
 
-Each holds `store/` of a process that was killed, without its trees, `backups/`, and `expected.json`.
-That has for both folders what the release itself answered: "database/key" -> content().
+Each holds `store/` of a process that was killed, without its trees, and `backups/`. For both
+folders, `expected.json` has what the release itself answered: "database/key" -> content().
 """
 
 import hashlib

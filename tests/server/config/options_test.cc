@@ -107,9 +107,9 @@ TEST(OptionTable, LoggableSettingsHidePasswordsAndDefaults) {
   EXPECT_TRUE(loggable_settings(config).empty());
   config.network.port = 1;
   config.security.require_pass = "hunter2";
-  config.storage.append_fsync = FsyncPolicy::kAlways;
+  config.storage.append_fsync = FsyncPolicy::kNever;
   EXPECT_THAT(loggable_settings(config),
-              ElementsAre("port 1", "requirepass (hidden)", "appendfsync always"));
+              ElementsAre("port 1", "requirepass (hidden)", "appendfsync no"));
 }
 
 // The error texts below are those of Redis 7.0.15.

@@ -251,18 +251,18 @@ class OwnProxyPart : public WaitingClients {
 
 TEST_F(OwnProxyPart, NeedsNoAddressAndNoLogin) {
   const auto client = connect(/*proxied=*/true);
-  ASSERT_TRUE(client->send("MSET a 1 b 2\r\nMGET a b\r\nDBSIZE\r\nFLUSHALL\r\nDBSIZE"));
-  client->expect(std::string(kOk) + array({bulk("1"), bulk("2")}) + integer(2) + std::string(kOk) +
+  ASSERT_TRUE(client->send("MSET a 1 {a}b 2\r\nDBSIZE\r\nMGET a {a}b\r\nFLUSHALL\r\nDBSIZE"));
+  client->expect(std::string(kOk) + integer(2) + array({bulk("1"), bulk("2")}) + std::string(kOk) +
                  integer(0));
   EXPECT_EQ(node_.clients.size(), 1U);
 }
 
 TEST_F(OwnProxyPart, AScriptsErrorIsNotFollowed) {
-  // Behind a request that is cut by slots, all requests go through the proxy.
+  // Behind a request for all primaries, all requests go through the proxy.
   const auto client = connect(/*proxied=*/true);
   const std::string script = "redis.call('INCR', KEYS[1]) return {err=ARGV[1]}";
   const std::string text = "TRYAGAIN " + std::string(200'000, 'x');
-  ASSERT_TRUE(client->send_all("DEL a b\r\n" +
+  ASSERT_TRUE(client->send_all("DBSIZE\r\n" +
                                request({"EVAL", script, "1", "a", text.substr(0, 20)}) +
                                request({"EVAL", script, "1", "a", text}) + "GET a\r\n"));
   const std::string replies = integer(0) + error(text.substr(0, 20)) + error(text) + bulk("2");

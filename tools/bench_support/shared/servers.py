@@ -30,7 +30,7 @@ def cpu_seconds_in(info: dict[str, str]) -> float:
 
 @functools.cache
 def name_policy(server: str, option: str, value: str) -> None:
-    """Says once when the server syncs its log, because no rate of writes means much without that."""
+    """Says once when the server syncs its log. No rate of writes means much without that."""
     print(f"{server} runs with {option.removeprefix('--')} {value}", file=sys.stderr)
 
 

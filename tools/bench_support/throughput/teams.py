@@ -30,7 +30,7 @@ class Form(NamedTuple):
 FORMS = {
     "strict": Form("a strict replica set; peers have two replicas; all have appendfsync always",
                    "strict", "always"),
-    "merge": Form("a replica set that merges; peers have two replicas; all have appendfsync everysec",
+    "merge": Form("a set that merges; peers have two replicas; all have appendfsync everysec",
                   "merge", "everysec"),
     "node": Form("one standalone node of each; all have appendfsync everysec", "", "everysec"),
     "synced-node": Form("one standalone node of each; all have appendfsync always", "", "always"),

@@ -98,6 +98,11 @@ def _value(reply: _library.Reply) -> Any:
     return reply.integer if reply.type == reply.INTEGER else reply.text.copy_if_any()
 
 
+def _text_if_any(reply: _library.Reply) -> bytes | None:
+    text: _library.Bytes = reply.text
+    return text.copy_if_any()
+
+
 def _milliseconds(seconds: float) -> int:
     """A positive time never becomes 0, which means "none"."""
     return max(1, min(round(seconds * 1000), 2**62)) if seconds > 0 else -1
@@ -182,7 +187,7 @@ class Node:
         return self._run(call, may_wait)
 
     def get(self, key: Word) -> bytes | None:
-        return self._ask(lambda reply: reply.text.copy_if_any(), _c.syntropy_get, _bytes(key))
+        return self._ask(_text_if_any, _c.syntropy_get, _bytes(key))
 
     def put(self, key: Word, value: Word, ttl: float | None = None) -> None:
         """`ttl` is in seconds."""
