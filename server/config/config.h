@@ -256,7 +256,7 @@ struct MonitorConfig {
 struct BackupConfig {
   std::string to;           // a folder or s3://BUCKET/PREFIX; empty = the node archives nothing
   std::string key_file;     // empty = no encryption
-  std::string s3_endpoint;  // empty = AWS_ENDPOINT_URL, or Amazon's
+  std::string s3_endpoint;  // empty = by the environment, or Amazon's
   std::uint32_t every_s = 86'400;  // between two full backups
   std::uint32_t keep_days = 7;     // 0 = for ever
   bool operator==(const BackupConfig&) const = default;

@@ -52,13 +52,15 @@ class RequestBudget {
   ~RequestBudget() = default;
 
   /// The budget of the request that this thread runs. Outside of a request, one that refuses nothing.
-  static RequestBudget& current() { return current_ != nullptr ? *current_ : unlimited(); }
+  static RequestBudget& current() {
+    return of_this_thread != nullptr ? *of_this_thread : unlimited();
+  }
 
   /// While it lives, `budget` is current(). Null: there is no request.
   class Scope {
    public:
-    explicit Scope(RequestBudget* budget) : outer_(std::exchange(current_, budget)) {}
-    ~Scope() { current_ = outer_; }
+    explicit Scope(RequestBudget* budget) : outer_(std::exchange(of_this_thread, budget)) {}
+    ~Scope() { of_this_thread = outer_; }
     Scope(const Scope&) = delete;
     Scope& operator=(const Scope&) = delete;
 
@@ -180,7 +182,7 @@ class RequestBudget {
   void sample(uint64_t hash, uint64_t bytes);
   Large& large();
 
-  static inline constinit thread_local RequestBudget* current_ = nullptr;
+  static inline constinit thread_local RequestBudget* of_this_thread = nullptr;
 
   const Limits limits_;
   uint64_t steps_left_;                // 0 once the budget is exceeded
