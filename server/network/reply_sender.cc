@@ -63,6 +63,16 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
     server_.latency.record(kLatencyCommit, server_.clock.monotonic_us() - started_us,
                            turn.now_ms / 1000);
   }
+  // Replies that wait for a sync or for copies take memory too, and each tick may add a long one.
+  std::erase_if(connections, [&](const ConnectionPtr& connection) {
+    if (connection->unsent() < LongReplies::kMinBytes) return false;
+    check_limits(connection, started_us / 1000);
+    if (!connection->closed) return false;
+    std::erase_if(turn.dependents, [&](const Turn::Dependent& dependent) {
+      return dependent.session == &connection->session;
+    });
+    return true;
+  });
   Held tick{std::move(connections), std::move(turn.dependents), std::move(turn.served),
             commit.wrote, started_us};
   // Who has begun to wait may have missed elements that this tick took, and that are back.
