@@ -3,13 +3,15 @@
 // A timer applies 'maxmemory-clients'. Between two of its rounds, clients that don't read could be given
 // more long replies than there is memory. So those are also counted at once.
 //
-// Thread safety: an object belongs to its connection's thread. The sum is shared by all threads.
+// Thread safety: an object belongs to one thread at a time. The sum is shared by all threads.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 
 #include "server/config/config.h"
+#include "server/services/clients/client.h"
+#include "server/system/logger.h"
 #include "server/system/process_limits.h"
 
 namespace syntropy {
@@ -45,5 +47,17 @@ class LongReplies {
 
   uint64_t bytes_ = 0;
 };
+
+/// Whether the client must be closed for `bytes` of replies, beside what LongReplies::count() has
+/// returned. It logs that. One client alone is left to its own output limit.
+inline bool exceeds_client_memory(uint64_t of_others, uint64_t bytes, const Client& client,
+                                  const Config& config) {
+  if (of_others == 0 || bytes < LongReplies::kMinBytes || client.shared.no_evict ||
+      client.shared.replica || of_others + bytes <= client_memory_limit(config))
+    return false;
+  logger().warn("closing client {}: client buffers exceed 'maxmemory-clients' with its {} bytes",
+                client.address, bytes);
+  return true;
+}
 
 }  // namespace syntropy

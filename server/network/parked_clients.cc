@@ -181,9 +181,19 @@ void ParkedClients::start_worker(const ConnectionPtr& connection) {
     Turn turn{tick, stats, *config, server.clock.wall_ms(), Turn::Clock::now()};
     const auto reply = std::make_shared<std::optional<std::string>>(
         Dispatcher(server).run_on_worker(connection->session, turn));
+    // Several workers can make long replies faster than the I/O thread comes to count them.
+    const auto posted = std::make_shared<LongReplies>();
+    const uint64_t bytes = *reply ? (*reply)->size() : 0;
+    if (exceeds_client_memory(posted->count(bytes), bytes, connection->session.client(), *config)) {
+      stats.add(kClientsEvicted);
+      return parts_.loop.post([this, connection] {
+        resume_after_script();
+        events_.close(connection, "memory limit");
+      });
+    }
     const auto repeated = std::make_shared<ByteBuffer>(
         *reply ? ByteBuffer() : Pipeline::encode(connection->session.worker_request().args()));
-    parts_.loop.post([this, connection, reply, repeated] {
+    parts_.loop.post([this, connection, reply, repeated, posted] {
       resume_after_script();  // before this client can start another long script
       Session& session = connection->session;
       if (*reply && session.output().empty()) {
@@ -193,6 +203,8 @@ void ParkedClients::start_worker(const ConnectionPtr& connection) {
       } else {
         session.pipeline().repeat(std::move(*repeated));
       }
+      posted->count(0);
+      connection->long_replies.count(connection->unsent());
       const size_t request_bytes = session.worker_request().bytes();
       parts_.workers.dispose(request_bytes, std::move(session.worker_request()));
       resume(connection);

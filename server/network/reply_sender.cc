@@ -300,17 +300,12 @@ void ReplySender::check_limits(const ConnectionPtr& connection, uint64_t now_ms)
   // What a guest has yet to read may still be in the queue of its link.
   const uint64_t relayed = connection->guest ? connection->guest->unread_bytes : 0;
   const uint64_t of_others = connection->long_replies.count(used + relayed);
-  if (of_others != 0 && used >= LongReplies::kMinBytes &&
-      of_others + used > client_memory_limit(*server_.config.current()) &&
-      !client.shared.no_evict && !client.shared.replica) {
+  if (of_others != 0 && exceeds_client_memory(of_others, used, client, *server_.config.current())) {
     stats_.add(kClientsEvicted);
-    logger().warn("closing client {}: client buffers exceed 'maxmemory-clients' with its {} bytes",
-                  client.address, used);
     return events_.close(connection, "memory limit");
   }
   // What other nodes have answered waits here as well.
-  const size_t waiting =
-      unsent + client.shared.forwarded_bytes.load(std::memory_order_relaxed);
+  const size_t waiting = unsent + client.shared.forwarded_bytes.load(std::memory_order_relaxed);
   const OutputLimit& limit = limit_of(connection);
   const bool over_soft = limit.soft_bytes != 0 && waiting > limit.soft_bytes;
   if (!over_soft) connection->over_soft_since_ms = 0;
