@@ -178,6 +178,7 @@ class Capped(E2ETest):
     def test_clients_that_do_not_read_their_long_replies(self):
         self.ask_without_reading(self.start_server())
 
+    @heavy
     def test_clients_of_a_primary_that_do_not_read_their_long_replies(self):
         self.ask_without_reading(self.new_set().start().primary().server)
 
