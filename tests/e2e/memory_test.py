@@ -78,6 +78,8 @@ class Memory(E2ETest):
         try:
             for replica in replicas:
                 os.kill(replica.server.pid(), signal.SIGSTOP)
+                # It returns when all threads have stopped. Until then one could still acknowledge.
+                os.waitid(os.P_PID, replica.server.pid(), os.WSTOPPED | os.WNOWAIT)
             writer.send("SET", "k", 1)
             wait_until(lambda: log_offset(primary) != offset, WAIT_S, "the write is in the log")
             time.sleep(1.5)  # the stall itself
