@@ -10,7 +10,7 @@ groups:
     labels: {severity: page}
     annotations: {summary: "{{ $labels.instance }} reports keys that are not served. Run syntropy status."}
   - alert: SyntropyRequestsRefused
-    expr: syntropy_problem{kind=~"shard-down|no-primary|no-quorum|not-strict|too-few-replicas|slots-unassigned|disk-failed|sync-failed|disk-hung|disk-full|replica-disks-full|store-full|clients-at-limit"}
+    expr: syntropy_problem{kind=~"shard-down|no-primary|no-quorum|too-few-replicas|slots-unassigned|disk-failed|sync-failed|disk-hung|disk-full|replica-disks-full|store-full|clients-at-limit"}
     for: 1m
     labels: {severity: page}
     annotations: {summary: "{{ $labels.instance }} refuses requests: {{ $labels.kind }}."}

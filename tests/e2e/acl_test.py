@@ -12,7 +12,6 @@ from differential_test import reference_server
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
-from harness.server import AS_REDIS_7_0
 
 HASH = hashlib.sha256(b"pw").hexdigest()
 RULES = shlex.split(f"""on on off nopass resetpass >pw >other <pw '#{HASH}' !{HASH} '#abc' reset
@@ -46,7 +45,7 @@ class AclCase(E2ETest):
 @unittest.skipUnless(reference_server(), "no redis-server 7.0")
 class BesideRedis(AclCase):
     def setUp(self):
-        self.servers = [self.start_server(*AS_REDIS_7_0),
+        self.servers = [self.start_server(),
                         self.start_server(binary=reference_server())]
         self.both = [self.connect(server) for server in self.servers]
 
@@ -105,7 +104,7 @@ class BesideRedis(AclCase):
 
     def test_a_default_line_that_names_no_channel_gives_none(self):
         self.both = [self.connect(self.start_server(
-            *AS_REDIS_7_0, *"--user default on nopass ~* +@all".split(), binary=server.binary))
+            *"--user default on nopass ~* +@all".split(), binary=server.binary))
             for server in self.servers]
         self.refuses(self.both[0], ["PUBLISH", "a", "m"])
         self.same([["PUBLISH", "a", "m"], ["SUBSCRIBE", "a"], ["GET", "a"]])
@@ -113,7 +112,7 @@ class BesideRedis(AclCase):
     def test_each_reads_the_file_of_the_other(self):
         path = pathlib.Path(self.servers[0].home, "users.acl")
         path.touch()
-        self.both = [self.connect(self.start_server(*AS_REDIS_7_0, "--aclfile", path,
+        self.both = [self.connect(self.start_server("--aclfile", path,
                                                     binary=server.binary))
                      for server in self.servers]
         for writer, reader in (self.both, self.both[::-1]):

@@ -4,7 +4,7 @@ off, stopped, killed and replaced. Needs root.
 
 As a test it runs a few rounds. With --table it runs many, also on Redis, and prints a table:
 
-    tests/e2e/anomalies_test.py --table [--rounds N] [--modes set,strict,redis] [--only WORD]
+    tests/e2e/anomalies_test.py --table [--rounds N] [--modes set,pairs,redis] [--only WORD]
 """
 
 import argparse
@@ -23,8 +23,8 @@ from harness.quick import heavy
 from harness.server import find_redis_server, server_under_test
 
 WHY_NOT = netns.missing()
-FORBIDDEN = {"set": workloads.ALL, "witness": workloads.ALL, "strict": workloads.ALL,
-             "merge": workloads.OF_TRANSACTIONS, "redis": ()}
+FAULTS = {"set": faults.OF_SETS, "witness": faults.OF_SETS, "cluster": faults.ALL,
+          "pairs": faults.OF_PAIRS, "redis": faults.ALL}
 
 
 class Checker(unittest.TestCase):
@@ -47,49 +47,47 @@ class Checker(unittest.TestCase):
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
 class Rounds(E2ETest):
-    def check(self, name, *chosen):
-        mode = rounds.MODES[name]
+    def check(self, mode, *chosen):
         for fault, found in rounds.run(server_under_test(), mode, chosen):
             self.assertGreater(found[rounds.ACKNOWLEDGED], 0, fault.__name__)
-            self.assertEqual([kind for kind in FORBIDDEN[name] if found[kind]], [], fault.__name__)
+            self.assertEqual([kind for kind in workloads.ALL if found[kind]], [], fault.__name__)
 
     @heavy
-    def test_strict_shards_show_no_anomaly(self):
-        self.check("strict", faults.cut_primary, faults.move_slot, faults.power_of_shard)
+    def test_shards_of_three_show_no_anomaly(self):
+        self.check("cluster", faults.cut_primary, faults.move_slot, faults.power_of_shard)
 
     def test_a_replica_set_shows_no_anomaly(self):
         self.check("set", faults.cut_primary)
 
     @heavy
-    def test_merging_shards_keep_transactions_whole(self):
-        self.check("merge", faults.cut_primary, faults.cut_primary_with_a_replica)
+    def test_six_nodes_on_three_hosts_show_no_anomaly(self):
+        self.check("pairs", faults.cut_each_host, faults.power_of_each_host)
 
 
 def table(options):
-    """The exit code: 1 if a mode has shown an anomaly that it must avoid."""
+    """The exit code: 1 if Syntropy has shown an anomaly."""
     packages = install_bullmq()
     sums = {name: collections.Counter() for name in options.modes.split(",")}
     for name, total in sums.items():
         binary = find_redis_server() if name == "redis" else server_under_test()
-        mode = rounds.MODES[name]
-        chosen = [fault for fault in (faults.OF_SETS if mode.is_set else faults.ALL)
-                  if options.only in fault.__name__]
+        chosen = [fault for fault in FAULTS[name] if options.only in fault.__name__]
         in_turn = itertools.islice(itertools.cycle(chosen), options.rounds)
-        for fault, found in rounds.run(binary, mode, in_turn, packages):
+        for fault, found in rounds.run(binary, name, in_turn, packages):
             print(f"{name}, {fault.__name__}: {dict(+found)}", file=sys.stderr, flush=True)
             total.update(found)
     rows = [(f"in {options.rounds} rounds", *sums), ("---",) * (len(sums) + 1)]
     rows += [(kind, *(f"{total[kind]:,}" for total in sums.values()))
              for kind in (rounds.ACKNOWLEDGED, *workloads.ALL)]
     print("\n".join(f"| {' | '.join(row)} |" for row in rows))
-    return int(any(total[kind] for name, total in sums.items() for kind in FORBIDDEN[name]))
+    return int(any(total[kind] for name, total in sums.items() if name != "redis"
+                   for kind in workloads.ALL))
 
 
 def arguments():
     parser = argparse.ArgumentParser()
     parser.add_argument("--table", action="store_true")
     parser.add_argument("--rounds", type=int, default=50)
-    parser.add_argument("--modes", default=",".join(FORBIDDEN))
+    parser.add_argument("--modes", default=",".join(rounds.MODES))
     parser.add_argument("--only", default="", help="what the names of the faults contain")
     return parser.parse_args()
 

@@ -133,9 +133,9 @@ class Replication(ClusterTest):
 
     def test_wait_gives_up(self):
         self.cluster[1].kill()
-        self.cluster[2].kill()
         self.cluster[0].text("SET", "b", "1")
-        self.assertEqual(self.cluster[0].call("WAIT", 1, 300), (":", b"0"))
+        self.assertEqual(self.cluster[0].call("WAIT", 1, 20000), (":", b"1"))
+        self.assertEqual(self.cluster[0].call("WAIT", 2, 300), (":", b"1"))
 
     def test_too_few_replicas_refuse_writes(self):
         primary = self.cluster[0]
@@ -150,6 +150,7 @@ class Replication(ClusterTest):
     @not_for_redis
     def test_a_write_guarantee_holds_replies(self):
         primary = self.cluster[0]
+        primary.text("CONFIG", "SET", "cluster-write-acks-timeout", 1000)
         with Connection(primary.port) as client:
             self.assert_reply(client, ["CLIENT", "WRITE-ACKS", "ALL"], ("+", b"OK"))
             self.assert_reply(client, ["SET", "b", "1"], ("+", b"OK"))
@@ -160,7 +161,8 @@ class Replication(ClusterTest):
             self.cluster[2].kill()
             self.assert_error(client, ["SET", "b", "4"], "NOREPLICAS ")
             self.assert_reply(client, ["CLIENT", "WRITE-ACKS", "1"], ("+", b"OK"))
-            self.assert_reply(client, ["SET", "b", "5"], ("+", b"OK"))
+            wait_until(lambda: client.call("SET", "b", "5")[0] == "-", SETTLE_TIMEOUT_S,
+                       "early replies end with the lease")
 
 
 class Failover(ClusterTest):
@@ -326,8 +328,8 @@ class Creation(E2ETest):
             node.start()
         cluster.wait_ok()
         self.assertEqual([node.id() for node in cluster.nodes], names)
-        owner = cluster.owner_of_slot(3300)
-        self.assertEqual(owner.text("GET", "b"), "1")
+        wait_until(lambda: ("$", b"1") in [node.call("GET", "b") for node in cluster.nodes],
+                   SETTLE_TIMEOUT_S, "the key is read")
 
 
 if __name__ == "__main__":

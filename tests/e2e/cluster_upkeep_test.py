@@ -54,8 +54,7 @@ class Upkeep(E2ETest):
         primary.text("SET", "key", "1")
         self.assertEqual(primary.call("WAIT", 1, 20000), (":", b"1"))
         primary.kill()
-        wait_until(lambda: not replica.is_ok(), SETTLE_TIMEOUT_S, "it knows that it is alone")
-        self.assertEqual(replica.text("CLUSTER", "FAILOVER", "TAKEOVER"), "OK")
+        replica.take_over()
         cluster.wait_ok([replica])
         # It redirects until its log has begun.
         wait_until(lambda: replica.call("GET", "key")[0] != "-", SETTLE_TIMEOUT_S, "it serves")

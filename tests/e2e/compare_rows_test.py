@@ -244,7 +244,7 @@ class Directories(CompareRowsTest):
         self.assert_equal(node(one), other.directory)
 
     def test_member_of_a_cluster(self):
-        cluster = Cluster(self, 2).create(1)
+        cluster = Cluster(self, 3).create(1)
         primary, replica = cluster[0], cluster[1]
         fill(self.connect(primary.server), 1000)
         primary.text("DEL", key(7))

@@ -118,14 +118,6 @@ class Current(E2ETest):
                          [])
         self.assertEqual([name for name in ours if name in patterns], [])
 
-    def test_the_old_forms_are_behind_an_option(self):
-        replies = []
-        for options in ((), ("--redis-compatibility", "7.0")):
-            client = self.connect(self.start_server(*options))
-            replies.append((re.search(r"redis_version:(\d\.\d)", client.text("INFO", "server"))[1],
-                            client.text("ZINCRBY", "z", "3.3", "a")))
-        self.assertEqual(replies, [("7.4", "3.3"), ("7.0", "3.2999999999999998")])
-
     def test_a_waiting_reader(self):
         server = self.start_server()
         reader, other = self.connect(server), self.connect(server)

@@ -21,7 +21,6 @@ from differential_test import reference_server
 from harness.case import E2ETest, main
 from harness.cluster import Cluster
 from harness.node import install
-from harness.server import AS_REDIS_7_0
 
 FOLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "declared")
 # docs/internals/commands.md says why.
@@ -91,7 +90,7 @@ class DeclaredCommands(E2ETest):
             self.skipTest("needs redis-server 7.0, node and npm")
 
     def start(self, mode, binary=None):
-        start = partial(self.start_server, *AS_REDIS_7_0, binary=binary)
+        start = partial(self.start_server, binary=binary)
         if mode == "node":
             return start()
         owner = SimpleNamespace(start_server=start, addCleanup=self.addCleanup)

@@ -365,7 +365,7 @@ class Reserve(E2ETest):
                    "writes resume")
 
     def start_members(self, *sizes, shards=0):
-        options = ("--cluster-consistency", "strict", "--cluster-replicas", 2) if shards else ()
+        options = ("--cluster-replicas", 2) if shards else ()
         members = ReplicaSet(self.on_disks(*sizes), *options, shards=shards)
         self.addCleanup(members.disconnect)
         return members.start()
@@ -386,7 +386,7 @@ class Reserve(E2ETest):
         self.fill_together(self.start_members(*[48 * MIB] * 3))
 
     @heavy
-    def test_a_strict_cluster_with_equal_volumes(self):
+    def test_a_cluster_with_equal_volumes(self):
         self.fill_together(self.start_members(*[48 * MIB] * 3, shards=1))
 
     def start_with_first_as_primary(self, sizes, *options_of_first):

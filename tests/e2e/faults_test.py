@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""Disks, links and names fail under a replica set, a set with a witness and a strict cluster, while
-clients write. No acknowledged write is lost, writes go on, and probes tell the truth. Needs root.
+"""Disks, links, names and hosts fail under a replica set, a set with a witness, a cluster of nine
+nodes and one of six, while clients write. No acknowledged write is lost, writes go on, and probes
+tell the truth. Needs root.
 
 As a test it plays a few rows of faults/rows.py. With --table it plays all, also on etcd:
 
-    tests/e2e/faults_test.py --table [--modes set,witness,strict,etcd] [--only WORD] [--logs FOLDER]
+    tests/e2e/faults_test.py --table [--modes set,witness,cluster,pairs,etcd] [--only WORD]
+                             [--logs FOLDER]
 """
 
 import argparse
@@ -18,7 +20,7 @@ import unittest
 
 from faults import disks, rows
 from faults.etcd import EtcdGroup
-from faults.groups import SyntropyGroup
+from faults.groups import PairsGroup, SeededGroup
 from faults.scene import play
 from harness import netns
 from harness.case import E2ETest, main, wait_until
@@ -29,12 +31,14 @@ from harness.server import LOG_TAIL_BYTES, server_under_test
 WHY_NOT = (netns.missing() or disks.why_syncs_cannot_be_delayed()
            or (not os.access(CLI, os.X_OK) and "no command line tool: set SYNTROPY_E2E_TOOLS"))
 ETCD = os.environ.get("SYNTROPY_E2E_ETCD")
-HEADINGS = {"set": "set", "witness": "set with a witness", "strict": "strict cluster",
-            "etcd": "etcd"}
+HEADINGS = {"set": "set", "witness": "set with a witness", "cluster": "shard of three",
+            "pairs": "shard of two", "etcd": "etcd"}
 
 
 def new_group(mode):
-    return EtcdGroup(ETCD) if mode == "etcd" else SyntropyGroup(server_under_test(), mode)
+    if mode == "pairs":
+        return PairsGroup(server_under_test())
+    return EtcdGroup(ETCD) if mode == "etcd" else SeededGroup(server_under_test(), mode)
 
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
@@ -54,6 +58,9 @@ class Faults(unittest.TestCase):
     def test_primary_and_witness_go_on_while_the_fsync_of_the_replica_hangs(self):
         self.check("a replica's fsync hangs", "witness")
 
+    def test_six_nodes_on_three_hosts_go_on_without_one_host(self):
+        self.check("the primary's host loses power", "pairs")
+
     def test_a_member_whose_last_write_is_damaged_elects_nobody(self):
         self.check("a flipped bit in the last write of a log", "set")
 
@@ -62,8 +69,7 @@ class Faults(unittest.TestCase):
 class HungPrimary(E2ETest):
     def test_a_write_that_waits_for_its_disk_gets_a_reply(self):
         # The sync is overdue long before the primary is replaced.
-        members = self.new_set("--cluster-node-timeout", 4000, "--cluster-consistency", "merge",
-                               "--cluster-write-acks", 1, "--appendfsync", "everysec")
+        members = self.new_set("--cluster-node-timeout", 4000, "--cluster-write-acks", 1)
         primary = members.start().primary()
         self.addCleanup(disks.delay_syncs(primary.server, 120))
         with Connection(primary.port, timeout_s=30) as client:

@@ -618,8 +618,8 @@ class TheExample(FeedCase):
 
 
 class OnSeveralNodes(FeedCase):
-    def test_a_strict_set_has_each_change_once_across_failovers(self):
-        members = self.new_set("--cluster-consistency", "strict").start()
+    def test_a_set_has_each_change_once_across_failovers(self):
+        members = self.new_set().start()
         client_of(members.replicas()[0].port).execute_command(*CREATE)
         tail = Tail(self, "-p", members.replicas()[0].port)
         writer = Writer(self, [node.port for node in members.nodes])
@@ -658,15 +658,6 @@ class OnSeveralNodes(FeedCase):
         info = feed_info(client)
         self.assertEqual((info["length"], info["entries-added"]), (10_002, 20_002))
 
-    def test_a_merging_shard_confirms_a_feed_only_once_its_replica_has_it(self):
-        primary, replica = Cluster(self, 2, 15_000).create(1).nodes
-        replica.server.process.send_signal(signal.SIGSTOP)
-        try:
-            self.assertTrue(is_error(primary.call(*CREATE)))
-        finally:
-            replica.server.process.send_signal(signal.SIGCONT)
-        wait_until(lambda: "OK" in str(primary.call(*CREATE)), 30, "the feed is made")
-
     def test_each_shard_serves_its_own_stream_and_the_last_one_waits_for_its_reader(self):
         cluster = Cluster(self, 3).create(2)
         first, second, replica = cluster.nodes
@@ -689,8 +680,8 @@ class OnSeveralNodes(FeedCase):
         wait_until(lambda: len(tail.lines) == 51, 30, "the tail goes on")
 
     @heavy
-    def test_a_copy_equals_a_strict_cluster_after_20_failovers_and_slot_moves(self):
-        cluster = Cluster(self, 9, options=("--cluster-consistency", "strict")).create(3)
+    def test_a_copy_equals_a_cluster_after_20_failovers_and_slot_moves(self):
+        cluster = Cluster(self, 9).create(3)
         for primary in cluster.nodes[:3]:
             wait_until(lambda: "OK" in str(primary.call(*CREATE)), 30, "the feed is made")
         ports = [node.port for node in cluster.nodes]

@@ -106,8 +106,8 @@ class FirstMember(BackupCase):
         other.call("RPUSH", "jobs", "job")
         self.assertEqual(plain(waiter.read()), ["jobs", "job"])
         self.assertEqual(queued.call("EXEC"), ("*", [OK]))
-        wait_until(lambda: other.fields("INFO", "replication")["shard_consistency"] == "strict",
-                   30, "the set is strict")
+        wait_until(lambda: self.first.fields("INFO", "replication")["shard_members"] == "3",
+                   30, "the others are members")
         for tool in (("compare", f"localhost:{self.first.port}", f"localhost:{other.port}"),
                      ("verify", f"localhost:{self.first.port}")):
             code, text, error = cli(*tool)

@@ -2,11 +2,10 @@
 """Second addresses, ports for outside, and a set that grows into a cluster."""
 
 import re
-import subprocess
 import tempfile
 
 from harness.case import E2ETest, main, wait_until
-from harness.cli import CLI, cli, fill
+from harness.cli import cli, fill
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
 from harness.quick import heavy
 from harness.replica_set import wait_formed
@@ -14,8 +13,7 @@ from harness.server import free_port
 
 LIBRARY = "#!lua name=shop\nredis.register_function('one', function() return 1 end)"
 SET_DEFAULTS = {"cluster-node-timeout": "2000", "cluster-write-acks-timeout": "10000",
-                "cluster-consistency": "strict", "sentinel-master-name": "shop",
-                "cluster-databases": "16"}
+                "sentinel-master-name": "shop", "cluster-databases": "16"}
 
 
 class FormingTest(E2ETest):
@@ -154,8 +152,7 @@ class Growing(FormingTest):
         members = self.new_set().start()
         first = members.primary()
         first.text("FUNCTION", "LOAD", LIBRARY)
-        members.kind = ("--cluster-enabled", "yes", "--cluster-databases", "16",
-                        "--cluster-consistency", "strict")
+        members.kind = ("--cluster-enabled", "yes", "--cluster-databases", "16")
         for node in members.nodes:
             node.server.args[:2] = members.kind
             node.server.restart()
@@ -181,14 +178,6 @@ class Growing(FormingTest):
         self.assertIn("has joined by its seeds", error)
         self.tool("cluster", "rebalance", "-p", first.port, "--yes")
         self.assertEqual(int(added[0].text("FCALL", "one", 0)), 1)
-
-    def test_rebalance_warns_of_an_added_node_that_cannot_be_strict(self):
-        first = Cluster(self, 1).create(1)[0]
-        added = Cluster(self, 1, options=("--cluster-consistency", "strict"))[0]
-        self.tool("cluster", "add", f"localhost:{added.port}", "-p", first.port, "--yes")
-        plan = subprocess.run([CLI, "cluster", "rebalance", "-p", str(first.port)], input="",
-                              capture_output=True, text=True, check=False).stdout
-        self.assertIn("will refuse its slots until it has two replicas", plan)
 
     def test_a_running_node_does_not_become_a_cluster(self):
         client = self.connect(self.start_server())

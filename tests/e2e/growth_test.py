@@ -13,7 +13,6 @@ from differential.steps import TINY_CACHES, Mismatch, Runner, show
 from differential_test import reference_server
 from harness.case import E2ETest, main
 from harness.quick import heavy
-from harness.server import AS_REDIS_7_0
 
 ROUNDS = 20 if os.environ.get("SYNTROPY_SOAK") else 1
 COMMANDS = 1200
@@ -24,7 +23,7 @@ PIPELINE = 40
 class Growth(E2ETest):
     def check(self, first_seed, options=(), before=(), between=(), pipeline=PIPELINE):
         runner = Runner(self.start_server("--appendonly", "no", binary=reference_server()),
-                        self.start_server(*AS_REDIS_7_0, *options), clients=1)
+                        self.start_server(*options), clients=1)
         self.addCleanup(runner.close)
         for seed in range(first_seed, first_seed + ROUNDS):
             steps = [*before, *growth_steps(seed, COMMANDS, between)]

@@ -3,7 +3,6 @@
 
 import copy
 import json
-import os
 import random
 import shutil
 import subprocess
@@ -15,7 +14,6 @@ from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.cluster import Cluster
 from harness.quick import heavy, quick_share
-from harness.server import server_under_test
 from harness.sites import await_links, await_writes
 from harness.sites_case import SitesCase
 
@@ -253,13 +251,6 @@ class AroundTheCommands(CompareCase):
             wait_until(lambda: cli("compare", *both)[0] == 0, 30, f"equal after {tool}")
         source.await_log("needs the JSON module")
 
-    def test_an_older_tool_gets_no_document(self):
-        server, _ = self.start_with_documents()
-        client = self.connect(server)
-        for session in ((), ("RECORD",), ("FORMAT", 4)):
-            client.call("BACKUP", "OPEN", *session)
-            self.assertIn("upgrade the tool", str(client.call("BACKUP", "ROWS", "", "@", "")))
-
     def dump(self, server, path):
         subprocess.run(["redis-cli", "-p", str(server.port), "--rdb", path], check=True,
                        capture_output=True)
@@ -315,28 +306,11 @@ class Budget(CompareCase):
 
 
 class Sites(SitesCase):
-    def test_documents_wait_for_a_site_of_0ee27506(self):
-        release = os.environ.get("SYNTROPY_E2E_0EE27506")
-        if not release:
-            self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
-        eu = self.site("eu").restart_as(release).create()
-        us = self.site("us").restart_as(release).join(eu)
-        await_links(eu.restart_as(server_under_test()), us)
-        await_writes(eu, us)
-        with self.assertRaisesRegex(redis.ResponseError, "the site 'us' can't read"):
-            plain_client(eu.port)("JSON.SET", "doc", "$", 1)
-        us.restart_as(server_under_test())
-        self.await_rules(eu, us)
-        plain_client(eu.port)("JSON.SET", "doc", "$", 1)
-        await_writes(eu, us)
-        self.assertEqual(us.text("JSON.GET", "doc"), "1")
-
     @heavy
     def test_three_under_cuts_lose_no_increment_and_no_item(self):
         eu, us = self.pair()
         sites = [eu, us, self.site("ap").join(eu)]
         await_links(*sites)
-        self.await_rules(*sites)
         asks = [plain_client(site.port) for site in sites]
         asks[0]("JSON.SET", "doc", "$", text({"n": 0, "log": [], "by": {}}))
         await_writes(*sites)

@@ -12,7 +12,7 @@ from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.quick import heavy, quick_share
-from harness.server import AS_REDIS_7_0, SANITIZER, find_redis_server
+from harness.server import SANITIZER, find_redis_server
 
 ELEMENTS = 10_000  # more than an I/O thread reads
 KEYS = ["{t}hash", "{t}set", "{t}text"]
@@ -58,7 +58,7 @@ def any_command(draw):
 @unittest.skipUnless(find_redis_server(), "no redis-server")
 class BesideRedis(CompareCase):
     def setUp(self):
-        self.server = self.start_server(*AS_REDIS_7_0)
+        self.server = self.start_server()
         self.redis = self.start_server("--repl-diskless-sync-delay", 0, binary=find_redis_server())
         self.ours, self.theirs = self.connect(self.server), self.connect(self.redis)
 
@@ -213,7 +213,7 @@ class LongWrites(CompareCase):
         self.begin_rename(primary)
         self.assertEqual(primary.text("WAIT", 1, 0), "1")
         primary.kill()
-        replica.text("CLUSTER", "FAILOVER", "TAKEOVER")
+        replica.take_over()
         wait_until(lambda: replica.call("EXISTS", "{t}new")[0] == ":", SETTLE_TIMEOUT_S,
                    "it serves")
         self.expect_renamed(replica)

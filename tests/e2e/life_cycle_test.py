@@ -87,7 +87,7 @@ class LifeCycle(E2ETest):
 
     @heavy
     def test_a_cluster(self):
-        self.check("--cluster-consistency", "strict", "--cluster-node-timeout", 2000, shards=2)
+        self.check(shards=2)
 
 
 if __name__ == "__main__":

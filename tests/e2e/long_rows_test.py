@@ -11,7 +11,7 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.case import E2ETest, main, wait_until
-from harness.cluster import Cluster
+from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
 from harness.resp import ConnectionClosed, is_error
 from harness.server import power_can_fail
 
@@ -173,6 +173,9 @@ class LongRows(E2ETest):
                 reads.result()
             for node in cluster.nodes:
                 node.start()
+            replica = wait_until(lambda: next(filter(Node.is_linked, cluster.nodes), None),
+                                 SETTLE_TIMEOUT_S, "one node follows the other")
+            (primary,) = set(cluster.nodes) - {replica}
             cluster.wait_ok()
             self.wait_until_caught_up(primary, replica)
             clients = self.connect(primary.server), self.reader_of(replica)

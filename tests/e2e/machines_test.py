@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-"""Clusters of machines, which place their own shards. The test of an older set needs
-SYNTROPY_E2E_0EE27506, the server of that release."""
+"""Clusters of machines, which place their own shards."""
 
 import json
 import os
@@ -20,7 +19,8 @@ from harness.certificates import Certificate
 from harness.cli import CLI, cli, fill
 from harness.machines import PORT, Machines, Writer, fields
 from harness.quick import heavy
-from harness.server import free_port, power_can_fail, server_under_test
+from harness.server import free_port, power_can_fail
+from harness.waiting import plain
 
 LIBRARY = "#!lua name=shop\nredis.register_function('price', function(keys) return 7 end)"
 
@@ -171,6 +171,30 @@ class ThreeMachines(MachinesCase):
 
 class LifeOfACluster(MachinesCase):
     @heavy
+    def test_the_sound_shards_serve_while_two_of_five_machines_are_lost(self):
+        machines = Machines(self.new_server, count=5).start()
+        keys = [f"key:{number}" for number in range(100)]
+        with machines.all[0].connect() as client:
+            slots = [client.integer("CLUSTER", "KEYSLOT", key) for key in keys]
+            ranges = plain(client.call("CLUSTER", "SLOTS"))
+        hosts_of = {key: [node[0] for node in nodes] for key, slot in zip(keys, slots)
+                    for first, last, *nodes in ranges if int(first) <= slot <= int(last)}
+        lost = hosts_of[keys[0]][:2]
+        sound = [key for key in keys if not set(lost) <= set(hosts_of[key])]
+        self.assertGreater(len(sound), 20)
+        for machine in machines.all:
+            if machine.host in lost:
+                machine.kill()
+        survivor = machines.running()[0]
+        for host in lost:
+            self.await_status(survivor, f"The machine {host}:{PORT} is silent")
+        with survivor.connect() as client:
+            for key in sound:
+                wait_until(lambda key=key: client.call("SET", key, 1) == ("+", b"OK"), 60,
+                           f"{key} is written")
+            self.assertEqual(client.call("SET", keys[0], 1)[0], "-")
+
+    @heavy
     def test_machines_come_and_go_under_load(self):
         if reason := netns.missing():
             self.skipTest(reason)
@@ -309,10 +333,11 @@ class WithOtherFeatures(MachinesCase):
                     self.assertEqual(sum(int(v or 0) for v in client.mget(writer.bank(number))), 0)
         target.stop()
 
-    def grow_from_set(self, binary):
+    @heavy
+    def test_a_set_becomes_machines(self):
         machines = Machines(self.new_server, count=0)
         for _ in range(3):
-            machines.add(kind=("--replica-set", "shop"), binary=binary).start()
+            machines.add(kind=("--replica-set", "shop")).start()
         first = machines.all[0]
         wait_until(lambda: any(fields(machine.text("INFO")).get("shard_members") == "3"
                                for machine in machines.all), 60, "the set has formed")
@@ -328,7 +353,6 @@ class WithOtherFeatures(MachinesCase):
         for machine in machines.all:
             writer.await_progress()
             self.assertEqual(machine.server.stop(), 0)
-            machine.server.binary = server_under_test()
             machine.server.args[:2] = ["--machine", "yes", "--probe-port", str(PORT + 100)]
             machine.start()
             wait_until(lambda: web_page(machine, PORT + 100, "/readyz") == "ok\n", 60, "readiness")
@@ -341,16 +365,6 @@ class WithOtherFeatures(MachinesCase):
             self.assertEqual(len(client.keys("key:*")), 20_000)
             self.assertEqual(client.execute_command("FCALL", "price", 1, "any"), 7)
         self.await_status(fourth, "the cluster is ok")
-
-    @heavy
-    def test_a_set_becomes_machines(self):
-        self.grow_from_set(server_under_test())
-
-    @heavy
-    def test_a_set_of_0ee27506_becomes_machines(self):
-        if not os.environ.get("SYNTROPY_E2E_0EE27506"):
-            self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
-        self.grow_from_set(os.environ["SYNTROPY_E2E_0EE27506"])
 
     @heavy
     def test_a_new_shard_links_with_the_other_site(self):

@@ -10,7 +10,7 @@ from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.quick import quick_share
-from harness.server import AS_REDIS_7_0, find_redis_server
+from harness.server import find_redis_server
 from harness.streams import MISCOUNTED, load_stream, steady, whole_stream
 
 STEPS = 100_000 if os.environ.get("SYNTROPY_SOAK") else quick_share(8000)
@@ -50,7 +50,7 @@ def events_so_far(connection, listener):
 @unittest.skipUnless(find_redis_server(), "no redis-server")
 class BesideRedis(CompareCase):
     def setUp(self):
-        self.server = self.start_server(*AS_REDIS_7_0)
+        self.server = self.start_server()
         self.redis = self.start_server("--repl-diskless-sync-delay", 0, "--enable-debug-command",
                                        "yes", binary=find_redis_server())
         self.both = self.ours, self.theirs = self.connect(self.server), self.connect(self.redis)

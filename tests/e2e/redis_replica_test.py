@@ -12,7 +12,7 @@ from harness.case import main, wait_until
 from harness.cli import CompareCase, fill, node
 from harness.cluster import Cluster
 from harness.quick import quick_share
-from harness.server import AS_REDIS_7_0, find_redis_server
+from harness.server import find_redis_server
 from harness.streams import load_stream, whole_stream
 from harness.waiting import plain
 
@@ -35,7 +35,7 @@ def state(connection):
 @unittest.skipUnless(find_redis_server(), "no redis-server")
 class RedisReplica(CompareCase):
     def setUp(self):
-        self.server = self.start_server(*AS_REDIS_7_0)
+        self.server = self.start_server()
         self.redis = self.start_server("--enable-debug-command", "yes",
                                        "--repl-diskless-sync-delay", 0,
                                        "--propagation-error-behavior", "panic",
@@ -154,7 +154,7 @@ class RedisReplica(CompareCase):
         self.assert_same()
 
     def test_it_follows_a_replica_of_a_cluster(self):
-        primary, replica = Cluster(self, 2, 60_000, options=AS_REDIS_7_0).create(1)
+        primary, replica = Cluster(self, 2, 60_000).create(1)
         self.theirs.text("REPLICAOF", "127.0.0.1", replica.port)
         wait_until(lambda: "state=online" in replica.text("INFO"), TIMEOUT_S, "it follows")
         writer, draw = self.connect(primary.server), random.Random(2)

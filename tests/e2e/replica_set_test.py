@@ -16,7 +16,7 @@ from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, fill
 from harness.quick import heavy
 from harness.replica_set import SET_NAME, wait_formed
-from harness.server import AS_REDIS_7_0, SANITIZER, free_port
+from harness.server import SANITIZER, free_port
 
 OK = ("+", b"OK")
 # Who sends what. A number instead of a command reads so many pushes; "&" doesn't wait for a reply.
@@ -54,7 +54,7 @@ def converse(connections):
 
 class Formed(E2ETest):
     def setUp(self):
-        self.members = self.new_set(*AS_REDIS_7_0).start()
+        self.members = self.new_set().start()
         self.primary = self.members.primary()
         self.replica, self.other = self.members.replicas()
         self.client = self.connect(self.replica.server)
@@ -197,8 +197,7 @@ class Changing(E2ETest):
         self.assertEqual(code, 0, text + error)
         wait_formed(members.nodes)
 
-        members.kind = ("--cluster-enabled", "yes", "--cluster-databases", "16",
-                        "--cluster-consistency", "strict")
+        members.kind = ("--cluster-enabled", "yes", "--cluster-databases", "16")
         for node in members.nodes:
             node.server.args[:2] = members.kind
             node.server.restart()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The clients of a member keep their connections when a strict set changes its primary, and each
+"""The clients of a member keep their connections when a set changes its primary, and each
 request happens once."""
 
 import concurrent.futures

@@ -76,23 +76,19 @@ class ScriptsInACluster(E2ETest):
         code, _, error = cli("cluster", "add", node(added), "-p", source.port, "--yes")
         self.assertEqual((code, library_names(added)), (0, ["source"]), error)
 
-    def test_libraries_of_two_primaries_merge(self):
-        old, new = Cluster(self, 2, PATIENT_MS, ["--appendfsync", "always"]).create(1).nodes
-        old.text("FUNCTION", "LOAD", library("deleted"))
-        self.assertEqual(old.text("WAIT", 1, 0), "1")
-        new.kill()
-        old.text("FUNCTION", "LOAD", library("unheard"))
-        old.text("FUNCTION", "LOAD", library("both", "return 'older'"))
+    def test_libraries_survive_a_failover_and_a_flush(self):
+        old, new = Cluster(self, 2, 1000).create(1).nodes
+        for name in ("deleted", "kept", "replaced"):
+            old.text("FUNCTION", "LOAD", library(name))
         old.kill()
-        new.start()
-        new.text("CLUSTER", "FAILOVER", "TAKEOVER")
+        new.take_over()
         settled(lambda: new.call("FUNCTION", "DELETE", "deleted") == OK, "it takes writes")
-        new.text("FUNCTION", "LOAD", library("both", "return 'newer'"))
+        new.text("FUNCTION", "LOAD", "REPLACE", library("replaced", "return 'newer'"))
         new.text("FLUSHALL")
         old.start()
         for one in (old, new):
-            settled(lambda: library_names(one) == ["both", "unheard"]
-                    and one.text("FCALL", "both", 0) == "newer", "the libraries have merged")
+            settled(lambda: library_names(one) == ["kept", "replaced"]
+                    and one.call("FCALL", "replaced", 0) == ("$", b"newer"), "both have them")
             self.assertEqual(cli("verify", node(one))[0], 0)
 
 

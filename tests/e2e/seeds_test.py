@@ -106,8 +106,7 @@ class BadInput(E2ETest):
         wait_until(lambda: words in cli("status", "-p", node.port)[1], 30, f"status says: {words}")
 
     def test_strangers_are_reported_and_no_data_is_merged_or_dropped(self):
-        secret = ("--cluster-secret", "s" * 32, "--bind", "127.0.0.1",
-                  "--cluster-consistency", "merge")
+        secret = ("--cluster-secret", "s" * 32, "--bind", "127.0.0.1")
         ours, theirs = (self.new_set(*secret, count=1) for _ in range(2))
         ours.nodes[0].start()
         theirs.start().primary().text("SET", "k", "theirs")

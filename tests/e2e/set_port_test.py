@@ -11,7 +11,7 @@ from harness.case import E2ETest, main, wait_until
 from harness.certificates import Certificate
 from harness.cli import cli, fill
 from harness.resp import Connection, ConnectionClosed
-from harness.server import AS_REDIS_7_0, free_port
+from harness.server import free_port
 from harness.set_port import SetPort
 from replica_set_test import converse
 
@@ -39,7 +39,7 @@ def counts(connection):
 
 class Formed(E2ETest):
     def setUp(self):
-        self.members = self.new_set(*AS_REDIS_7_0)
+        self.members = self.new_set()
         self.ports = {node: SetPort(node.server) for node in self.members.nodes}
         self.members.start()
         self.primary = self.members.primary()

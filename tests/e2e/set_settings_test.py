@@ -8,7 +8,6 @@ from hashlib import sha256
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S
-from harness.replica_set import wait_formed
 from harness.resp import ConnectionClosed, is_error
 from harness.server import server_under_test
 
@@ -145,10 +144,6 @@ class Options(SettingsCase):
                 self.assertNotIn("settings-differ", node.text("INFO", "problems"))
                 self.assertTrue(self.accepts(node, "ann", "pw"))
         log_in_with(members.nodes, VALUES["requirepass"])
-        # The switch begins a moment later. Writes may be refused during it.
-        wait_until(lambda: {node.fields("INFO", "replication")["shard_consistency"]
-                            for node in members.nodes} == {expected["cluster-consistency"]},
-                   SETTLE_TIMEOUT_S, "the set has switched its mode")
         members.start()
         check()
         members.kill_primary_and_return()
@@ -191,26 +186,6 @@ class Options(SettingsCase):
         self.assertRegex(node.text("INFO", "problems"), "in option maxmemory-policy, "
                          "option rename-command, user eve")
         self.assertEqual(os.stat(os.path.join(node.server.directory, "settings")).st_mode & 0o77, 0)
-
-    def test_members_of_the_last_release_are_upgraded_one_by_one(self):
-        release = os.environ.get("SYNTROPY_E2E_0EE27506")
-        if not release:
-            self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
-        members = self.new_set()
-        for node in members.nodes:
-            node.server.binary = release
-        members.start().primary().text("ACL", "SETUSER", "ann", "on", ">0", "~*", "+set")
-        for number, node in enumerate([*members.replicas(), members.primary()], 1):
-            node.disconnect()
-            node.server.binary = server_under_test()
-            node.server.restart()
-            wait_formed(members.nodes)
-            self.assertTrue(self.accepts(node, "ann", number - 1))
-            node.text("CONFIG", "SET", "timeout", 900 + number)
-            node.text("ACL", "SETUSER", "ann", "resetpass", f">{number}")
-            for one in members.nodes:
-                self.assertTrue(self.accepts(one, "ann", number))
-        self.assertEqual({option(node, "timeout") for node in members.nodes}, {"903"})
 
 
 if __name__ == "__main__":

@@ -102,32 +102,24 @@ class InACluster(StreamCase):
         run(primary, "XGROUP CREATE s g $ MKSTREAM")
         self.check_that_consumers_stop_waiting(primary.server)
 
-    def test_replicas_serve_readers_and_a_former_primary_brings_late_entries(self):
-        cluster = Cluster(self, 6).create(3)
-        old = cluster.owner_of_slot(int(run(cluster[0], "CLUSTER KEYSLOT s")))
-        new = cluster.replica_of(old)[0]
+    def test_replicas_serve_readers_and_a_successor_has_the_group(self):
+        cluster = Cluster(self, 3, 1000).create(1)
+        old, replica, _ = cluster.nodes
         run(old, "XGROUP CREATE s g $ MKSTREAM")
-        reader = self.connect(new.server)
+        reader = self.connect(replica.server)
         reader.text("READONLY")
         reader.send(*"XREAD BLOCK 99000 STREAMS s $".split())
-        self.await_waiters(new, 1)
+        self.await_waiters(replica, 1)
         run(old, "XADD s 1 a b")
         self.assertEqual(ids(plain(reader.read())), ["1-0"])
-        new.disconnect()
-        new.server.stop()
-        for command in ("XADD s 2 a b", GROUP_READ, "XACK s g 1 2", "XADD s 3 a b"):
+        for command in ("XADD s 2 a b", GROUP_READ, "XACK s g 1", "XADD s 3 a b"):
             run(old, command)
         old.kill()
-        new.start()
-        wait_until(lambda: new.is_primary() or run(new, "CLUSTER FAILOVER TAKEOVER") == "OK",
-                   SETTLE_TIMEOUT_S, "it takes over")
-        wait_until(lambda: run(new, "XADD s 4 a b") == "4-0", SETTLE_TIMEOUT_S, "it serves")
-        self.assertEqual(ids(run(new, GROUP_READ)), ["1-0", "4-0"])
-        old.start()
-        wait_until(lambda: not old.is_primary() and old.is_linked() and run(new, "XLEN s") == "4",
-                   SETTLE_TIMEOUT_S, "it has handed over")
-        self.assertEqual(ids(run(new, GROUP_READ)), ["3-0"])
-        self.assertEqual(run(new, "XPENDING s g")[:3], ["2", "3-0", "4-0"])
+        new = wait_until(lambda: next((one for one in cluster.nodes[1:]
+                                       if run(one, "XADD s 4 a b") == "4-0"), None),
+                         SETTLE_TIMEOUT_S, "a replica takes over")
+        self.assertEqual(ids(run(new, GROUP_READ)), ["3-0", "4-0"])
+        self.assertEqual(run(new, "XPENDING s g")[:3], ["3", "2-0", "4-0"])
 
 
 if __name__ == "__main__":

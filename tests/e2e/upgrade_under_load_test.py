@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""A replica set, a cluster and two sites of release 0ee27506 are upgraded node by node, while
-clients change small and large values. SYNTROPY_E2E_0EE27506 names the server of that release;
-without it these tests are skipped."""
+"""The steps of docs/upgrades.md: a replica set, a cluster and two sites of version 1.1 are upgraded,
+while clients change small and large values. SYNTROPY_E2E_RELEASE_1_1 names the server of that
+version; without it these tests are skipped."""
 
 import contextlib
 import itertools
@@ -99,9 +99,9 @@ class Client(threading.Thread):
 
 class UpgradeUnderLoad(E2ETest):
     def start_old(self, name, **shape):
-        release = os.environ.get("SYNTROPY_E2E_0EE27506")
+        release = os.environ.get("SYNTROPY_E2E_RELEASE_1_1")
         if not release:
-            self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
+            self.skipTest("needs SYNTROPY_E2E_RELEASE_1_1, the server of that version")
         site = Site(lambda *options: self.new_server(*options, binary=release), name, **shape)
         self.addCleanup(site.disconnect)
         return site.start()
@@ -113,23 +113,17 @@ class UpgradeUnderLoad(E2ETest):
             self.assertEqual((client.losses, client.is_alive()), ([], True))
 
     def upgrade(self, sites, clients):
-        """A set fails over after each step, so old replicas follow new primaries too."""
+        """One site after the other. All nodes of a site stop together."""
         for client in clients:
             client.start()
             self.addCleanup(client.stop)
         self.let_write(clients, KEPT["long"] + ROUNDS_A_STEP)
         for site in sites:
-            for one in reversed(site.nodes):
+            for one in site.nodes:
                 one.disconnect()
+                one.server.stop()
                 one.server.binary = server_under_test()
-                one.server.restart()
-                site.start()
-                if site.members and not site.members.shards:
-                    site.members.demote(site.members.primary())
-                self.let_write(clients)
-        for site in sites if len(sites) > 1 else ():
-            wait_until(lambda s=site: "site_conflict_rules:seen" in s.text("INFO", "sites"),
-                       SETTLE_TIMEOUT_S, "the new rules for conflicts begin")
+            site.start()
             self.let_write(clients)
         for client in clients:
             client.stop()
@@ -176,7 +170,7 @@ class UpgradeUnderLoad(E2ETest):
         self.assert_replicas_equal(members)
 
     def test_a_cluster(self):
-        cluster = self.start_old("cluster", shards=2, nodes=4)
+        cluster = self.start_old("cluster", shards=2, nodes=6)
         clients = [Client(cluster, tags_of(shard, 2)[0]) for shard in range(2)]
         self.upgrade([cluster], clients)
         for client in clients:
@@ -188,7 +182,7 @@ class UpgradeUnderLoad(E2ETest):
         west = self.start_old("west").join(east)
         await_links(east, west)
         clients = [Client(east, "east"), Client(west, "west")]
-        # Both sites count in one key, before and after the new rules begin.
+        # Both sites count in one key, before and after the upgrade.
         for site in (east, west):
             site.text("INCRBY", "shared", 10)
         self.upgrade([east, west], clients)

@@ -165,7 +165,7 @@ class InACluster(WaitingCase):
         client.send("BLPOP", "b", 99)
         self.await_waiters(self.owner, 1)
         self.replica.kill()
-        self.owner.text("RPUSH", "b", "x")
+        self.owner.call("RPUSH", "b", "x")
         self.assertRegex(plain(client.read()), "^NOREPLICAS")
 
 

@@ -118,8 +118,7 @@ class Example(unittest.TestCase):
         return units
 
     def start_cluster_node(self, port):
-        return self.a.serve(
-            f"syntropyd --port {port} --cluster-enabled yes --cluster-node-timeout 2000", port)
+        return self.a.serve(f"syntropyd --port {port} --cluster-enabled yes", port)
 
 
 class Installation(Example):
@@ -420,7 +419,7 @@ class Sets(Example):
         self.assertEqual(self.check(commands), "OK\nOK")
         for machine in others:
             machine.serve(example("members", "syntropyd").replace("FILE", "../secret"))
-        self.a.await_output("redis-cli -p 7379 INFO replication", "shard_consistency:strict")
+        self.a.await_output("redis-cli -p 7379 INFO replication", "shard_members:3")
         self.a.sh("systemctl restart syntropy")
         self.assertEqual(self.a.ask("DBSIZE"), "100")
         self.a.await_output("syntropy cluster status | grep -c replica", "2")
@@ -470,7 +469,7 @@ class Sets(Example):
             machine.serve(example("cluster", "--cluster-shards").replace("FILE", "secret"),
                           folder="/root")
         self.a.await_output("redis-cli -p 7379 CLUSTER NODES | grep -c slave", "6")
-        self.a.await_output("redis-cli -p 7379 CLUSTER INFO", "cluster_state:ok")
+        self.a.await_output("redis-cli -p 7379 CLUSTER INFO", "cluster_slots_ok:16384")
 
     def test_certificates_of_clients(self):
         (a,) = self.boot()

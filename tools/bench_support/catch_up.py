@@ -1,6 +1,6 @@
 """Measures how a replica that was away catches up: by the log alone, or by a copy of all rows.
 
-Starts one shard on this machine, a primary with all slots and a replica, and loads it with rows.
+Starts a set on this machine, a primary, a replica and a witness, and loads it with rows.
 Then, in the midst of writes at a steady pace (half of them to new keys, one in twenty a deletion,
 the others to old keys), takes the replica away, brings it back when they end, and waits until its
 offset is the primary's. Away means, in turn:
@@ -23,7 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from bench_support.shared import report
 from bench_support.shared.client import Client, differences, key
-from bench_support.shared.cluster import LocalCluster, bring_back, take_away
+from bench_support.shared.cluster import bring_back, pair_with_witness, take_away
 from bench_support.shared.load import payload
 from bench_support.shared.program import Flags, Options, execute
 from bench_support.shared.report import say
@@ -92,10 +92,9 @@ def wait_equal(primary: Node, replica: Node) -> float:
     return began[0] if began else time.monotonic()
 
 
-def measure(options: Options, way: str, cluster: LocalCluster, client: Client,
+def measure(options: Options, way: str, primary: Node, replica: Node, client: Client,
             writer: Writer) -> tuple[report.Row, bool]:
     """One absence. Returns the row of the table, and whether all is well."""
-    primary, replica = cluster.nodes
     before = counters_of(primary)
     writing_s: float = BEFORE_S + options.away
     with ThreadPoolExecutor(1) as pool:
@@ -133,8 +132,7 @@ def measure(options: Options, way: str, cluster: LocalCluster, client: Client,
 def run(options: Options) -> bool:
     report.print_machine(with_redis=False)
     extra = ["--repl-backlog-size", options.backlog, *options.server_option]
-    with LocalCluster(options.syntropyd, 2, 5000, extra) as cluster:
-        primary, replica = cluster.create(1).nodes
+    with pair_with_witness(options.syntropyd, extra) as (primary, replica):
         client, writer = Client(primary.port), Writer(options.value_bytes, options.seed)
         begin = time.monotonic()
         client.write(writer.add() for _ in range(options.rows))
@@ -143,7 +141,7 @@ def run(options: Options) -> bool:
         wait_equal(primary, replica)
         say(f"the replica has them {time.monotonic() - begin - took:.2f} s later; "
             f"{counters_of(primary)}; log {offset_of(primary) / 1e6:.0f} MB")
-        rows = [measure(options, way, cluster, client, writer) for way in options.ways]
+        rows = [measure(options, way, primary, replica, client, writer) for way in options.ways]
     print(f"\n{options.rows:,} rows of {options.value_bytes} B, {options.away:g} s away, backlog "
           f"{options.backlog}.\n")
     report.print_table(["away by", "writes meanwhile", "MB of log", "answers after, s",

@@ -16,7 +16,7 @@ import time
 
 from bench_support.shared import report
 from bench_support.shared.client import Client, key
-from bench_support.shared.cluster import LocalCluster
+from bench_support.shared.cluster import pair_with_witness
 from bench_support.shared.program import Flags, Options, execute
 from harness.cluster import Node
 from harness.resp import encode
@@ -71,8 +71,8 @@ def run(options: Options) -> bool:
     report.print_machine(with_redis=False)
     chance = random.Random(options.seed)
     deleted = chance.sample(range(options.rows), options.deleted)
-    with LocalCluster(options.syntropyd, 2, 5000, ["--anti-entropy-interval", "1"]) as cluster:
-        primary, replica = nodes = cluster.create(1).nodes
+    with pair_with_witness(options.syntropyd, ["--anti-entropy-interval", "1"]) as pair:
+        primary, replica = nodes = list(pair)
         print()
         report.print_table(["when", "node", "keys", "dead rows", "purged", "MB in table files"])
         client = Client(primary.port)

@@ -5,7 +5,7 @@ ioredis and of python3-redis, two processes, write and read at a steady rate. Th
 first two primaries go to the third, in one of two ways:
 
   migrateslots   CLUSTER MIGRATESLOTS, as `syntropy cluster rebalance` does it
-  redis-cli      redis-cli --cluster reshard, key by key
+  redis-cli      redis-cli --cluster reshard, slot by slot
   redis          the same of six redis-server, to measure it by: the clients share the machine
 
 Prints the 99th percentile before and during the move, what failed in spite of what the clients try

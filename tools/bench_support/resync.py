@@ -25,7 +25,7 @@ from typing import Iterator
 
 from bench_support.shared import report
 from bench_support.shared.client import Client, differences, key
-from bench_support.shared.cluster import HOST, LocalCluster
+from bench_support.shared.cluster import HOST, pair_with_witness
 from bench_support.shared.program import Flags, Options, execute
 from bench_support.shared.report import say
 from bench_support.shared.servers import Server
@@ -48,13 +48,12 @@ def primary_and_replica(options: Options, name: str) -> Iterator[tuple[Server, S
             follow(primary, replica)
             yield primary, replica
     else:
-        with LocalCluster(options.syntropyd, 2, 5000, extra) as cluster:
-            cluster.create(1)
-            yield cluster[0].server, cluster[1].server
+        with pair_with_witness(options.syntropyd, extra) as (first, second):
+            yield first.server, second.server
 
 
 def follow(primary: Server, replica: Server) -> None:
-    """Redis needs this after each start. A node of a cluster remembers its primary."""
+    """Redis needs this after each start. A member of a set remembers its primary."""
     if replica.name == "redis":
         replica.ask("REPLICAOF", HOST, primary.port)
 

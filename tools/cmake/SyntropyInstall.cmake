@@ -45,9 +45,8 @@ install(
 configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/tools/cmake/syntropy-config.cmake.in
   ${PROJECT_BINARY_DIR}/syntropy-config.cmake INSTALL_DESTINATION ${syntropy_package_dir})
-# A program that asks for 0.1 or 1.1 builds with 2.x, because no declaration was removed.
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/syntropy-config-version.cmake
-                                 COMPATIBILITY AnyNewerVersion)
+                                 COMPATIBILITY SameMajorVersion)
 install(
   FILES ${PROJECT_BINARY_DIR}/syntropy-config.cmake
         ${PROJECT_BINARY_DIR}/syntropy-config-version.cmake

@@ -43,9 +43,9 @@ class BullMq(Workload):
             self.acknowledged.update(output.read().split("\n")[:-1])
             output.close()
 
-    def judge(self, client, is_set_aside):
+    def judge(self, client):
         jobs = [job for command, names in (("LRANGE", LISTS), ("ZRANGE", SORTED_SETS))
                 for name in names for job in client.call(command, self.key("jobs:" + name), 0, -1)]
-        found = self.account(jobs, is_set_aside)
+        found = self.account(jobs)
         found[TWO_STATES] = len(jobs) - len(set(jobs))
         return found

@@ -22,10 +22,15 @@ def _others(target, *nodes):
     return [node for node in target.cluster.nodes if node not in nodes]
 
 
+def _other_places(target, *nodes):
+    """A cut parts hosts, so it also hits a node that shares its host with one of these."""
+    return list(set(_places(target.cluster.nodes)) - set(_places(nodes)))
+
+
 def _cut_off(target, *nodes):
     cluster = target.cluster
-    cluster.network.part([*_places(nodes), cluster.far],
-                         [*_places(_others(target, *nodes)), cluster.near])
+    cluster.network.part([*set(_places(nodes)), cluster.far],
+                         [*_other_places(target, *nodes), cluster.near])
     return cluster.network.heal
 
 
@@ -43,18 +48,18 @@ def cut_primary_from_its_replicas(target):
 
 
 def cut_primary_from_all_but_a_replica(target):
-    others = _others(target, target.primary, target.replicas[0])
-    target.cluster.network.part([target.primary.place], _places(others))
+    others = _other_places(target, target.primary, target.replicas[0])
+    target.cluster.network.part([target.primary.place], others)
     return target.cluster.network.heal
 
 
 def primary_hears_nobody(target):
-    target.cluster.network.cut(_places(_others(target, target.primary)), [target.primary.place])
+    target.cluster.network.cut(_other_places(target, target.primary), [target.primary.place])
     return target.cluster.network.heal
 
 
 def nobody_hears_primary(target):
-    target.cluster.network.cut([target.primary.place], _places(_others(target, target.primary)))
+    target.cluster.network.cut([target.primary.place], _other_places(target, target.primary))
     return target.cluster.network.heal
 
 
@@ -158,6 +163,28 @@ ALL = (cut_primary, kill_primary, cut_primary_with_a_replica, move_slot, stop_pr
        power_of_shard, primary_hears_nobody, lose_disk_of_primary, nobody_hears_primary,
        skew_clocks_and_cut, power_of_primary, cut_primary_from_its_replicas, manual_failover,
        replace_a_replica, cut_primary_from_all_but_a_replica, move_slot_and_kill_source)
+
+
+def _lose_each_host(target, lose):
+    """One after the other. Each shard must take writes while a host is away."""
+    cluster = target.cluster
+    for host in cluster.hosts:
+        mend = lose(cluster.nodes_on(host))
+        cluster.await_writes_without(host)
+        mend()
+        cluster.wait_at_rest()
+    return lambda: None
+
+
+def power_of_each_host(target):
+    return _lose_each_host(target, _cut_power)
+
+
+def cut_each_host(target):
+    return _lose_each_host(target, lambda nodes: _cut_off(target, *nodes))
+
+
+OF_PAIRS = (power_of_each_host, cut_each_host, *ALL)
 
 
 def return_with_an_empty_disk(target):

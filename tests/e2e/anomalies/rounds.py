@@ -1,5 +1,5 @@
-"""Runs rounds on nine nodes in three shards, or on a replica set. In each, clients on both sides
-run all workloads, while the shard of the first ones suffers one fault."""
+"""Runs rounds on a cluster of three shards, or on a replica set. In each, clients on both sides run
+all workloads, while the shard of the first ones suffers one fault."""
 
 import collections
 import contextlib
@@ -13,6 +13,7 @@ from anomalies.client import Client, Refused, Unknown
 from anomalies.workloads import LOST, BankOfDatabases, workloads
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.partitions import FAULT_LASTS_S, PRIMARIES, PlacedCluster
+from harness.placed_pairs import PlacedPairs
 from harness.placed_set import PlacedSet
 from harness.server import wait_until
 from harness.workload import slot_of, tags_of
@@ -22,13 +23,10 @@ CALM_S = 1.0  # before and after the fault
 STEP_PAUSE_S = 0.002
 ACKNOWLEDGED = "acknowledged"
 
-Mode = collections.namedtuple("Mode", "options is_strict is_set has_witness", defaults=[False] * 2)
-# With one copy, only a synced write survives the loss of power.
-MERGE = Mode(["--appendfsync", "always"], False)
-STRICT = Mode(["--cluster-consistency", "strict"], True)
-MODES = {"set": Mode([], True, is_set=True),
-         "witness": Mode([], True, is_set=True, has_witness=True),
-         "strict": STRICT, "merge": MERGE, "redis": MERGE}
+# The layouts: a set of three, a set of two with a witness, nine nodes in three shards, six nodes in
+# three shards on three hosts, and nine nodes of Redis.
+MODES = ("set", "witness", "cluster", "pairs", "redis")
+SETS = ("set", "witness")
 
 
 def insist(action, what):
@@ -69,7 +67,7 @@ class Round:
         client.close()
 
     def set_up(self):
-        """The Target. Every node has what was set up, so no fault can take that."""
+        """The Target. The replicas of Redis get what was set up, so no fault can take that."""
         client = self.client(self.cluster.near)
         for load in reversed(sum(self.by_slot, [])):
             insist(lambda load=load: load.set_up(client), "a workload is set up")
@@ -114,11 +112,8 @@ class Round:
     def judge(self):
         found = collections.Counter()
         client = self.client(self.cluster.near)
-        set_aside = self.cluster.set_aside()
         for load in filter(None, [*sum(self.by_slot, []), self.bullmq]):
-            found.update(insist(
-                lambda load=load: load.judge(client, lambda name: name.encode() in set_aside),
-                "the data are read"))
+            found.update(insist(lambda load=load: load.judge(client), "the data are read"))
             found[ACKNOWLEDGED] += len(load.acknowledged)
         client.close()
         return found
@@ -142,16 +137,19 @@ class SetRound(Round):
 
 @contextlib.contextmanager
 def running(binary, mode):
-    if not mode.is_set:
-        options = [*mode.options, "--cluster-allow-replica-migration", "no"]
+    if mode in ("cluster", "redis"):
+        # Redis needs appendfsync to keep a write over the loss of power.
+        options = ["--cluster-allow-replica-migration", "no",
+                   *["--appendfsync", "always"] * (mode == "redis")]
         with PlacedCluster(binary, options, nodes=NODES, has_all_faults=True) as cluster:
             yield cluster
         return
-    with PlacedSet(binary, mode.options, has_witness=mode.has_witness) as members:
-        for node in members.nodes:
+    with (PlacedPairs(binary) if mode == "pairs"
+          else PlacedSet(binary, has_witness=mode == "witness")) as group:
+        for node in group.nodes:
             node.allow_all_faults()
-        members.start()
-        yield members
+        group.start()
+        yield group
 
 
 def run(binary, mode, chosen, packages=None, first=0):
@@ -159,13 +157,13 @@ def run(binary, mode, chosen, packages=None, first=0):
     folder of BullMQ, or None to leave it out."""
     with running(binary, mode) as cluster:
         for number, fault in enumerate(chosen, first):
-            this = (SetRound if mode.is_set else Round)(cluster, number, packages)
+            this = (SetRound if mode in SETS else Round)(cluster, number, packages)
             try:
                 this.run(fault)
                 found = this.judge()
             except AssertionError:
                 cluster.print_logs()
                 raise
-            if fault is faults.lose_disk_of_primary and not mode.is_strict:
+            if fault is faults.lose_disk_of_primary and mode == "redis":
                 del found[LOST]  # the last writes had no other copy
             yield fault, found

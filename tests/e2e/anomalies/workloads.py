@@ -22,9 +22,8 @@ TOKEN_TWICE = "tokens given twice or out of order"
 NOT_LINEARIZABLE = "registers not linearizable"
 STALE_LIST = "list reads that are no prefix"
 DELIVERED_TWICE = "entries delivered twice"
-# A shard that merges must avoid these, and a strict one all.
-OF_TRANSACTIONS = (WRONG_TOTAL, BELOW_ZERO, TWO_STATES, LOST, REFUSED_BUT_DONE)
-ALL = (*OF_TRANSACTIONS, TOKEN_TWICE, NOT_LINEARIZABLE, STALE_LIST, DELIVERED_TWICE)
+ALL = (WRONG_TOTAL, BELOW_ZERO, TWO_STATES, LOST, REFUSED_BUT_DONE, TOKEN_TWICE, NOT_LINEARIZABLE,
+       STALE_LIST, DELIVERED_TWICE)
 
 _ids = itertools.count()
 
@@ -51,10 +50,9 @@ class Workload:
             self.refused.add(name)
             raise
 
-    def account(self, found, is_set_aside):
+    def account(self, found):
         """Of the ids in the data."""
-        lost = [name for name in self.acknowledged.difference(found) if not is_set_aside(name)]
-        return collections.Counter({LOST: len(lost),
+        return collections.Counter({LOST: len(self.acknowledged.difference(found)),
                                     REFUSED_BUT_DONE: len(self.refused.intersection(found))})
 
 
@@ -116,9 +114,9 @@ class Bank(Workload):
                   f"{' '.join(calls[1:])} return 1")
         return client.script(source, [command[1] for command in commands], *words, amount)
 
-    def judge(self, client, is_set_aside):
+    def judge(self, client):
         balances = [int(client.call(*self.reading(number)) or 0) for number in range(self.ACCOUNTS)]
-        found = self.account(client.call("SMEMBERS", self.key("done")), is_set_aside)
+        found = self.account(client.call("SMEMBERS", self.key("done")))
         found[WRONG_TOTAL] = int(sum(balances) != self.ACCOUNTS * self.BALANCE)
         found[BELOW_ZERO] = sum(balance < 0 for balance in balances)
         return found
@@ -138,10 +136,10 @@ class BankOfDatabases(Workload):
             ("SELECT", source), ("DECR", self.key(source)), ("SELECT", target),
             ("INCR", self.key(target)), ("SELECT", 0), ("SADD", self.key("done"), name)]))
 
-    def judge(self, client, is_set_aside):
+    def judge(self, client):
         balances = [client.transaction([("SELECT", db), ("GET", self.key(db)), ("SELECT", 0)])[1]
                     for db in self.DATABASES]
-        found = self.account(client.call("SMEMBERS", self.key("done")), is_set_aside)
+        found = self.account(client.call("SMEMBERS", self.key("done")))
         found[WRONG_TOTAL] = int(sum(int(balance or 0) for balance in balances) != 0)
         return found
 
@@ -160,7 +158,7 @@ class Lock(Workload):
         if token:
             self.grants.append(Operation(token, start, time.monotonic()))
 
-    def judge(self, *_):
+    def judge(self, _client):
         wrong = sum(any(other.value == grant.value or
                         (other.end < grant.start and other.value > grant.value)
                         for other in self.grants[:index])
@@ -187,7 +185,7 @@ class Register(Workload):
             raise
         self.writes.append(Operation(value, start, time.monotonic()))
 
-    def judge(self, client, _):
+    def judge(self, client):
         last = Operation(client.call("GET", self.key("")), time.monotonic(), math.inf)
         is_right = is_linearizable(self.writes, [*self.reads, last])
         return collections.Counter({NOT_LINEARIZABLE: int(not is_right)})
@@ -205,9 +203,9 @@ class ListAppend(Workload):
         expected = set(self.acknowledged)
         self.reads.append((client.call("LRANGE", self.key(""), 0, -1), expected))
 
-    def judge(self, client, is_set_aside):
+    def judge(self, client):
         final = client.call("LRANGE", self.key(""), 0, -1)
-        found = self.account(final, is_set_aside)
+        found = self.account(final)
         found[TWO_STATES] = len(final) - len(set(final))
         found[STALE_LIST] = sum(final[:len(read)] != read or not expected.issubset(read)
                                 for read, expected in self.reads)
@@ -232,11 +230,11 @@ class Queue(Workload):
         else:
             client.script(self.FINISH, [self.key("doing"), self.key("done")])
 
-    def judge(self, client, is_set_aside):
+    def judge(self, client):
         items = [*client.call("LRANGE", self.key("todo"), 0, -1),
                  *client.call("LRANGE", self.key("doing"), 0, -1),
                  *client.call("SMEMBERS", self.key("done"))]
-        found = self.account(items, is_set_aside)
+        found = self.account(items)
         found[TWO_STATES] = len(items) - len(set(items))
         return found
 
@@ -263,9 +261,9 @@ class StreamGroup(Workload):
             self.delivered.append(fields[1])
             client.script(self.FINISH, [self.key(""), self.key("done")], entry)
 
-    def judge(self, client, is_set_aside):
+    def judge(self, client):
         entries = client.call("XRANGE", self.key(""), "-", "+")
-        found = self.account([fields[1] for _, fields in entries], is_set_aside)
+        found = self.account([fields[1] for _, fields in entries])
         pending = client.call("XPENDING", self.key(""), "g", "-", "+", len(entries) + 1)
         states = [entry[0] for entry in pending] + client.call("LRANGE", self.key("done"), 0, -1)
         found[TWO_STATES] = len(states) - len(set(states))

@@ -1,6 +1,6 @@
 """The layouts of Syntropy under test. etcd.py has a group with the same first functions.
 
-`members` are the three nodes that suffer a fault: a replica set, or one shard of a cluster.
+`members` are the nodes that suffer a fault: a replica set, or one shard of a cluster.
 """
 
 import collections
@@ -12,20 +12,17 @@ import subprocess
 from anomalies.client import plain
 from faults.writers import PREFIX, TAG
 from harness.cli import CLI
-from harness.cluster import NODE_TIMEOUT_MS
 from harness.partitions import BUS_PORT, PORT, PRIMARIES, PlacedNode
+from harness.placed_pairs import PlacedPairs
 from harness.placed_set import WITH_OWN_DNS, NamedServer, PlacedSet
 from harness.resp import Connection, ConnectionClosed, is_error
 from harness.server import ServerFailure
 from harness.workload import slot_of
 
-PROBE_PORT = 7080
+PROBE_PORT_OFFSET = 80  # from the port for clients
 ANSWER_TIMEOUT_S = 5
 COMMAND_TIMEOUT_S = 180
 NO_ANSWER = (OSError, ConnectionClosed, http.client.HTTPException, ServerFailure)
-# The cluster gets the defaults of a set.
-AS_A_SET = ("--cluster-consistency", "strict", "--cluster-node-timeout", NODE_TIMEOUT_MS,
-            "--cluster-write-acks-timeout", 10000)
 
 Problem = collections.namedtuple("Problem", "level kind")
 
@@ -61,7 +58,8 @@ def problems(node):
 
 def get(node, path):
     """The status and the text of /livez or /readyz."""
-    link = http.client.HTTPConnection(node.server.host, PROBE_PORT, timeout=ANSWER_TIMEOUT_S)
+    link = http.client.HTTPConnection(node.server.host, node.port + PROBE_PORT_OFFSET,
+                                      timeout=ANSWER_TIMEOUT_S)
     try:
         with node.place.inside():
             link.request("GET", path)
@@ -77,8 +75,9 @@ def probe(node, path):
 
 def run_tool(node, *words):
     """The exit code and the output of `syntropy words`, run on the node's machine."""
+    wrapper = WITH_OWN_DNS if isinstance(node.server, NamedServer) else ()
     with node.place.inside():
-        done = subprocess.run([*WITH_OWN_DNS, CLI, *words, "-h", node.server.host, "-p", str(PORT)],
+        done = subprocess.run([*wrapper, CLI, *words, "-h", node.server.host, "-p", str(node.port)],
                               cwd=node.server.home, stdin=subprocess.DEVNULL, capture_output=True,
                               text=True, timeout=COMMAND_TIMEOUT_S, check=False)
     return done.returncode, done.stdout + done.stderr
@@ -105,20 +104,16 @@ class Client:
         self.connection = None
 
 
-class SyntropyGroup(PlacedSet):
-    """`mode`: set, witness or strict. Its nodes aren't started yet."""
+class SyntropyGroup:
+    """What the layouts share. The nodes of a group aren't started yet."""
 
     client = Client
-
-    def __init__(self, binary, mode):
-        self.is_cluster = mode == "strict"
-        super().__init__(binary, ("--probe-port", PROBE_PORT, *AS_A_SET * self.is_cluster),
-                         PRIMARIES * self.is_cluster, has_witness=mode == "witness")
-        self.witness = self.nodes[-1] if mode == "witness" else None
-        self.members = list(self.nodes)
+    is_cluster = True
+    witness = None  # the member that keeps no rows
 
     def form(self):
         self.start()
+        self.members = list(self.nodes)
         if self.is_cluster:
             primary = self.owner_of_slot(slot_of(TAG.strip("{}")))
             self.members = [primary, *self.replica_of(primary)]
@@ -142,10 +137,6 @@ class SyntropyGroup(PlacedSet):
         values = read_own_copy(member, "MGET", *keys) if keys else []
         return {key for key, value in zip(keys, values) if key == value}
 
-    def announce_names(self):
-        for node in self.nodes:
-            node.server.args += ["--cluster-announce-ip", node.server.name]
-
     @staticmethod
     def start_damaged(member):
         """Starts the member. If it refuses, this does what its error advises."""
@@ -161,6 +152,25 @@ class SyntropyGroup(PlacedSet):
 
     # --- what etcd has no part in
 
+    def hand_over(self, primary, successor):
+        if self.is_cluster:
+            return ask(successor, "CLUSTER", "FAILOVER")
+        return ask(primary, "FAILOVER", "TO", successor.server.host, successor.port)
+
+
+class SeededGroup(SyntropyGroup, PlacedSet):
+    """Three members on hosts of their own. `mode`: set, witness or cluster."""
+
+    def __init__(self, binary, mode):
+        self.is_cluster = mode == "cluster"
+        super().__init__(binary, ("--probe-port", PORT + PROBE_PORT_OFFSET),
+                         PRIMARIES * self.is_cluster, has_witness=mode == "witness")
+        self.witness = self.nodes[-1] if mode == "witness" else None
+
+    def announce_names(self):
+        for node in self.nodes:
+            node.server.args += ["--cluster-announce-ip", node.server.name]
+
     def add_node(self):
         """A further node with the same options, which isn't started yet."""
         first, name = self.nodes[0].server, f"node{len(self.nodes)}.example"
@@ -168,7 +178,11 @@ class SyntropyGroup(PlacedSet):
         self.nodes.append(PlacedNode(server, BUS_PORT))
         return self.nodes[-1]
 
-    def hand_over(self, primary, successor):
-        if self.is_cluster:
-            return ask(successor, "CLUSTER", "FAILOVER")
-        return ask(primary, "FAILOVER", "TO", successor.server.host, successor.port)
+
+class PairsGroup(SyntropyGroup, PlacedPairs):
+    """Two members. A node of another shard runs their witness."""
+
+    def __init__(self, binary):
+        super().__init__(binary)
+        for node in self.nodes:
+            node.server.args += ["--probe-port", str(node.port + PROBE_PORT_OFFSET)]

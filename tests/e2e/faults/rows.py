@@ -71,6 +71,28 @@ def power_cut_of_all(scene):
             member.server.launch()
 
 
+# --- a host with two nodes that goes
+
+
+def cut_power_of_host(scene, host):
+    nodes = scene.group.nodes_on(host)
+    for node in nodes:
+        node.server.begin_power_cut()
+    for node in nodes:
+        node.server.wait_exit()
+
+
+def cut_host_off(scene, host):
+    scene.group.network.part([host], scene.group.hosts)
+
+
+def host_is_lost(scene, lose, role):
+    host = getattr(scene, role).place
+    with scene.timed():
+        lose(scene, host)
+    scene.group.await_writes_without(host)
+
+
 # --- long writes
 
 
@@ -364,13 +386,14 @@ def lost_majority(scene):
     scene.writers.start()
     scene.expect_not_ready(*scene.group.members)
     scene.expect_status(scene.replica, 1, "syntropy cluster recover")
-    scene.check("merge" not in run_tool(scene.replica, "cluster", "status")[1], "status says merge")
     with scene.timed():
         code, output = run_tool(scene.replica, "cluster", "recover", "--yes")
         scene.check(code == 0, f"recover exits with {code}: {output}")
 
 
-SYNTROPY = ("set", "witness", "strict")
+SEEDED = ("set", "witness", "cluster")  # three members, which find each other by their seeds
+SYNTROPY = (*SEEDED, "pairs")
+OF_THREE = (*SEEDED, "etcd")
 MODES = (*SYNTROPY, "etcd")
 
 # `modes`: where it applies. The rest says what each node is started with.
@@ -386,32 +409,36 @@ def _row(name, play, modes=MODES, has_volumes=False, has_names=False, has_power_
 ROWS = [
     _row("kill -9 of the primary", primary_ends, end=kill),
     _row("SIGTERM of the primary", primary_ends, end=terminate),
+    *(_row(f"the {name}'s host {fate}", host_is_lost, ("pairs",), has_power_switch=True, lose=lose,
+           role=role)
+      for fate, lose in (("loses power", cut_power_of_host), ("is cut off", cut_host_off))
+      for name, role in (("primary", "primary"), ("replica", "replica"), ("witness", "third"))),
     *(_row(f"{long_write} of 100,000 while a member is filled, then {failover}",
-           long_write_while_a_member_is_filled, SYNTROPY, write=write, fail_over=fail_over)
+           long_write_while_a_member_is_filled, SEEDED, write=write, fail_over=fail_over)
       for long_write, write in (("RENAME", rename), ("removal", remove))
       for failover, fail_over in (("FAILOVER to it", hand_over_to_replica), ("kill -9", kill))),
     _row("RENAME of 300,000, then kill -9", failover_after_a_long_write, SYNTROPY, end=kill),
     _row("RENAME of 300,000, then SIGTERM", failover_after_a_long_write, SYNTROPY, end=terminate),
     _row("a script adds a million elements", long_script, SYNTROPY),
-    _row("a flipped bit in the middle of a log", damaged_log, damage=disks.flip_in_the_middle),
-    _row("a flipped bit in the last write of a log", damaged_log,
+    _row("a flipped bit in the middle of a log", damaged_log, OF_THREE,
+         damage=disks.flip_in_the_middle),
+    _row("a flipped bit in the last write of a log", damaged_log, OF_THREE,
          damage=disks.flip_in_the_last_write),
-    _row("a log is cut short", damaged_log, SYNTROPY, damage=disks.cut_in_the_middle),
-    _row("an old copy of a disk", old_copy_of_a_disk, SYNTROPY),
-    _row("power cut of all three", power_cut_of_all, SYNTROPY, has_power_switch=True),
+    _row("a log is cut short", damaged_log, SEEDED, damage=disks.cut_in_the_middle),
+    _row("an old copy of a disk", old_copy_of_a_disk, SEEDED),
+    _row("power cut of all members", power_cut_of_all, SYNTROPY, has_power_switch=True),
     _row("the primary's fsync hangs", disk_hangs, hang=hang_syncs, role="primary"),
     _row("the primary's volume is frozen", disk_hangs, has_volumes=True, hang=freeze_volume,
          role="primary"),
     _row("a replica's fsync hangs", disk_hangs, hang=hang_syncs, role="replica"),
     _row("the primary's fsync takes 1.5 s", slow_primary),
-    _row("every fsync takes 1.5 s", all_slow),
-    _row("the link between primary and replica is cut", cut_between_primary_and_replica),
-    _row("DNS is down, kill -9", dns_is_down, has_names=True, has_restarts=False),
-    _row("DNS is down, restarts, kill -9", dns_is_down, SYNTROPY, has_names=True,
-         has_restarts=True),
-    _row("each disk is emptied in turn, by /readyz", empty_each_disk_in_turn, SYNTROPY),
+    _row("every fsync takes 1.5 s", all_slow, OF_THREE),
+    _row("the link between primary and replica is cut", cut_between_primary_and_replica, OF_THREE),
+    _row("DNS is down, kill -9", dns_is_down, OF_THREE, has_names=True, has_restarts=False),
+    _row("DNS is down, restarts, kill -9", dns_is_down, SEEDED, has_names=True, has_restarts=True),
+    _row("each disk is emptied in turn, by /readyz", empty_each_disk_in_turn, SEEDED),
     _row("from five members to three without remove", five_to_three_without_remove,
-         ("set", "strict")),
+         ("set", "cluster")),
     _row("full disks, then DEL", full_disks, SYNTROPY, has_volumes=True),
-    _row("two disks are lost, then cluster recover", lost_majority, SYNTROPY),
+    _row("two disks are lost, then cluster recover", lost_majority, SEEDED),
 ]

@@ -40,7 +40,8 @@ def eventually(condition, what):
 
 
 class Scene:
-    """At the start `primary` leads, `replica` has all rows, and `third` is any witness."""
+    """At the start `primary` leads, and `replica` has all rows. `third` is the other replica, or
+    the witness, or the node of another shard that runs the witness."""
 
     def __init__(self, group):
         self.group = group
@@ -55,7 +56,8 @@ class Scene:
     def begin(self):
         self.group.form()
         self.primary = self.find_primary()
-        self.replica, self.third = self.others(self.primary)
+        self.replica, *rest = self.others(self.primary)
+        self.third = rest[0] if rest else self.group.witness_host(self.primary)
         self.expect_ready(*self.group.members)
         self.writers.start()
         self.await_writes()

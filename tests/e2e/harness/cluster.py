@@ -8,6 +8,12 @@ SETTLE_TIMEOUT_S = 60
 NODE_TIMEOUT_MS = 2000
 
 
+def lacks_witness(info, shards):
+    """Whether a shard of two has yet to get its witness from another shard. `info`: the fields of
+    INFO replication at its primary. `shards`: how many the cluster has."""
+    return shards > 1 and info.get("shard_members") == "2" and not info.get("shard_witness")
+
+
 class Node:
     """One server of a cluster. Not thread-safe."""
 
@@ -67,7 +73,10 @@ class Node:
         return view
 
     def is_ok(self):
-        return self.fields("CLUSTER", "INFO")["cluster_state"] == "ok"
+        """The node serves, and knows for each slot a primary that hasn't failed."""
+        info = self.fields("CLUSTER", "INFO")
+        return ((info["cluster_state"], info["cluster_slots_assigned"], info["cluster_slots_fail"])
+                == ("ok", str(SLOTS), "0"))
 
     def is_primary(self):
         return self.call("ROLE")[1][0][1] == b"master"
@@ -76,6 +85,18 @@ class Node:
         """A replica whose stream from its primary runs."""
         info = self.fields("INFO", "replication")
         return info["role"] == "slave" and info["master_link_status"] == "up"
+
+    def await_suspicion(self, count):
+        """Until the node takes `count` others for silent or failed."""
+        wait_until(lambda: sum(bool({"fail", "fail?"} & peer["flags"])
+                               for peer in self.nodes().values()) == count,
+                   SETTLE_TIMEOUT_S, f"port {self.port} suspects {count} nodes")
+
+    def take_over(self, silent=1):
+        """The replica becomes the primary of a shard whose other `silent` nodes are down."""
+        self.await_suspicion(silent)
+        self.text("CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(self.is_primary, SETTLE_TIMEOUT_S, f"port {self.port} has taken over")
 
     def keys(self):
         return int(self.text("DBSIZE"))
@@ -130,18 +151,22 @@ class Cluster:
         wait_until(lambda: all(sum(peer["primary"] is not None for peer in node.nodes().values())
                                == replicas for node in self.nodes),
                    SETTLE_TIMEOUT_S, "all know who is a replica")
-        for node in self.nodes[:min(primaries, replicas)]:
+        for node in self.nodes[:primaries]:
             self.wait_members(node)
         return self
 
     def wait_members(self, primary):
-        """Each replica of the primary counts in its shard. A replica follows a moment before that.
-        Redis and older versions have no members."""
+        """Each replica of the primary counts in its shard, and so does the witness of a shard of
+        two. A replica follows a moment before that. Redis and Valkey have no members."""
         if "shard_consistency" not in primary.fields("INFO", "replication"):
             return
         count = str(1 + len(self.replica_of(primary)))
-        wait_until(lambda: primary.fields("INFO", "replication").get("shard_members") == count,
-                   SETTLE_TIMEOUT_S, f"all replicas of port {primary.port} are members")
+        shards = sum(bool(peer["slots"]) for peer in primary.nodes().values())
+
+        def are_members():
+            info = primary.fields("INFO", "replication")
+            return info.get("shard_members") == count and not lacks_witness(info, shards)
+        wait_until(are_members, SETTLE_TIMEOUT_S, f"port {primary.port} has all its members")
 
     def wait_known(self, count, nodes=None):
         """Every node has heard from `count` nodes."""
@@ -170,6 +195,12 @@ class Cluster:
         view = primary.nodes()
         ids = {peer for peer, known in view.items() if known["primary"] == name}
         return [node for node in self.nodes if node.server.process and node.id() in ids]
+
+    def witness_host(self, primary):
+        """The node that runs the witness of the primary's shard; None when none does."""
+        address = primary.fields("INFO", "replication").get("shard_witness")
+        return next((node for node in self.nodes
+                     if f"{node.server.host}:{node.port}" == address), None)
 
     def owner_of_slot(self, slot):
         """The node that says it owns the slot; None when none does."""

@@ -16,7 +16,7 @@ import sys
 import threading
 import time
 
-from harness.cluster import NODE_TIMEOUT_MS, SETTLE_TIMEOUT_S, Cluster, Node
+from harness.cluster import NODE_TIMEOUT_MS, SETTLE_TIMEOUT_S, Cluster, Node, lacks_witness
 from harness.netns import Network
 from harness.server import POWER_LIBRARY, Server, ServerFailure, power_can_fail, wait_until
 from harness.workload import MIX, ONLY_SET, Verdict, Writer, longest_gap_s, tags_of
@@ -164,7 +164,11 @@ class PlacedCluster(Cluster):
         replicas = self.replicas(primary)
         if len(replicas) != len(self.nodes) // PRIMARIES - 1:
             return f"{primary.server.host} has {len(replicas)} replicas"
-        offset = primary.fields("INFO", "replication")["master_repl_offset"]
+        info = primary.fields("INFO", "replication")
+        if not primary.server.is_redis and (info["shard_members"] != str(1 + len(replicas))
+                                            or lacks_witness(info, PRIMARIES)):
+            return f"{primary.server.host} lacks a member: {info}"
+        offset = info["master_repl_offset"]
         for node in replicas:
             info = node.fields("INFO", "replication")
             if not node.is_linked() or info["slave_repl_offset"] != offset:
@@ -344,9 +348,11 @@ def cut_out(run):
 
 
 def _foreign_replica(run):
-    other = next(node for node in run.cluster.nodes
-                 if node is not run.victim and node.is_primary())
-    return run.cluster.replicas(other)[0]
+    """A replica of another shard. It doesn't run the victim's witness, or the two would be a
+    majority of the victim's shard."""
+    witness_host = run.cluster.witness_host(run.victim)
+    return next(replica for primary in run.others(run.victim) if primary.is_primary()
+                for replica in run.cluster.replicas(primary) if replica is not witness_host)
 
 
 def minority_of_two(run):
@@ -389,7 +395,11 @@ def kill(run):
     return lambda _: run.victim.start()
 
 
-def _pause_until_replicated(run):
+def _spare_redis(run):
+    """Redis replies before its replica has a write, so its own rules allow it to lose what only the
+    victim has. For Redis, the writers pause until the replica has all."""
+    if not run.victim.server.is_redis:
+        return
     for writer in run.writers:
         writer.pause()
     with run.victim.connect() as connection:
@@ -398,19 +408,17 @@ def _pause_until_replicated(run):
 
 
 def _cut_power_of_victim(run):
-    """What only the victim had, and had not synced, would be lost by everybody's rules: writes pause
-    until its replica has all, and the power goes within the second of its next sync."""
-    _pause_until_replicated(run)
+    _spare_redis(run)
     run.victim.disconnect()
     run.victim.server.cut_power()
-    if run.victim.server.bytes_not_synced() == 0:
+    if run.victim.server.is_redis and run.victim.server.bytes_not_synced() == 0:
         raise ServerFailure("the power cut lost nothing: it shows nothing")
     for writer in run.writers:
         writer.go_on()
 
 
 def power_cut_and_restart(run):
-    """Started again before anybody takes over: its log is shorter than its replica's."""
+    """Started again before anybody takes over."""
     _cut_power_of_victim(run)
     run.victim.start()
 
@@ -422,10 +430,9 @@ def power_cut(run):
 
 
 def lose_disk(run):
-    """Its data folder is gone, so it comes back as a new node. What only it had would be lost by
-    everybody's rules: writes pause until its replica has all."""
+    """Its data folder is gone, so it comes back as a new node."""
     cluster = run.cluster
-    _pause_until_replicated(run)
+    _spare_redis(run)
     old_id = run.victim.id()
     run.victim.kill()
     for writer in run.writers:
@@ -491,7 +498,7 @@ SCENARIOS = [
     Scenario("one-way cut in", cut_in),
     Scenario("one-way cut out", cut_out),
     Scenario("minority of two", minority_of_two, far_is_cut=True),
-    # A majority of the primaries hears the victim: it stays what it is, and one side can't reach it.
+    # A majority of the primaries hears the victim, so it may stay what it is.
     Scenario("bridge", bridge, far_is_cut=True, replaced=False),
     Scenario("20 % packet loss", packet_loss, replaced=False),
     Scenario("SIGSTOP", stop),

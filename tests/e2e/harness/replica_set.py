@@ -2,7 +2,7 @@
 
 import contextlib
 
-from harness.cluster import SETTLE_TIMEOUT_S, Node
+from harness.cluster import SETTLE_TIMEOUT_S, Node, lacks_witness
 from harness.resp import ConnectionClosed
 from harness.server import Server, ServerFailure, free_port, wait_until
 
@@ -20,7 +20,7 @@ def wait_formed(nodes, shards=1):
             infos = [node.fields("INFO", "replication") for node in nodes]
             primaries = [info for info in infos if info["role"] == "master"]
             return (len(primaries) == shards
-                    and {info["shard_consistency"] for info in infos} in ({"merge"}, {"strict"})
+                    and not any(lacks_witness(info, shards) for info in primaries)
                     and sum(str(info).count("state=online") + ("replica_set_witness" in info)
                             for info in infos) == len(nodes) - shards
                     and sum(int(info.get("shard_members", 0)) for info in primaries) == len(nodes)

@@ -25,7 +25,6 @@ STOP_TIMEOUT_S = 60
 COVERAGE_EXIT_S = 3
 LOG_TAIL_BYTES = 6000
 LOG_TIMEOUT_S = 60
-AS_REDIS_7_0 = ("--redis-compatibility", "7.0")  # for a server that is compared with Debian's Redis
 SANITIZER = os.environ.get("SYNTROPY_E2E_SANITIZER", "")  # makes the server several times as slow
 POWER_LIBRARY = "SYNTROPY_E2E_POWER_CUT"  # the variable that names what is preloaded (power_cut.c)
 
@@ -115,8 +114,7 @@ class Server:
         if self.is_redis:
             line += ["--appendonly", "yes", "--save", "",
                      "--auto-aof-rewrite-percentage", "0"]
-        has_own_option = self.is_redis and tuple(self.args[:2]) == AS_REDIS_7_0
-        return line + self.args[2 * has_own_option:]
+        return line + self.args
 
     def launch(self):
         """Starts the process without waiting for it to answer."""

@@ -70,11 +70,6 @@ class Launchers(unittest.TestCase):
             self.assertEqual(done.returncode, status)
             self.assertRegex(done.stderr, rf"\Atools/{name}: no-such-server can't be started.*\n\Z")
 
-    def test_a_dropped_mode_says_what_to_use(self):
-        done = launch("bench", "--larger-than-memory")
-        self.assertEqual(done.returncode, 2)
-        self.assertIn("--larger-than-memory is gone: use --filter disk", done.stderr)
-
 
 class CommandLines(unittest.TestCase):
     def test_a_flag_has_the_type_of_its_default(self):

@@ -91,16 +91,16 @@ class Turns(unittest.TestCase):
         cls.addClassCleanup(stack.close)
         builds = [Contender(name, os.path.join(BINARIES, "syntropyd"), []) for name in BUILDS]
         setup = Bench(types.SimpleNamespace(keys=1000),
-                      stack.enter_context(tempfile.TemporaryDirectory()), FORMS["strict"], builds,
+                      stack.enter_context(tempfile.TemporaryDirectory()), FORMS["set"], builds,
                       Generator(BINARIES))
         data = workloads.LISTS._replace(keys=3, elements=7)
         cls.teams = stack.enter_context(rates.teams_with(setup, data))
 
-    def test_a_strict_set_holds_only_the_data_after_other_keys_have_expired(self):
+    def test_a_set_holds_only_the_data_after_other_keys_have_expired(self):
         primary = self.teams[0].primary
         info = primary.info("replication")
-        self.assertEqual((info["role"], info["connected_slaves"], info["shard_consistency"]),
-                         ("master", "2", "strict"))
+        self.assertEqual((info["role"], info["connected_slaves"], info["shard_members"]),
+                         ("master", "2", "3"))
         self.assertEqual([primary.ask("LLEN", key) for key in primary.ask("KEYS", "*")], [7] * 3)
         self.assertEqual(primary.info("stats")["expired_keys"], "50")
 
@@ -148,12 +148,12 @@ class Rows(unittest.TestCase):
                                ",".join(cls.NAMES[at:at + 8]))
                    for at in range(0, len(cls.NAMES), 8)]
         cls.large = pool.submit(bench, "--filter", "large", "--repeats", "6")
-        cls.builds = pool.submit(bench, "--previous", BINARIES, "--filter", "set-ex", "--form",
-                                 "merge", "--requests", "0", "--seconds", "0.1")
+        cls.builds = pool.submit(bench, "--previous", BINARIES, "--filter", "set-ex",
+                                 "--requests", "0", "--seconds", "0.1")
         cls.peers = pool.submit(bench, "--peers", "redis,kvrocks", "--filter", "get", "--form",
                                 "node")
 
-    def test_each_row_is_measured_on_a_strict_set(self):
+    def test_each_row_is_measured_on_a_set(self):
         rows = {name: row["syntropy"] for run in self.all
                 for name, row in run.result()["rows"].items()}
         self.assertEqual(set(rows), set(self.NAMES))

@@ -7,11 +7,13 @@ import shutil
 import signal
 import socket
 import subprocess
-from typing import Iterable, Optional
+from typing import Iterable, Iterator, Optional
 
 from bench_support.shared.program import BenchError
 from bench_support.shared.servers import Server
 from harness.cluster import Cluster, Node
+from harness.replica_set import ReplicaSet
+from harness.resp import Connection
 from harness.server import wait_until
 from harness.workload import slot_of
 
@@ -117,3 +119,35 @@ class LocalCluster(Cluster):
                                == replicas for node in self.nodes),
                    SETTLE_S, "all know who is a replica")
         self.wait_ok()
+        for primary in self.primaries():
+            self.wait_members(primary)
+
+
+class OwnCopy(Node):
+    """A member of a set whose reads aren't passed on to the primary."""
+
+    def connect(self) -> Connection:
+        connection = super().connect()
+        connection.call("READONLY")
+        return connection
+
+
+@contextlib.contextmanager
+def pair_with_witness(binary: str, options: Iterable[str]) -> Iterator[tuple[Node, Node]]:
+    """The primary and the replica of a set. Its witness lets the primary take writes while the
+    replica is away."""
+    with contextlib.ExitStack() as stack:
+        def new_server(*arguments: object) -> Server:
+            server = Server(binary, [*arguments, "--cluster-node-timeout", 5000, *options],
+                            "syntropy")
+            stack.callback(server.close)
+            return server
+
+        members = ReplicaSet(new_server)
+        stack.callback(members.disconnect)
+        *copies, witness = members.nodes
+        witness.server.args += ["--replica-set-witness", "yes"]
+        primary = members.start().primary()
+        (replica,) = (OwnCopy(node.server, node.bus_port) for node in copies if node is not primary)
+        stack.callback(replica.disconnect)
+        yield primary, replica

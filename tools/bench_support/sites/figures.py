@@ -39,7 +39,7 @@ def set_load(options: Options, pipeline: int) -> Load:
 
 
 def start_pair(group: Group) -> ReplicaSet:
-    return ReplicaSet(group.new_server, "--cluster-consistency", "merge", count=2).start()
+    return ReplicaSet(group.new_server, "--cluster-write-acks", 1, count=2).start()
 
 
 def rate_on_loopback(options: Options) -> None:

@@ -1,4 +1,4 @@
-"""Measures a strict replica set of Syntropy beside Valkey with two replicas, in interleaved turns.
+"""Measures a replica set of Syntropy beside Valkey with two replicas, in interleaved turns.
 A store that is larger than memory stands beside Kvrocks; those rows need root.
 
 Prints Markdown tables, each row as soon as it is measured. See docs/internals/benchmarks.md.
@@ -23,19 +23,6 @@ from bench_support.throughput import contenders, large_values, overview, rates, 
 from bench_support.throughput.contenders import KVROCKS, PEERS, VALKEY
 from bench_support.throughput.teams import FORMS
 from bench_support.throughput.turns import NOMINAL_KEYS, Bench
-
-# Flags that releases had, and what takes their place.
-DROPPED = {
-    "--quick": "use --filter get,set",
-    "--all": "use --pipeline, --form and --server-option",
-    "--larger-than-memory": "use --filter disk",
-    "--large-values": "use --filter large",
-    "--replica": "replicas are the default; see --form",
-    "--paired": "all ratios are paired; use --previous with --peers none",
-    **dict.fromkeys(("--memory", "--sizes"), "each row shows its memory"),
-    **dict.fromkeys(("--raw", "--no-raw", "--raw-seconds"), "RocksDB alone is not measured"),
-    **dict.fromkeys(("--archive", "--recovery"), "nothing takes its place"),
-}
 
 
 def measure(bench: Bench) -> dict[str, object]:
@@ -81,7 +68,7 @@ def main() -> None:
     flags.epilog = words_of_filter()
     flags.add_argument("--filter", default="",
                        help="words that a row must have, like 'lists writes'; 'get,set' is either")
-    flags.add_argument("--form", choices=list(FORMS), default="strict",
+    flags.add_argument("--form", choices=list(FORMS), default="set",
                        help=". ".join(f"{name}: {form.text}" for name, form in FORMS.items()))
     flags.add_argument("--overview", action="store_true",
                        help="instead the README's table: a failover, rates and the disk (as root)")
@@ -103,9 +90,6 @@ def main() -> None:
     flags.add_argument("--peer-option", type=str.split, action="append", default=[],
                        metavar="'PEER --NAME VALUE'",
                        help="a further option for that peer; may be repeated")
-    for word in sys.argv[1:]:
-        if word in DROPPED:
-            flags.error(f"{word} is gone: {DROPPED[word]}")
     options = flags.parse_args()
     if min(options.repeats, options.seconds, options.pipeline, options.keys, options.elements) <= 0:
         flags.error("--repeats, --seconds, --pipeline, --keys and --elements must be above 0")

@@ -19,21 +19,14 @@ CGROUP_LIMITS = {"/sys/fs/cgroup/memory": "memory.limit_in_bytes",  # version 1
 class Form(NamedTuple):
     """How a contender is deployed."""
     text: str
-    consistency: str  # of a replica set; empty: one standalone node
+    nodes: int  # 1 is a standalone node
     policy: str  # appendfsync, of each side
-
-    @property
-    def nodes(self) -> int:
-        return 3 if self.consistency else 1
 
 
 FORMS = {
-    "strict": Form("a strict replica set; peers have two replicas; all have appendfsync always",
-                   "strict", "always"),
-    "merge": Form("a set that merges; peers have two replicas; all have appendfsync everysec",
-                  "merge", "everysec"),
-    "node": Form("one standalone node of each; all have appendfsync everysec", "", "everysec"),
-    "synced-node": Form("one standalone node of each; all have appendfsync always", "", "always"),
+    "set": Form("a replica set; peers have two replicas; all have appendfsync always", 3, "always"),
+    "node": Form("one standalone node of each; all have appendfsync everysec", 1, "everysec"),
+    "synced-node": Form("one standalone node of each; all have appendfsync always", 1, "always"),
 }
 
 
@@ -76,9 +69,8 @@ class Team:
             self.nodes.append(node)
             return node
 
-        if self.name in BUILDS and form.consistency:
-            members = ReplicaSet(new_node, "--cluster-consistency", form.consistency,
-                                 "--repl-timeout", MAX_PAUSE_S, count=form.nodes)
+        if self.name in BUILDS and form.nodes > 1:
+            members = ReplicaSet(new_node, "--repl-timeout", MAX_PAUSE_S, count=form.nodes)
             with contextlib.ExitStack() as connections:
                 connections.callback(members.disconnect)
                 primary = members.start().primary().server
