@@ -12,5 +12,5 @@ syntropy_library(
           slot_sums.cc
           tree.cc
           walk_plan.cc
-  LINK syntropy_storage_base syntropy::lz4 syntropy::lzf syntropy::xxhash)
+  LINK syntropy_storage_base syntropy::lz4 syntropy::xxhash)
 syntropy_lump(syntropy_merkle 12)

@@ -68,8 +68,7 @@ struct ReconcileOptions {
   SlotRanges slots = SlotRanges::all();
   bool pull = false;  // take in rows that the peer has
   bool push = false;  // send it rows that are here
-  /// Ask for single rows of a position: for stores in which many rows share one. Versions that read
-  /// only store format 1 refuse such a request.
+  /// Ask for single rows of a position: for stores in which many rows share one.
   bool tagged_fetches = false;
   /// Most nodes asked for in one request; 1 to kMostItems.
   size_t window_nodes = 8192;

@@ -1,6 +1,6 @@
-// FormatLevel: which rows, log records and messages a version of Syntropy reads. A version that
-// reads a level reads all lower ones. docs/internals/replication.md ("Versions in one shard") has the rules,
-// and the steps that add a level.
+// FormatLevel: one number for the rows, log records and messages that a version of Syntropy writes and
+// reads. A node announces it to its peers, and records it in its store (storage/migrate/store_migration.h).
+// docs/internals/replication.md says when the number rises.
 //
 // Thread safety: values.
 #pragma once
@@ -9,26 +9,13 @@
 
 namespace syntropy {
 
-/// The numbers are gossiped and stored. A newer node may name a level that has no name here.
-enum class FormatLevel : uint32_t {
-  kStrings = 1,   // strings in one row, counters, tombstones, flushes and purges
-  kAllTypes = 2,  // collections, streams, HyperLogLogs, values in parts, libraries of functions
-  kSpools = 3,    // spool records in the replication log
-  /// Terms and members, units, set-aside rows, expiry versions of strings. Of streams, the producers
-  /// and a consumer's active time.
-  kTerms = 4,
-  kSites = 5,  // the rows of a linked site, counters whose entries have `since`, counted scores
-  /// Patches in the replication log, replies of a comparison in LZ4, and streams in one row.
-  kPatches = 6,
-  kElementPatches = 7,  // in the replication log; no row needs this level
-  /// Rows with histories, and collections with lapses. On a link: publications, uses of keys, lost writes.
-  kHistories = 8,
-  kDocuments = 9,  // JSON documents, and feeds
-};
+/// The numbers are gossiped and stored. Another node may announce any number.
+enum class FormatLevel : uint32_t {};
 
-/// What this version reads.
-inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kDocuments;
-/// No row needs more. The levels above it add only to the log and to messages.
-inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kDocuments;
+/// The level of this version. The nodes of one set or cluster refuse a peer with a lower level, and a node
+/// refuses a store with a higher one.
+inline constexpr FormatLevel kFormatLevel{10};
+/// The lowest level of another site that this version links with.
+inline constexpr FormatLevel kMinSiteFormatLevel{9};
 
 }  // namespace syntropy

@@ -37,7 +37,8 @@ syntropy_library(
           rocks/rocks_segment_files.cc
           rocks/rocks_setup.cc
           rocks/table_blocks.cc
-          rocks/wal_audit.cc
+          rocks/migrate/wal_audit.cc
+          rocks/migrate/old_format.cc
   LINK syntropy_row syntropy::xxhash syntropy::lz4 syntropy::rocksdb Threads::Threads)
 syntropy_lump(syntropy_engine 16)
 syntropy_lump_apart(descriptor_pool.cc private_files.cc rocks/background_threads.cc

@@ -24,7 +24,7 @@ bool may_be_adopted(Tick& tick, const Feed& feed) {
 }
 
 void write_new_feed(Tick& tick, const Feed& feed) {
-  // A replaced primary may have handed over entries of a feed that was dropped.
+  // Entries of a feed that was dropped may be left in a store of an older version.
   erase_feed_rows(tick, feed.db, feed.name);
   std::string definition;
   encode_feed(feed, &definition);

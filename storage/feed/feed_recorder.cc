@@ -34,8 +34,6 @@ std::vector<NotedKey> keys_of(std::span<const FeedNote> notes) {
       key.drained_ms = note.expires_at_ms;
     } else if (note.kind == NoteKind::kFieldExpired) {
       key.expired_fields.push_back(note.name);
-    } else if (note.kind == NoteKind::kUndone) {
-      key.undone.push_back(&note);
     } else if (!at.subkey.empty()) {
       key.parts.push_back(&note);
     } else if (key.first_row == nullptr) {
@@ -97,16 +95,9 @@ class Recording {
     const auto wants_values = [&](const FeedTable::Entry& entry) {
       return entry.feed.has_values && entry.feed.db == db && entry.feed.matches(key.key);
     };
-    // Rows that lose a merge are written anew by the winner, and a reader may have seen the loser.
-    const bool hands_over =
-        store_.source() == TickStore::RowSource::kOtherNode && store_.shared().merges();
-    // Until a replaced primary has returned, the deletion of a missing key undoes that primary's writes.
-    const bool undoes_unheard =
-        by_command_ && store_.shared().merges() && store_.shared().versions.unheard_up_to() != 0;
     KeyComparison comparison(tick_, key,
                              {.with_values = std::ranges::any_of(table_.entries, wants_values),
-                              .counts_rewrites = by_command_ || hands_over,
-                              .counts_tombstones = hands_over || undoes_unheard});
+                              .counts_rewrites = by_command_});
     if (comparison.has_expired()) changes_.push_back({db, {FeedEvent::kExpired, key.key}});
     std::optional<KeyChange> change = comparison.change();
     if (!change) return;

@@ -75,16 +75,6 @@ bool KeyComparison::is_rewritten() const {
 
 bool KeyComparison::keeps_floor() const { return have_same_parts(before_, after_); }
 
-// Whether more is undone than some elements of a large collection.
-bool KeyComparison::has_undone_value() const {
-  return std::ranges::any_of(noted_.undone, [&](const FeedNote* note) {
-    if (!is_spread(after_)) return true;
-    if (has_subkey(note->row_key)) return false;
-    const RowView undone = checked_first_row(note->before);
-    return undone.expired(tick_.now_ms()) || !have_same_parts(undone, after_);
-  });
-}
-
 // Expiry apart.
 bool KeyComparison::is_visible(const RowView& element, const RowView& first_row) const {
   return element.kind != RowKind::kTombstone &&
@@ -99,9 +89,7 @@ uint64_t KeyComparison::listed_parts() const {
 // Those of the kind that the key had.
 KeyComparison::Elements KeyComparison::written_parts() {
   Elements parts;
-  std::vector<const FeedNote*> notes = noted_.parts;
-  notes.insert(notes.end(), noted_.undone.begin(), noted_.undone.end());
-  for (const FeedNote* const note : notes) {
+  for (const FeedNote* const note : noted_.parts) {
     const RowKeyView at = *decode_row_key(note->row_key);
     if (at.subkey.empty() || owner_of(at).kind != before_.kind) continue;
     const RowRef& now = held_.emplace_back(store_.rows().find(note->db, note->row_key).row);
@@ -140,7 +128,6 @@ std::optional<KeyChange> KeyComparison::change() {
   // A primary with a later date has called the key expired, so readers have dropped it.
   if (before_.kind == RowKind::kTombstone || (is_rewritten() && is_reported(before_)))
     return whole_value();
-  if (has_undone_value()) return whole_value();
   if (is_string(before_) && is_string(after_)) return string_change();
   return before_.kind == after_.kind ? collection_change() : whole_value();
 }
@@ -158,9 +145,7 @@ std::optional<KeyChange> KeyComparison::removal() {
     // A merge has brought an expiry that has passed.
     was_alive = was_alive || (after_.expired(tick_.now_ms()) && listed_parts() != 0);
   }
-  const bool is_new_tombstone =
-      terms_.counts_tombstones && place_.row && is_rewritten() && !is_there(after_, /*flushed=*/0);
-  if (!was_alive && !is_new_tombstone && noted_.undone.empty()) return std::nullopt;
+  if (!was_alive) return std::nullopt;
   return KeyChange{removals == Removals::kEvicted ? FeedEvent::kEvicted : FeedEvent::kDel,
                    noted_.key};
 }
@@ -200,8 +185,7 @@ std::optional<KeyChange> KeyComparison::collection_change() {
     const bool is_new_version = before.version != after.version;
     had_any = had_any || was_there;
     if (!is_visible(after, after_) || after.expired(tick_.now_ms())) {
-      const bool is_new_tombstone = terms_.counts_tombstones && after.version > before.version;
-      if (was_there || is_new_tombstone) change.add_element(after_.kind, name, nullptr);
+      if (was_there) change.add_element(after_.kind, name, nullptr);
     } else if (!was_there || !has_same_content(before, after) ||
                before.expires_at_ms != after.expires_at_ms ||
                (terms_.counts_rewrites && is_new_version)) {
@@ -215,7 +199,7 @@ std::optional<KeyChange> KeyComparison::collection_change() {
   // A head without elements is no key.
   if (is_spread(before_) && !had_any && added == listed_parts()) return whole_value();
   if (change.elements.empty()) {
-    if (key_expiry(before_) == key_expiry(after_) && noted_.undone.empty()) return std::nullopt;
+    if (key_expiry(before_) == key_expiry(after_)) return std::nullopt;
     change.event = FeedEvent::kExpire;
     return change;
   }

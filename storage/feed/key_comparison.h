@@ -8,8 +8,6 @@
 //   3. A collection goes on, and the noted rows show all that differs: `update`, or only `expire`.
 //   4. Anything else that differs: `set`, with the whole value.
 //
-// A key with writes that are set aside always gets an entry, which corrects what a reader may have seen.
-//
 // Reads that fail are handled as in CollectionReader.
 //
 // Thread safety: as the tick, which holds the lock exclusively.
@@ -34,7 +32,6 @@ struct NotedKey {
   std::string_view key = {};
   const FeedNote* first_row = nullptr;  // null: it was not written
   std::vector<const FeedNote*> parts = {};
-  std::vector<const FeedNote*> undone = {};  // first rows and parts
   std::vector<std::string_view> expired_fields = {};
   uint64_t drained_ms = 0;  // the expiry with which the key was drained; 0: it was not
 };
@@ -43,11 +40,8 @@ class KeyComparison {
  public:
   struct Terms {
     bool with_values = false;
-    bool counts_rewrites =
-        false;  // a row with a new version is a change, even with the same content
-    /// A new tombstone is a change, even where nothing was alive. A reader may have seen the write that
-    /// it undoes, at a primary that was replaced.
-    bool counts_tombstones = false;
+    /// A row with a new version is a change, even with the same content.
+    bool counts_rewrites = false;
   };
 
   /// Both references must outlive this.
@@ -69,7 +63,6 @@ class KeyComparison {
   bool is_reported(const RowView& row) const;
   bool is_rewritten() const;
   bool keeps_floor() const;
-  bool has_undone_value() const;
   bool is_visible(const RowView& element, const RowView& first_row) const;
   uint64_t listed_parts() const;
   Elements written_parts();

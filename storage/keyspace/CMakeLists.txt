@@ -45,7 +45,6 @@ syntropy_library(
           commit/size_changes.cc
           feeds/feed_board.cc
           feeds/tick_feeds.cc
-          format_gate.cc
           keyspace.cc
           libraries.cc
           memo/score_ranks.cc
@@ -68,7 +67,7 @@ syntropy_library(
           spool/spool_writer.cc
           store_home.cc
           tick_scan.cc
-  LINK syntropy_log syntropy::xxhash
+  LINK syntropy_migrate syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 13)
 syntropy_lump_apart(keyspace.cc)

@@ -41,10 +41,10 @@ CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_v
   terms_.version = store.next_version(at);
   terms_.now_ms = store.expiry().now_ms();
   terms_.has_log = store.shared().has_log();
-  terms_.keeps_dead = store.shared().merges();
-  terms_.has_expiry_versions = store.shared().has_expiry_versions();
-  if (store.shared().site.is_linked()) terms_.site_floor = store.shared().site.floor();
-  terms_.has_histories = store.shared().site.has_histories() && !kind_entry(kind).merges_in_parts;
+  terms_.is_linked = store.shared().site.is_linked();
+  terms_.keeps_dead = terms_.is_linked;
+  // A stream has merge rules of its own, so only its deletion as a whole is made with histories.
+  terms_.has_histories = terms_.is_linked && !kind_entry(kind).merges_in_parts;
 }
 
 std::optional<RowView> CollectionWriter::own_row() {
@@ -110,9 +110,8 @@ std::optional<RowView> CollectionWriter::continued_row() {
 
 size_t CollectionWriter::change(std::span<ElementChange> changes) {
   terms_.settled = store_.purge_floor(at_);
-  terms_.unheard = store_.shared().unheard_up_to();
   std::optional<RowView> present = continued_row();
-  if (!present && store_.shared().site.has_histories()) {
+  if (!present && terms_.is_linked) {
     const auto removes = [](const ElementChange& change) {
       return change.what == ElementChange::What::kRemove ||
              change.what == ElementChange::What::kExpire;
@@ -162,7 +161,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   const auto expires = [](const ElementChange& change) { return change.expires_at_ms != 0; };
   if (std::any_of(changes.begin(), changes.end(), expires)) rewind_part_expiry(store_);
   CollectionHead head = parse_collection(present)->head;
-  const bool merges = std::exchange(terms_.keeps_dead, store_.shared().keeps_dead_parts());
+  terms_.keeps_dead = store_.shared().keeps_dead_parts();
   Parts parts(store_, owner_);
   if (parts.summary().floor != head.floor()) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
@@ -203,13 +202,13 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     }
   }
   parts.save();
-  terms_.keeps_dead = merges;
+  terms_.keeps_dead = terms_.is_linked;
   if (changed == 0) return 0;
-  if (parts.summary().listed == 0 && !merges) {
+  if (parts.summary().listed == 0 && !terms_.is_linked) {
     store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
   } else {
     EditTerms terms = terms_;
-    terms.has_histories = store_.shared().site.has_histories();  // also the head of a stream
+    terms.has_histories = terms_.is_linked;  // also the head of a stream
     store_.write_head(at_, edit_head(present, std::move(head), was_empty, terms));
   }
   return changed;
@@ -231,7 +230,7 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
   return true;
 }
 
-// With histories, a value that replaces another one keeps what other sites add meanwhile.
+// At a linked site, a value that replaces another one keeps what other sites add meanwhile.
 Version CollectionWriter::continue_head(uint64_t expires_at_ms) {
   if (has_own_row()) clear();
   let_lapse();
@@ -259,7 +258,7 @@ Version CollectionWriter::continue_head(uint64_t expires_at_ms) {
 }
 
 Version CollectionWriter::replace_head(uint64_t expires_at_ms) {
-  if (store_.shared().site.has_histories()) return continue_head(expires_at_ms);
+  if (terms_.is_linked) return continue_head(expires_at_ms);
   // Parts may be left of a value whose tombstone is gone, or may have come ahead of their head.
   const PartSummary old = Parts(store_, owner_).summary();
   const HlcStamp newest = std::max(old.floor, old.newest).stamp;
@@ -278,7 +277,6 @@ Version CollectionWriter::replace_head(uint64_t expires_at_ms) {
 
 Version CollectionWriter::renew_head() {
   terms_.settled = store_.purge_floor(at_);
-  terms_.unheard = store_.shared().unheard_up_to();
   const RowRef stored = at_.row;
   const RowView present = *decode_row(stored->value());
   assert(present.kind == owner_.kind && is_spread(present));

@@ -16,7 +16,7 @@
 #include "storage/keyspace/space/flushed_space.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
-#include "storage/log/unit_table.h"
+#include "storage/migrate/store_migration.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -39,15 +39,6 @@ Result<WriterId> writer_id_of(Engine& engine, WriterId new_id, bool replicated) 
   return keep ? *stored : new_id;
 }
 
-// An older version's store that is opened read-only says so by its format alone.
-Result<bool> has_held_parts(Engine& engine) {
-  const Result<std::optional<std::string>> format = read_record(engine, meta_key("format"));
-  if (!format.ok()) return format.status();
-  const Result<std::optional<std::string>> parts = read_record(engine, parts_record_key());
-  if (!parts.ok()) return parts.status();
-  return parts->has_value() || *format == encode_format(kPartsStoreFormat);
-}
-
 }  // namespace
 
 Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const KeyspaceOptions& options,
@@ -61,12 +52,12 @@ Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const Keysp
   shared_.uses = std::make_shared<KeyUses>();
   shared_.sizes = std::make_shared<SizeLedger>();
   shared_.spools = std::make_shared<SpoolTable>(shared_.parts.has_locks);
-  shared_.units = std::make_shared<UnitTable>();
   shared_.fields = std::make_shared<FieldCounts>(options.databases);
 }
 
 Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, PurgePolicy& purge,
                                                  const KeyspaceOptions& options) {
+  if (Status migrated = migrate_store(engine); !migrated.ok()) return migrated;
   Result<bool> was_replicated = ReplicationLog::exists(engine);
   if (!was_replicated.ok()) return was_replicated.status();
   const bool replicated = options.replicated || *was_replicated;
@@ -96,15 +87,11 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
     keyspace->shared_.log = keyspace->log_.get();
     keyspace->shared_.expiry.role = ExpiryRole::kUnknown;
   }
-  FormatLevel held = keyspace->shared_.parts.any ? FormatLevel::kAllTypes : FormatLevel::kStrings;
-  if (!replicated) held = FormatLevel::kSpools;
-  Status loaded = keyspace->shared_.formats.load(engine, held);
-  if (loaded.ok()) loaded = keyspace->load_databases();
+  Status loaded = keyspace->load_databases();
   if (loaded.ok()) loaded = keyspace->load_watermark();
   if (loaded.ok()) loaded = keyspace->shared_.site.load(engine);
   if (loaded.ok()) loaded = keyspace->feeds().load(engine);
   if (loaded.ok()) loaded = keyspace->spools().load(engine);
-  if (loaded.ok()) loaded = keyspace->units().load(engine, clock.monotonic_us() / 1000);
   if (!loaded.ok()) return loaded;
   const std::unique_ptr<EngineIterator> rows = engine.iterate({}, kRowKeysEnd, nullptr);
   rows->seek({});
@@ -208,11 +195,6 @@ Result<bool> Keyspace::settle_purge() {
 void Keyspace::refresh_clock() {
   const std::lock_guard lock(shared_.lock);
   shared_.versions.refresh(shared_.engine);
-}
-
-void Keyspace::date_unheard() {
-  const std::lock_guard lock(shared_.lock);
-  shared_.versions.date_unheard();
 }
 
 uint64_t Keyspace::key_count(uint16_t db) const {

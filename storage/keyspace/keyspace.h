@@ -25,11 +25,6 @@
 // stamp: rows that died at or before it may have been removed, here and by whoever holds the same
 // one.
 //
-// Unheard rows. A node that becomes the writer doesn't know at first what others have: the former
-// writer may come back with rows that never came here. Until all of them are proved to hold what is
-// here, a key is deleted by a tombstone even where there is no such key, or it would be back with
-// them. Nobody else pays for that.
-//
 // Invariants
 //   1. The counts equal the live rows plus the expired ones behind the watermark, after any crash; an
 //      overrun apart.
@@ -94,8 +89,9 @@ struct KeyspaceStats {
 
 class Keyspace {
  public:
-  /// Reads the node-local records and makes those that are missing. `engine`, `clock` and `purge`
-  /// must outlive the keyspace. kInvalidArgument when a database above `databases` holds keys.
+  /// Migrates the store of an older version, reads the node-local records and makes those that are missing.
+  /// `engine`, `clock` and `purge` must outlive the keyspace. kInvalidArgument when a database above
+  /// `databases` holds keys, or when a newer version has opened the store.
   static Result<std::unique_ptr<Keyspace>> open(Engine& engine, Clock& clock, PurgePolicy& purge,
                                                 const KeyspaceOptions& options);
 
@@ -134,27 +130,12 @@ class Keyspace {
     return site().is_linked() ? site().watermark(slot) : purged_up_to();
   }
   /// A key without a row may have been there until this stamp. Removed elements raise the watermark
-  /// of a strict shard all the time, but not this stamp.
+  /// of a shard all the time, but not this stamp.
   HlcStamp purged_keys_up_to() const {
     return std::min(purged_up_to(), shared_.databases.purged_keys_up_to.load());
   }
-  /// Says whether this node writes the log of a strict term (SharedState::merges()). Any thread.
-  void set_strict_writer(bool is_strict) { shared_.is_strict_writer = is_strict; }
   /// The store's part in a group of sites.
   const SiteState& site() const { return shared_.site; }
-
-  /// Other nodes may hold rows with stamps up to this one that never came here. 0: all that they have
-  /// is here. Any thread.
-  HlcStamp unheard_up_to() const { return shared_.versions.unheard_up_to(); }
-  /// From now on there may be such rows, whatever their stamps. Any thread; doesn't wait.
-  void expect_unheard() { shared_.versions.expect_unheard(); }
-  /// The same, and those that were written until now are older than what is written from now on.
-  void date_unheard();
-  /// VersionClock::set_writers_overlap().
-  void set_writers_overlap(bool overlap) { shared_.versions.set_writers_overlap(overlap); }
-  /// Every other node holds all that was here when the clock stood at `proved`, and nothing else.
-  /// False: that was before there was reason to expect unheard rows.
-  bool all_heard(HlcStamp proved) { return shared_.versions.all_heard(proved); }
 
   /// No row, flush or purge that was committed here has a greater stamp. Any thread.
   HlcStamp latest_stamp() const { return shared_.versions.committed(); }
@@ -169,6 +150,12 @@ class Keyspace {
   /// Null when the store isn't replicated. Until LogApplier::begin_lineage() makes it the writer, a
   /// replicated keyspace refuses to commit changes of rows.
   ReplicationLog* replication_log() const { return shared_.log.load(std::memory_order_acquire); }
+  /// The last lineage in which this node has answered a write early (Tick::note_early_reply()). It is stored
+  /// with that write. None: there was no such write.
+  LineageId early_reply_lineage() const {
+    const ReplicationLog* const log = replication_log();
+    return log != nullptr ? log->early_reply_lineage() : LineageId();
+  }
   /// Makes a store that isn't replicated one that is, and the writer of a first lineage; nothing if
   /// it is one. On an error it isn't.
   Status start_replication(const ReplicationLogOptions& options, const LineageId& first);
@@ -205,18 +192,14 @@ class Keyspace {
   void drop_ghosts() { shared_.cache.drop_ghosts(); }
   Engine& engine() { return shared_.engine; }
   Clock& clock() const { return shared_.clock; }
-  FormatGate& formats() { return shared_.formats; }
   FeedBoard& feeds() { return shared_.feeds; }
   SizeLedger& sizes() { return *shared_.sizes; }
   KeyUses& uses() { return *shared_.uses; }
   SpoolTable& spools() { return *shared_.spools; }
-  UnitTable& units() { return *shared_.units; }
   FieldCounts& fields() { return *shared_.fields; }
   const SetAsideTotals& set_aside() const { return shared_.set_aside; }
-  /// Whether all replicas and listeners can take a write that comes in several commits.
-  bool can_spool() const {
-    return shared_.interest.in_whole_commands == 0 && shared_.formats.allows(FormatLevel::kSpools);
-  }
+  /// Whether all listeners can take a write that comes in several commits.
+  bool can_spool() const { return shared_.interest.in_whole_commands == 0; }
   /// Whether the store has ever held a value in parts.
   bool may_have_parts() const { return shared_.parts.any; }
   /// Grows when a library of functions changes. Odd while that change is uncommitted.

@@ -22,7 +22,6 @@
 #include "storage/keyspace/commit/keyspace_lock.h"
 #include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/feeds/feed_board.h"
-#include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/sites/site_state.h"
 #include "storage/keyspace/space/dead_space.h"
@@ -39,7 +38,6 @@ class FieldCounts;
 class KeyUses;
 class SizeLedger;
 class SpoolTable;
-class UnitTable;
 
 struct CommittedDatabases {
   struct Database {
@@ -98,7 +96,7 @@ struct PartLimits {
   /// A sorted set or list sooner: a read of a range sorts a sorted set, and a queue is changed often.
   size_t ordered_elements = 128;
   size_t ordered_bytes = size_t{8} << 10;
-  /// Sooner still if another node merges the whole row for each change: an older member, or another site.
+  /// Sooner still at a linked site, because other sites merge the whole row for each change.
   size_t replicated_elements = 128;
   size_t replicated_ordered_elements = 32;
   size_t replicated_ordered_bytes = size_t{2} << 10;
@@ -147,7 +145,7 @@ struct CommittedParts {
 /// As count_set_aside() (storage/merge/set_aside.h) has found them last.
 struct SetAsideTotals {
   std::atomic<uint64_t> entries{0};
-  std::atomic<uint64_t> rollbacks{0};  // entries with committed writes that a strict shard has lost
+  std::atomic<uint64_t> rollbacks{0};  // entries with committed writes that the shard has lost
   std::atomic<uint64_t> transactions{0};
   std::atomic<uint64_t> bytes{0};
   // The history of conflicts between sites, which the four above leave out.
@@ -159,23 +157,12 @@ struct SetAsideTotals {
 struct SharedState {
   /// Whether other nodes may hold the same rows, and so have to hear of deleted keys.
   bool has_log() const { return log.load(std::memory_order_acquire) != nullptr; }
-  /// Whether another node may write to a value without having seen this node's writes. Only such a
-  /// store needs a tombstone for a removed element, to tell which of two writes was the later one.
-  bool merges() const { return has_log() && (!is_strict_writer.load() || site.is_linked()); }
-  /// Whether a removed element of a spread collection leaves a tombstone. A replica that copies must
-  /// put off each purge until its copy ends, and would have to hold all of them in memory.
+  /// Whether a removed element of a spread collection leaves a tombstone. A linked site needs it, to tell
+  /// which of two writes was the later one. Elsewhere the element is purged at once, unless a replica
+  /// copies. That replica must put off each purge until its copy ends, and would hold all of them in memory.
   bool keeps_dead_parts() const {
-    return merges() || (has_log() && log.load()->whole_rows_up_to() != 0);
-  }
-  /// Whether a string's expiry gets a version of its own, so that it undoes no write of another node.
-  bool has_expiry_versions() const { return has_log() && formats.allows(FormatLevel::kTerms); }
-  /// Whether the log can have no patches, because an older node reads it.
-  bool sends_whole_rows() const {
-    return has_log() && !formats.allows(FormatLevel::kElementPatches);
-  }
-  /// Keyspace::unheard_up_to(), but another site may always have rows that never came here.
-  HlcStamp unheard_up_to() const {
-    return site.is_linked() ? UINT64_MAX : versions.unheard_up_to();
+    const ReplicationLog* const own_log = log.load(std::memory_order_acquire);
+    return own_log != nullptr && (site.is_linked() || own_log->whole_rows_up_to() != 0);
   }
   /// Needs `lock`, shared or exclusive.
   RowCoverage coverage() const;
@@ -193,7 +180,6 @@ struct SharedState {
   CommittedDatabases databases;
   PartLimits part_limits{};
   CommittedParts parts{};
-  FormatGate formats{};
   SiteState site{};
   FeedBoard feeds{};
   CommittedExpiry expiry{};
@@ -201,12 +187,10 @@ struct SharedState {
   DeadSpace dead_space{};
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
-  std::atomic<bool> is_strict_writer{false};  // Keyspace::set_strict_writer()
   KeyInterest interest{};
-  std::shared_ptr<KeyUses> uses{};  // these six are null only where there is no Keyspace
+  std::shared_ptr<KeyUses> uses{};  // these five are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};
   std::shared_ptr<SpoolTable> spools{};
-  std::shared_ptr<UnitTable> units{};
   std::shared_ptr<FieldCounts> fields{};
   std::shared_ptr<DatabaseSlots> slots{};
   SetAsideTotals set_aside{};

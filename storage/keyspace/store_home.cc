@@ -39,21 +39,13 @@ Result<uint64_t> home_of(const std::string& dir) {
 Status forget_writer_of_copy(Engine& engine, const std::string& dir) {
   const Result<uint64_t> home = home_of(dir);
   if (!home.ok()) return home.status();
-  const Result<std::optional<std::string>> stored = read_record(engine, meta_key("home"));
+  const Result<std::optional<std::string>> stored = read_record(engine, home_record_key());
   if (!stored.ok() || *stored == encode_u64(*home)) return stored.status();
   // Keyspace::open() syncs the new id, and this batch with it.
   const std::unique_ptr<EngineBatch> batch = engine.new_batch();
   batch->erase(writer_record_key());
-  batch->put(meta_key("home"), encode_u64(*home));
+  batch->put(home_record_key(), encode_u64(*home));
   return engine.write(*batch);
-}
-
-Result<bool> is_older_than_homes(Engine& engine) {
-  const Result<std::optional<std::string>> home = read_record(engine, meta_key("home"));
-  const Result<std::optional<std::string>> writer =
-      home.ok() ? read_record(engine, writer_record_key()) : home;
-  if (!writer.ok()) return writer.status();
-  return !home->has_value() && writer->has_value();
 }
 
 WriterId new_writer_id() {

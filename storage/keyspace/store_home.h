@@ -21,10 +21,6 @@ namespace syntropy {
 /// id, so that Keyspace::open() takes a new one. Errors are those of the engine and the file system.
 Status forget_writer_of_copy(Engine& engine, const std::string& dir);
 
-/// Whether the store was in use, and only with versions up to c26971a, which noted no home. Ask before
-/// forget_writer_of_copy(). Errors are those of the engine.
-Result<bool> is_older_than_homes(Engine& engine);
-
 /// For KeyspaceOptions: random, and not 0.
 WriterId new_writer_id();
 

@@ -50,6 +50,13 @@ void Tick::begin_background_write() {
   note_write_lock();
 }
 
+void Tick::note_early_reply() {
+  const ReplicationLog* const log = shared_.log.load(std::memory_order_acquire);
+  if (log == nullptr || !log->lacks_early_reply_record()) return;
+  begin_write();
+  commit_.note_early_reply();
+}
+
 void Tick::note_write_lock() {
   rows_.forget_located();  // what was read without the lock may be old by now
   store_.forget_date();

@@ -166,11 +166,9 @@ class Tick {
 
   TickFeeds& feeds() { return feeds_; }
 
-  /// Whether the store belongs to a group of sites.
+  /// Whether the store belongs to a group of sites. Then a removal takes only what this site has seen
+  /// (storage/row/sites/history.h).
   bool is_linked() const { return shared_.site.is_linked(); }
-
-  /// Whether a removal takes only what this site has seen (storage/row/sites/history.h).
-  bool has_histories() const { return shared_.site.has_histories(); }
 
   /// Whose rows those of a client's database are.
   uint16_t physical_database(uint16_t db) const { return databases_.physical(db); }
@@ -242,8 +240,8 @@ class Tick {
            uint64_t expires_at_ms);
   /// Has the effects of get(), except that it misses no row that put() can do without. Needs no lock.
   void prepare_put(uint16_t db, std::string_view key);
-  /// Deletes the key. False when it wasn't there. That too leaves a tombstone as long as another node
-  /// may hold the key (Keyspace::unheard_up_to()). With histories, a collection costs all its elements.
+  /// Deletes the key. False when it wasn't there. At a linked site that too is recorded, because another
+  /// site may hold the key, and a collection costs all its elements.
   bool erase(uint16_t db, std::string_view key);
   /// key_expiry() of what get() gives, for a command that may set_expiry() next. nullopt: there is no
   /// such key. Unlike get(), it doesn't copy a long row that the tick has changed once.
@@ -257,7 +255,7 @@ class Tick {
   Result<int64_t> increment(uint16_t db, std::string_view key, int64_t delta);
 
   /// Stores the result of an increment by a fraction. The key is absent, or holds a number, and keeps its
-  /// expiry. At a site with histories, such increments add up.
+  /// expiry. At a linked site, such increments add up.
   void put_sum(uint16_t db, std::string_view key, std::string_view sum);
 
   /// Changes elements of the collection at the key, in their order, and says how many changes made a
@@ -287,12 +285,11 @@ class Tick {
   /// Says what commit() does to the replication log, instead of appending what the tick changes.
   /// The store must have one. Before what the tick changes. For LogApplier (storage/merge/log_applier.h).
   void change_log(LogChange change) { commit_.change_log(std::move(change)); }
-  /// Whether add_unit() is of use: another node may have to merge this one's writes.
-  bool wants_units() const { return shared_.units->is_recording(); }
-  /// After a command that has written, and is not rolled back. It is logged with the commit.
-  void add_unit(const Unit& unit) { commit_.add_unit(unit); }
-  /// For LogApplier: a checked item of the log that is appended.
-  void add_unit_record(UnitTable::Record record) { commit_.add_unit_record(std::move(record)); }
+  /// Says that a write is answered before the replicas have it. Call it between commands, before the
+  /// commit() that the reply waits for. Once in each lineage, that commit stores the lineage in the same
+  /// write (Keyspace::early_reply_lineage()); the call then takes the lock as begin_write() does, and
+  /// has_writes() is true. A rollback doesn't take it back. Nothing happens unless this node writes a log.
+  void note_early_reply();
   /// Writes the overlay to the engine, makes it visible to all, releases the lock. What it changed
   /// is in the replication log, if the store keeps one, with the same write. On an error (of the
   /// engine, or kUnavailable: this node follows another one) nothing was written, and every reply
@@ -328,7 +325,6 @@ class Tick {
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
   std::optional<PartialRow> get_partial(uint16_t db, std::string_view key);
-  void bury_unheard(RowPlace& at);
   bool spool_removals(uint16_t db, std::string_view key);
   void erase_with_history(RowPlace& at, std::string_view key);
   bool clear_collection_at(RowPlace& at, std::string_view key, RowKind kind);

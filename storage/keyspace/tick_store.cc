@@ -15,37 +15,6 @@
 #include "storage/row/stream_elements.h"
 
 namespace syntropy {
-namespace {
-
-// Tells without decoding the row. False: the store has held its level, or doesn't record it.
-bool may_add_format(const SharedState& shared, const RowPlace& at, std::string_view row) {
-  const FormatLevel held = shared.formats.held();
-  const FormatLevel of_kind = kind_entry(kind_of_value(at.row_key, row)).level;
-  if (of_kind > FormatLevel::kAllTypes && of_kind > held) return true;
-  if (at.db == kLibraryDb && held < FormatLevel::kDocuments && feed_row_of(at.row_key)) return true;
-  if (held >= FormatLevel::kHistories) return false;
-  // Only a linked store writes other rows of a later level, and it has the list of sites before.
-  if (shared.site.is_linked()) return true;
-  const FormatLevel of_form = is_stream_in_row(row) ? FormatLevel::kPatches : FormatLevel::kTerms;
-  if (held >= of_form && at.db != kLibraryDb) return false;
-  return shared.has_log() || has_subkey(at.row_key) || is_stream_in_row(row);
-}
-
-// Fails the command if a node of the shard can't read the row. The writer of the log has decided
-// that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
-void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
-  if (!may_add_format(shared, at, row)) return;
-  FormatGate& formats = shared.formats;
-  const FormatLevel level = format_level_of_row(at.row_key, row);
-  if (level <= formats.held()) return;
-  const bool is_stored = at.row && !at.written && decode_row(at.row->value()).ok() &&
-                         format_level_of_row(at.row_key, at.row->value()) >= level;
-  const Status allowed = rows.follows_log() || is_stored ? Status() : formats.check(level);
-  if (!allowed.ok()) return rows.fail(allowed);
-  formats.hold(shared.engine, level);
-}
-
-}  // namespace
 
 // A command names its key several times.
 const std::string& TickStore::first_row_key(uint16_t physical_db, std::string_view key) {
@@ -189,7 +158,7 @@ HlcStamp TickStore::stamp_above(HlcStamp floor) {
     rows_.fail(Status::unavailable(
         "the stored row has the last stamp possible, so it cannot be overwritten"));
   }
-  if (!shares_date_ || date_ms_ == 0) date_ms_ = shared_.versions.paced_wall_ms();
+  if (!shares_date_ || date_ms_ == 0) date_ms_ = shared_.clock.wall_ms();
   return shared_.versions.stamp_above(floor, date_ms_);
 }
 
@@ -284,8 +253,8 @@ void TickStore::splice_row(RowPlace& at, Splices splices, const NewMemo& memo) {
 }
 
 bool TickStore::may_log_patch_of(const RowBlock& base, uint16_t physical_db) const {
-  // A replica may have handed foreign rows over, and then it lacks their bases.
-  if (shared_.sends_whole_rows() || source_ == RowSource::kOtherNode) return false;
+  // The sender of foreign rows may lack their bases.
+  if (source_ == RowSource::kOtherNode) return false;
   if (base.is_ghost() || physical_db == kLibraryDb) return false;
   // Another site may have replaced the base, and ranges of bytes can't be merged.
   if (shared_.site.is_linked() && !is_collection(peek_kind(base.leading_bytes()))) return false;
@@ -328,7 +297,6 @@ void TickStore::write_head(RowPlace& at, std::string_view row) {
 }
 
 void TickStore::set_row(RowPlace& at, RowRef block) {
-  admit_format(shared_, rows_, at, block->leading_bytes());
   if (shared_.site.is_edge() && source_ == RowSource::kClients) {
     if (Status allowed = shared_.site.check_write(at.row_key); !allowed.ok())
       rows_.fail(std::move(allowed));

@@ -100,8 +100,8 @@ class TickStore {
   Version next_version(const RowPlace& at, const RowView& replaced);
   /// The version of a counter that begins where no live row is.
   Version origin_version(const RowPlace& at) const;
-  /// A new value at the place has nothing to do with what is as old as this, though another node
-  /// may hand it over yet: it was flushed or deleted, or has expired.
+  /// A new value at the place has nothing to do with what is as old as this, though another site
+  /// may send it yet: it was flushed or deleted, or has expired.
   Version death_at(const RowPlace& at) const;
 
   // The place is known, and the row well-formed. Parts are written through Parts.

@@ -28,11 +28,12 @@ std::string_view write_expiring_head(const SharedState& shared, RowView row, Ver
                                      uint64_t expires_at_ms, std::string* head) {
   if (is_collection(row.kind)) {
     ExpiringHead changed =
-        expire_head(row, version, expires_at_ms, shared.has_log(), shared.site.has_histories());
+        expire_head(row, version, expires_at_ms, shared.has_log(), shared.site.is_linked());
     *head = std::move(changed.head);
     return changed.elements;
   }
-  if (!shared.has_expiry_versions()) row.version = version;
+  // With other nodes, the expiry gets a version of its own, so that it undoes no write of theirs.
+  if (!shared.has_log()) row.version = version;
   head->clear();
   encode_row({row.kind, row.version, expires_at_ms, {}, version}, head);
   return row.payload;
@@ -77,23 +78,15 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
   RowPlace& at = is_number ? store_.locate(db, key) : store_.locate_replaced(db, key);
   if (!at.known) return;  // the command will be run again, or fail
   note_overwrite(at);
-  if (is_number && HistoryWriter::applies(shared_, at)) {
+  if (is_number) {
     ++key_changes_;
     return HistoryWriter(store_to_write(), at).assign(payload, expires_at_ms);
   }
-  if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes &&
-      shared_.formats.allows(FormatLevel::kAllTypes)) {
+  if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes) {
     ++key_changes_;
     return StringPieces::create(store_to_write(), at, key, payload, expires_at_ms);
   }
   write_key(at, RowView{kind, store_.next_version(at), expires_at_ms, payload});
-}
-
-// There is no such key here. An earlier tombstone is not enough: a replaced primary that is cut off
-// may have written the key since.
-void Tick::bury_unheard(RowPlace& at) {
-  if (shared_.unheard_up_to() == 0 || !at.known || !rows_.error().ok()) return;
-  write_key(at, RowView{RowKind::kTombstone, store_.next_version(at), 0, {}});
 }
 
 void Tick::note_expired(const RowPlace& at, const RowView& row) {
@@ -121,11 +114,11 @@ bool Tick::bury_expired_keys() {
 // No client has deleted the key, and another site may have replaced its expiry in time.
 void Tick::bury_expired(RowPlace& at) {
   const RowView row = *decode_row(at.row->value());
-  if (has_histories() && is_collection(row.kind)) {
+  if (is_linked() && is_collection(row.kind)) {
     // A hash that has died with its last field has nothing to record.
     const std::string key(decode_row_key(at.row_key)->key);
     CollectionWriter(store_, at, key, row.kind).let_lapse();
-  } else if (is_scalar(row.kind) && HistoryWriter::applies(shared_, at)) {
+  } else if (is_scalar(row.kind) && is_linked()) {
     HistoryWriter(store_, at).let_lapse();
   } else {
     store_.write_row(at, RowView{RowKind::kTombstone, store_.next_version(at), 0, {}});
@@ -166,21 +159,18 @@ bool Tick::spool_removals(uint16_t db, std::string_view key) {
 bool Tick::erase(uint16_t db, std::string_view key) {
   if (refuses_feed(db, key)) return false;
   if (SpoolWriter* const spool = long_command_.spool()) {
-    if (has_histories() && spool_removals(db, key)) return true;
+    if (is_linked() && spool_removals(db, key)) return true;
     const bool is_there = get(db, key).has_value();
     spool->erase(db, key);
     key_changes_ += is_there;
     return is_there;
   }
   const bool is_there = get(db, key).has_value();
-  if (HistoryWriter::applies(shared_, rows_.located())) {
+  if (is_linked()) {
     erase_with_history(rows_.located(), key);
     return is_there;
   }
-  if (!is_there) {
-    bury_unheard(rows_.located());
-    return false;
-  }
+  if (!is_there) return false;
   write_key(rows_.located(),
             RowView{RowKind::kTombstone, store_.next_version(rows_.located()), 0, {}});
   return true;
@@ -239,7 +229,7 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
 Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta) {
   std::optional<RowView> row = get(db, key);
   if (!rows_.located().known) return int64_t{0};
-  if (HistoryWriter::applies(shared_, rows_.located())) {
+  if (is_linked()) {
     Result<int64_t> sum = row ? counter_value(*row) : int64_t{0};
     if (!sum.ok()) return sum;
     if (__builtin_add_overflow(*sum, delta, &*sum))
@@ -265,9 +255,7 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
   }
   const HlcStamp stamp = store_.stamp_above(floor);
   const WriterId writer = shared_.versions.writer();
-  Result<int64_t> sum =
-      is_linked() ? counter_add_since(row ? *row : zero, counter.kind, {stamp, writer}, delta, &payload)
-                  : counter_add(row ? *row : zero, writer, stamp, delta, &payload);
+  Result<int64_t> sum = counter_add(row ? *row : zero, writer, stamp, delta, &payload);
   if (sum.ok()) {
     counter.payload = payload;
     write_key(rows_.located(), counter);
@@ -286,7 +274,7 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
 void Tick::put_sum(uint16_t db, std::string_view key, std::string_view sum) {
   const std::optional<RowView> row = get(db, key);
   RowPlace& at = rows_.located();
-  if (at.known && HistoryWriter::applies(shared_, at) && is_decimal(sum)) {
+  if (at.known && is_linked() && is_decimal(sum)) {
     std::optional<std::string> before;
     if (!row) before = "0";
     if (row && is_scalar(row->kind)) before = history_of(*row, HistoryUse::kKey).number();
@@ -335,8 +323,8 @@ void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
   const auto is_alive = [this](const ElementChange& element) {
     return element.expires_at_ms == 0 || element.expires_at_ms > now_ms();
   };
-  // With histories, the new value keeps the elements that other sites add meanwhile.
-  if (has_histories() && !is_past && std::ranges::any_of(elements, is_alive)) {
+  // At a linked site, the new value keeps the elements that other sites add meanwhile.
+  if (is_linked() && !is_past && std::ranges::any_of(elements, is_alive)) {
     if (clear_collection_at(at, key, kind)) {
       for (ElementChange& element : elements) element.is_unique = false;
     }

@@ -8,12 +8,6 @@
 #include "storage/row/local_records.h"
 
 namespace syntropy {
-namespace {
-
-// A clock that is further ahead has a wrong date, or stands still after a restart.
-constexpr uint64_t kMaxSkewMs = 1000;
-
-}  // namespace
 
 VersionClock::VersionClock(Clock& clock, const Stored& stored, uint64_t max_drift_ms)
     : clock_(clock),
@@ -23,10 +17,6 @@ VersionClock::VersionClock(Clock& clock, const Stored& stored, uint64_t max_drif
       promised_(stored.promised),
       committed_(highest()),
       committed_last_(last()) {}
-
-uint64_t VersionClock::paced_wall_ms() const {
-  return clock_.wall_ms() + (writers_overlap_.load(std::memory_order_relaxed) ? lead_ms_ : 0);
-}
 
 void VersionClock::promise(HlcStamp stamp) {
   promise_unsaved_ = promise_unsaved_ || stamp > promised_;
@@ -111,29 +101,13 @@ void VersionClock::advance_past_last_writer(HlcStamp known) {
   follow(known);
   remote_ms = std::max(remote_ms, remote_ms_by_now());
   follow(hlc_stamp(remote_ms, 0));
-  // A greater lead would add up from one writer to the next.
-  lead_ms_ = std::min(remote_ms - std::min(remote_ms, clock_.wall_ms()), kMaxSkewMs);
-  begin_unheard();
-}
-
-void VersionClock::date_unheard() {
-  const uint64_t remote_ms = remote_ms_by_now();
-  if (remote_ms <= std::max(hlc_ms(highest()), clock_.wall_ms()) + kMaxSkewMs) {
-    follow(hlc_stamp(remote_ms, 0));
-  }
-  begin_unheard();
-}
-
-void VersionClock::begin_unheard() {
-  const HlcStamp now = stamp_above(0);
+  (void)stamp_above(0);  // moves the clock to the present, and mends a lead
   // A site of one node has no former writer to beat.
   reign_floor_ = promised_ != 0 ? 0 : ahead_stamp_;
-  unheard_since_.store(now);
-  unheard_up_to_.store(std::max(now, ahead_stamp_));
 }
 
 void VersionClock::refresh(Engine& engine) {
-  const uint64_t wall_ms = paced_wall_ms();
+  const uint64_t wall_ms = clock_.wall_ms();
   // A write that came to nothing may have left a bound unsaved. It must not replace a later one.
   const HlcStamp bound =
       hlc_.wants_bound(wall_ms) ? hlc_.bound_to_persist(wall_ms) : unsaved_bound_;
@@ -146,21 +120,6 @@ void VersionClock::refresh(Engine& engine) {
     unsaved_bound_ = 0;
   }
   (void)hlc_.next(wall_ms);
-}
-
-void VersionClock::expect_unheard() {
-  unheard_since_.store(UINT64_MAX);
-  unheard_up_to_.store(UINT64_MAX);
-}
-
-bool VersionClock::all_heard(HlcStamp proved) {
-  HlcStamp up_to = unheard_up_to_.load();
-  // If more is expected meanwhile, that stays.
-  if (proved < unheard_since_.load() || !unheard_up_to_.compare_exchange_strong(up_to, 0)) {
-    return false;
-  }
-  writers_overlap_ = false;
-  return true;
 }
 
 void VersionClock::save(EngineBatch& batch) const {

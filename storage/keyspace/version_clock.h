@@ -36,24 +36,16 @@ class VersionClock {
   /// Any thread.
   WriterId writer() const { return writer_; }
   /// A new stamp, greater than `floor`.
-  HlcStamp stamp_above(HlcStamp floor) { return stamp_above(floor, paced_wall_ms()); }
-  /// stamp_above() for a caller that has read paced_wall_ms() since it took the lock.
+  HlcStamp stamp_above(HlcStamp floor) { return stamp_above(floor, clock_.wall_ms()); }
+  /// stamp_above() for a caller that has read the date since it took the lock.
   HlcStamp stamp_above(HlcStamp floor, uint64_t wall_ms);
-  /// The date by which writes are stamped now, in Unix time.
-  uint64_t paced_wall_ms() const;
   /// Another node's clock has come to `remote`. A stamp that is too far ahead is noted and counted,
   /// not followed.
   void follow(HlcStamp remote);
-  /// This node becomes the writer. The former one's clock may be ahead of ours, and what it still
-  /// hands over must be older than what is written here. Until then there are unheard rows.
+  /// This node becomes the writer. The former one's clock may be ahead of ours, and what it has written
+  /// must be older than what is written here.
   /// `known`: a stamp that other clocks have reached at some time; it is followed too.
   void advance_past_last_writer(HlcStamp known = 0);
-  /// The same for the present writer, when others may have written rows that it lacks. It doesn't jump by
-  /// more than a second: its replicas couldn't foresee that, and a successor would write below it.
-  void date_unheard();
-  /// Whether the former writer may go on writing, as after a takeover. If so, this clock keeps pace with
-  /// that writer's until all_heard(), up to a second ahead of the date. Any thread.
-  void set_writers_overlap(bool overlap) { writers_overlap_ = overlap; }
   /// For a site of one node: no other site was told that it writes above a later stamp than this. So if a
   /// wrong date has left the clock far ahead, it goes back, and new writes no longer win every conflict.
   /// The rows from that time count as stamps that were not followed. It is stored with the next commit.
@@ -77,19 +69,9 @@ class VersionClock {
   /// last() when the last commit ended. Any thread.
   HlcStamp committed_last() const { return committed_last_.load(); }
 
-  /// This node follows a primary, and so has handed over all that it has stamped until now.
-  void note_handed_over() { handed_over_ = hlc_.last(); }
-  /// last() at that time; 0: not since the start.
-  HlcStamp handed_over() const { return handed_over_; }
-
   /// Adds what must be stored with the rows that were stamped; saved() follows if it was written.
   void save(EngineBatch& batch) const;
   void saved();
-
-  // Unheard rows, as Keyspace describes them. Any thread.
-  HlcStamp unheard_up_to() const { return unheard_up_to_.load(std::memory_order_relaxed); }
-  void expect_unheard();
-  bool all_heard(HlcStamp proved);
 
   // Stamps that were not followed, and how far ahead the worst one was. Any thread.
   uint64_t refusals() const { return refusals_.load(std::memory_order_relaxed); }
@@ -97,7 +79,6 @@ class VersionClock {
 
  private:
   uint64_t remote_ms_by_now() const;
-  void begin_unheard();
   void time_remote(HlcStamp remote);
   void note_ahead(HlcStamp stamp);
   void mend_lead(uint64_t wall_ms);
@@ -116,14 +97,9 @@ class VersionClock {
   uint64_t heard_at_us_ = 0;            // boot time at which it really came
   uint64_t backlog_until_us_ = 0;       // a stamp that is late until then was held up on its way
   bool is_late_ = false;                // the last stamp came later than any transit explains
-  uint64_t lead_ms_ = 0;                // of the former writer's clock over this node's date
-  std::atomic<bool> writers_overlap_{false};
   HlcStamp reign_floor_ = 0;
-  HlcStamp handed_over_ = 0;
   std::atomic<HlcStamp> committed_;
   std::atomic<HlcStamp> committed_last_;
-  std::atomic<HlcStamp> unheard_up_to_{0};
-  std::atomic<HlcStamp> unheard_since_{0};  // the clock when that was so last
   std::atomic<uint64_t> refusals_{0};
   std::atomic<uint64_t> worst_drift_ms_{0};
 };

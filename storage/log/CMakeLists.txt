@@ -1,10 +1,8 @@
 syntropy_library(
   syntropy_log
   SOURCES backup_item.cc lineage.cc
-          backup_older_rows.cc
           backup_patched_row.cc
           log_record.cc
           replication_log.cc
-          unit_table.cc
   LINK syntropy_engine)
 syntropy_lump(syntropy_log 8)

@@ -42,14 +42,6 @@ Result<History> decode_history(std::string_view bytes) {
   return history;
 }
 
-LineageId lineage_at(const History& history, uint64_t offset) {
-  LineageId found;
-  for (const Lineage& lineage : history) {
-    if (lineage.start <= offset) found = lineage.id;
-  }
-  return found;
-}
-
 uint64_t LogPosition::end_of(size_t i) const {
   return i + 1 < history.size() ? std::min(history[i + 1].start, offset) : offset;
 }
@@ -60,10 +52,6 @@ LineageId LogPosition::lineage() const {
     if (history[i - 1].start < offset || i == 1) return history[i - 1].id;
   }
   return {};
-}
-
-History LogPosition::history_of_units() const {
-  return history.empty() && owed && owed->lineage ? History{{owed->lineage, 0}} : history;
 }
 
 bool LogPosition::contains(const LogPoint& point) const {

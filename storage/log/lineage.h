@@ -44,11 +44,9 @@ struct Lineage {
 
 inline constexpr size_t kMaxLineages = 16;
 
-/// Offsets of what is owed by a node that has lost its log: any of its rows may be what nobody else
-/// has, and no log ever accounts for that. kAnyRow: they are of the shard that it belongs to, whether
-/// or not that still knows the lineage. kAnyForeignRow: that depends on the lineage.
+/// The offset of what is owed by a node that has lost its log: any of its rows may be what nobody else
+/// has, and no log ever accounts for that.
 inline constexpr uint64_t kAnyRow = UINT64_MAX;
-inline constexpr uint64_t kAnyForeignRow = UINT64_MAX - 1;
 
 /// Oldest first. Empty: a node that has never been part of one.
 using History = std::vector<Lineage>;
@@ -57,25 +55,19 @@ void encode_history(const History& history, std::string* out);
 /// kCorruption when the bytes are not exactly one history.
 Result<History> decode_history(std::string_view bytes);
 
-/// The lineage of the byte at `offset`. None if the history begins later.
-LineageId lineage_at(const History& history, uint64_t offset);
-
 /// Where a node stands.
 struct LogPosition {
   /// May name lineages that start above `offset`: those of the primary that it follows, whose log
   /// it has yet to reach.
   History history;
   uint64_t offset = 0;
-  /// The node holds rows that its log up to `offset` doesn't account for: it copied them from, or
-  /// handed them over to, a node whose log has them at this point. Nothing is owed once the node's
+  /// The node holds rows that its log up to `offset` doesn't account for: it copied them from a node
+  /// whose log has them at this point. Nothing is owed once the node's
   /// own log has come that far, nor to a node whose log has.
   std::optional<LogPoint> owed;
 
   /// Of the bytes up to `offset`; none when there is no history.
   LineageId lineage() const;
-  /// The history of the units that the node holds. A node without a history has copied them, from the log
-  /// to which it owes its rows. A lineage stands for all bytes before it, too.
-  History history_of_units() const;
   /// Everything up to the point is part of this position's log.
   bool contains(const LogPoint& point) const;
   /// Up to where both logs are the same; nullopt when they share no lineage.

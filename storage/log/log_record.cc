@@ -11,7 +11,6 @@ constexpr uint8_t kFlushItem = 2;
 constexpr uint8_t kPurgeWatermarkItem = 3;
 constexpr uint8_t kPurgeItem = 4;
 constexpr uint8_t kSpoolRecordItem = 5;
-constexpr uint8_t kUnitRecordItem = 6;
 constexpr uint8_t kRangePatchItem = 7;
 constexpr uint8_t kElementPatchItem = 8;
 constexpr uint8_t kSitePatchItem = 9;
@@ -76,10 +75,6 @@ void LogRecordBuilder::add_element_patch(std::string_view row_key, std::string_v
 
 void LogRecordBuilder::add_spool_record(std::string_view key, std::string_view value) {
   add_key_and_value(kSpoolRecordItem, key, value);
-}
-
-void LogRecordBuilder::add_unit_record(std::string_view key, std::string_view value) {
-  add_key_and_value(kUnitRecordItem, key, value);
 }
 
 void LogRecordBuilder::add_flush(uint16_t physical_db, HlcStamp stamp) {
@@ -168,7 +163,6 @@ Result<bool> LogRecordReader::next(LogItem* item) {
   switch (kind) {
     case kRowItem:
     case kSpoolRecordItem:
-    case kUnitRecordItem:
     case kRangePatchItem:
     case kElementPatchItem:
     case kSitePatchItem:
@@ -176,7 +170,6 @@ Result<bool> LogRecordReader::next(LogItem* item) {
       if (kind == kElementPatchItem || kind == kSitePatchItem)
         item->kind = LogItem::Kind::kElementPatch;
       if (kind == kSpoolRecordItem) item->kind = LogItem::Kind::kSpoolRecord;
-      if (kind == kUnitRecordItem) item->kind = LogItem::Kind::kUnitRecord;
       body_.read_varint32(&bytes);
       body_.read_bytes(bytes, &item->row_key);
       body_.read_varint32(&bytes);

@@ -7,7 +7,6 @@
 //           | 03 stamp:u64                                                   a purge watermark
 //           | 04 stamp:u64 key_bytes:varint32 row_key                        a purge
 //           | 05 key_bytes:varint32 key value_bytes:varint32 value           a spool record
-//           | 06 key_bytes:varint32 key value_bytes:varint32 value           a unit record
 //           | 07 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64    ranges of bytes
 //           | 08 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64    elements
 //           | 09 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64 whole_hash:u64
@@ -15,13 +14,11 @@
 // A patch stands for the row that it makes of its *base*: of the row that the writer had before. `base`
 // names that row (patch_base.h). Only a node that has the base can read a patch. Item 07 has ranges of a
 // string, a piece or a HyperLogLog (storage/engine/logged/value_patch.h). Item 08 has elements of a
-// collection (storage/row/changes/element_patch.h). Both are written from format level 7 on. A primary of level 6
-// writes item 07 for rows of all kinds. A linked site writes item 09 in place of 08: its links can make a
-// delta of that patch (storage/row/sites/collection_delta.h). `whole_hash` is never 0.
+// collection (storage/row/changes/element_patch.h). A linked site writes item 09 in place of 08: its links can
+// make a delta of that patch (storage/row/sites/collection_delta.h). `whole_hash` is never 0.
 //
 // A spool record (storage/row/spool_records.h) is stored as it is, or erased if its value is empty. Only
-// a node that follows the log takes it. It needs format level 3. So it is with a unit record
-// (storage/log/unit_table.h), which needs level 4.
+// a node that follows the log takes it.
 //
 // A purge watermark is raised to at least its stamp (Keyspace::purged_up_to()). A purge removes the
 // row at the key for good, if nothing of it is newer than the stamp (RowPurger::purge_row()).
@@ -74,7 +71,6 @@ class LogRecordBuilder {
   void add_purge_watermark(HlcStamp stamp);
   void add_purge(HlcStamp stamp, std::string_view row_key);
   void add_spool_record(std::string_view key, std::string_view value);
-  void add_unit_record(std::string_view key, std::string_view value);
 
   bool empty() const { return record_.empty(); }
   size_t bytes() const { return record_.size(); }
@@ -92,10 +88,10 @@ class LogRecordBuilder {
 };
 
 struct LogItem {
-  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord, kUnitRecord, kRangePatch, kElementPatch, };
+  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord, kRangePatch, kElementPatch, };
   Kind kind = Kind::kRow;
   std::string_view row_key;    // unless it is a flush or a watermark; points into the record
-  std::string_view row_value;  // a row, a patch, a spool or a unit record; points into the record
+  std::string_view row_value;  // a row, a patch or a spool record; points into the record
   uint16_t db = 0;             // of a flush; physical
   HlcStamp stamp = 0;          // of a flush, a purge watermark or a purge
   uint64_t base = 0;           // of a patch

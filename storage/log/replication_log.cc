@@ -20,6 +20,17 @@ Result<std::optional<std::string>> read_record(Engine& engine, const EngineSnaps
   return std::optional<std::string>();
 }
 
+Result<LineageId> read_early_reply_lineage(Engine& engine) {
+  const Result<std::optional<std::string>> bytes =
+      read_record(engine, nullptr, early_reply_record_key());
+  if (!bytes.ok()) return bytes.status();
+  const std::optional<std::string>& stored = *bytes;
+  if (!stored) return LineageId();
+  const std::optional<LineageId> lineage = LineageId::from_bytes(*stored);
+  if (!lineage) return Status::corruption("the record of early replies is ill-formed");
+  return *lineage;
+}
+
 }  // namespace
 
 Result<LogPosition> ReplicationLog::position_in(Engine& engine, const EngineSnapshot* snapshot) {
@@ -63,7 +74,11 @@ Result<std::unique_ptr<ReplicationLog>> ReplicationLog::open(Engine& engine,
     // Rows from before there was a log: no log has them.
     if (rows->valid()) position->owed = LogPoint{};
   }
-  return std::unique_ptr<ReplicationLog>(new ReplicationLog(options, std::move(*position)));
+  const Result<LineageId> early = read_early_reply_lineage(engine);
+  if (!early.ok()) return early.status();
+  std::unique_ptr<ReplicationLog> log(new ReplicationLog(options, std::move(*position)));
+  log->early_reply_lineage_ = *early;
+  return log;
 }
 
 ReplicationLog::ReplicationLog(const ReplicationLogOptions& options, LogPosition position)
@@ -102,6 +117,11 @@ Result<std::string> ReplicationLog::read(uint64_t offset, size_t max_bytes) cons
     bytes.append(at->bytes, skip, max_bytes - bytes.size());
   }
   return bytes;
+}
+
+LineageId ReplicationLog::early_reply_lineage() const {
+  const std::lock_guard lock(mutex_);
+  return early_reply_lineage_;
 }
 
 bool ReplicationLog::has_patch_from(uint64_t offset) const {
@@ -201,6 +221,18 @@ Status ReplicationLog::stage(LogChange* change, uint64_t generation, EngineBatch
   return {};
 }
 
+// A writer's own lineage is the last of its history, even before that lineage has bytes.
+void ReplicationLog::stage_early_reply(EngineBatch& batch) const {
+  assert(lacks_early_reply_record());
+  batch.put(early_reply_record_key(), position_.history.back().id.bytes());
+}
+
+void ReplicationLog::publish_early_reply() {
+  const std::lock_guard lock(mutex_);
+  early_reply_lineage_ = position_.history.back().id;
+  lacks_early_reply_record_.store(false, std::memory_order_release);
+}
+
 void ReplicationLog::publish() {
   Staged staged = std::exchange(staged_, {});
   const std::lock_guard lock(mutex_);
@@ -208,6 +240,10 @@ void ReplicationLog::publish() {
     cut(*staged.position);
     patches_end_ = std::min(patches_end_, staged.position->offset);
     if (staged.writer) slot_offsets_.reset(staged.position->offset);
+    const History& history = staged.position->history;
+    lacks_early_reply_record_.store(
+        staged.writer && !history.empty() && history.back().id != early_reply_lineage_,
+        std::memory_order_release);
     writer_.store(staged.writer, std::memory_order_release);
     paused_.store(false, std::memory_order_release);
     only_judged_.store(false, std::memory_order_release);

@@ -7,8 +7,8 @@
 //
 //   meta record          value                     written
 //   replication/offset   position (lineage.h)      with every record
-//   replication/history  history (lineage.h)       when this node begins a lineage or follows
-//   another
+//   replication/history  history (lineage.h)       when this node begins a lineage or follows another
+//   replication/early-reply  lineage:20            with the first write of a lineage that is answered early
 //
 // So after any crash the offset is exactly that of the rows that are there: where unsynced rows are
 // lost, it falls back with them. The bytes themselves are not stored. A restart has an empty
@@ -27,12 +27,10 @@
 // that others have, and must never write other bytes at offsets that it gave out before.
 //
 // Offsets and promises. A follower's offset is *applied* when its rows are visible there, which is
-// when Tick::commit() returns, and *acknowledged* when they are as durable as its appendfsync
-// demands of a client's write: under `always` after the sync that covers it, else at once. What it
-// tells its primary as acknowledged is what WAIT and write guarantees count, so under `always` a
-// counted copy survives the loss of power, under `everysec` the end of the process. An acknowledged
-// offset is never above the applied one. After a crash a follower comes back with the offset of
-// what it still has, and the primary counts it by that.
+// when Tick::commit() returns, and *acknowledged* after the sync that covers it. What it tells its
+// primary as acknowledged is what WAIT and write guarantees count. An acknowledged offset is never
+// above the applied one. After a crash a follower comes back with the offset of what it still has,
+// and the primary counts it by that.
 //
 // Bounded. The backlog holds the last `backlog_bytes`, for followers who come back, and beyond that
 // what the slowest reader (LogReader: a connected follower) has yet to read, up to `reader_bytes`.
@@ -106,6 +104,14 @@ class ReplicationLog {
   /// kNotFound when the backlog doesn't cover the offset.
   Result<std::string> read(uint64_t offset, size_t max_bytes) const;
 
+  /// The last lineage in which this node has answered a write early (Tick::note_early_reply()). None: it
+  /// never has.
+  LineageId early_reply_lineage() const;
+  /// Whether this node is the writer, and has yet to store that it answers early in its present lineage.
+  bool lacks_early_reply_record() const {
+    return lacks_early_reply_record_.load(std::memory_order_acquire);
+  }
+
   /// False: no record of the backlog from `offset` on has a patch.
   bool has_patch_from(uint64_t offset) const;
   /// A row with no greater stamp must not be the base of a patch. 0: there is no WholeRows.
@@ -151,6 +157,10 @@ class ReplicationLog {
   /// What publish() is going to append.
   std::string_view staged_records() const { return staged_.records; }
   void publish();
+  /// Puts the present lineage into `batch`, as the one with early replies. Only if
+  /// lacks_early_reply_record(). publish_early_reply() follows when the batch is written.
+  void stage_early_reply(EngineBatch& batch) const;
+  void publish_early_reply();
 
  private:
   friend class LogReader;
@@ -177,6 +187,7 @@ class ReplicationLog {
 
   std::atomic<uint64_t> offset_{0};
   std::atomic<bool> writer_{false};
+  std::atomic<bool> lacks_early_reply_record_{false};
   std::atomic<bool> paused_{false};
   std::atomic<bool> only_judged_{false};
   std::atomic<uint64_t> fence_{0};
@@ -191,6 +202,7 @@ class ReplicationLog {
   mutable std::mutex mutex_;  // guards all below
   ReplicationLogOptions options_;
   LogPosition position_;
+  LineageId early_reply_lineage_;
   std::deque<Segment> backlog_;  // adjacent; the last ends at position_.offset
   uint64_t held_bytes_ = 0;
   uint64_t patches_end_ = 0;              // no record from this offset on has a patch

@@ -15,7 +15,6 @@ syntropy_library(
           joinable.cc
           kinds.cc
           spool_records.cc
-          unit.cc
           sites/collection_delta.cc
           sites/decimal.cc
           sites/expiry_state.cc

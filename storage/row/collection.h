@@ -122,7 +122,7 @@ Version floor_of(const RowView& row);
 /// this version.
 Version floor_under(const RowView& row);
 
-/// Whether the row, or an element of it, needs FormatLevel::kHistories. It may be cut off behind its head.
+/// Whether the row, or an element of it, has a history or a lapse. It may be cut off behind its head.
 bool has_histories(const RowView& row);
 
 /// What a collection says of itself beside its elements.

@@ -50,7 +50,9 @@ class Element {
 
   void apply(ElementChange* change) {
     change->was_there = is_alive();
-    if (terms_.site_floor && needs_history(*change)) return apply_with_history(*change);
+    // Nobody else writes an element whose name is new, until it is seen.
+    if (terms_.has_histories && (is_there_ || !change->is_unique))
+      return apply_with_history(*change);
     switch (change->what) {
       case What::kPut:
       case What::kSum:
@@ -59,12 +61,9 @@ class Element {
         return put(change->value, change->expires_at_ms);
       case What::kAdd:
         if (!is_alive()) return put(change->value, change->expires_at_ms);
-        // Another node may have deleted it, before now.
-        if (terms_.unheard != 0 && row_.kind == RowKind::kString) {
+        // Another site may have deleted it, before now.
+        if (terms_.is_linked && row_.kind == RowKind::kString)
           put(std::string(row_.payload), row_.expires_at_ms);
-        } else if (terms_.unheard != 0 && row_.kind == RowKind::kScoreCounter) {
-          put(change->value, 0);
-        }
         return;
       case What::kRemove:
         return remove();
@@ -72,9 +71,7 @@ class Element {
         if (is_alive()) expire(change->expires_at_ms);
         return;
       case What::kCount:
-        return count(change->delta, RowKind::kCounter);
-      case What::kCountScore:
-        return count(change->delta, RowKind::kScoreCounter);
+        return count(change->delta);
     }
   }
 
@@ -82,13 +79,6 @@ class Element {
   using Buffer = boost::container::small_vector<char, 256>;
 
   bool is_hidden() const { return head_.lapse.at != 0 && row_.version <= head_.floor(); }
-
-  // Nobody else writes an element whose name is new, until it is seen. A stream has merge rules of its
-  // own, so only its deletion as a whole is given these terms.
-  bool needs_history(const ElementChange& change) const {
-    if (terms_.has_histories) return is_there_ || !change.is_unique;
-    return is_there_ && !row_.history.empty() && !kind_entry(kind_).merges_in_parts;
-  }
 
   // Whether the change, which is made with a history, leaves all as it is.
   bool changes_nothing(const ElementChange& change) const {
@@ -101,7 +91,6 @@ class Element {
         return is_alive() && history_use_in(kind_) == HistoryUse::kField;
       case What::kPut:
       case What::kCount:
-      case What::kCountScore:
       case What::kSum:
       case What::kRaise:
       case What::kLower:
@@ -138,7 +127,6 @@ class Element {
       case What::kExpire:
         return history->set_expiry(terms, change.expires_at_ms);
       case What::kCount:
-      case What::kCountScore:
         return history->add(terms, std::to_string(change.delta));
       case What::kSum:
         return add_up_to(change, terms, history);
@@ -184,7 +172,7 @@ class Element {
       return;
     }
     // What isn't here may be elsewhere.
-    if (is_alive() || terms_.unheard != 0) {
+    if (is_alive() || terms_.is_linked) {
       write({RowKind::kTombstone, terms_.version, 0, {}});
     }
   }
@@ -193,7 +181,7 @@ class Element {
     if (expires_at_ms != 0 && expires_at_ms <= terms_.now_ms) return remove();
     std::string payload;
     RowView row = row_;
-    const bool keeps_version = row.kind == RowKind::kCounter || terms_.has_expiry_versions;
+    const bool keeps_version = row.kind == RowKind::kCounter || terms_.has_log;
     if (!keeps_version || !set_row_expiry(&row, terms_.version, expires_at_ms, &payload).ok()) {
       row = {row.kind, terms_.version, expires_at_ms, row.payload};
     }
@@ -203,8 +191,6 @@ class Element {
   // Two nodes that begin a counter apart from each other begin the same one.
   Version origin() const {
     if (is_there_ && is_hidden()) return {head_.floor().stamp + 1, 0};
-    if (!is_there_ && terms_.site_floor)
-      return {std::max({head_.floor().stamp, terms_.settled, *terms_.site_floor}) + 1, 0};
     // A part may have been purged here. Should it come back, it must lose.
     const bool may_be_purged = head_.spread != 0 && head_.spread <= terms_.settled;
     if (!is_there_ && may_be_purged) return {std::max(head_.floor().stamp, terms_.settled) + 1, 0};
@@ -215,27 +201,19 @@ class Element {
     return {std::max({row_.version.stamp + 1, expired, counter_last_since(row_)}), 0};
   }
 
-  void count(int64_t delta, RowKind kind) {
-    const bool is_score = kind == RowKind::kScoreCounter;
-    const auto text_of = [is_score](int64_t number) {
-      return is_score ? encode_score(static_cast<double>(number)) : std::to_string(number);
-    };
-    const bool anew = !is_alive();
-    const std::string zero = text_of(0);
-    RowView counter = anew ? RowView{RowKind::kString, origin(), 0, zero} : row_;
+  void count(int64_t delta) {
+    RowView counter = is_alive() ? row_ : RowView{RowKind::kString, origin(), 0, "0"};
     counter.history = {};
     std::string payload;
     const Result<int64_t> sum =
-        terms_.site_floor || is_score
-            ? counter_add_since(counter, kind, terms_.version, delta, &payload)
-            : counter_add(counter, terms_.version.writer, terms_.version.stamp, delta, &payload);
+        counter_add(counter, terms_.version.writer, terms_.version.stamp, delta, &payload);
     if (sum.ok()) {
-      counter.kind = kind;
+      counter.kind = RowKind::kCounter;
       counter.payload = payload;
       return write(counter);
     }
     // This writer's running total is full: the counter begins again from the sum.
-    const std::string text = text_of(*counter_value_saturated(counter) + delta);
+    const std::string text = std::to_string(*counter_value_saturated(counter) + delta);
     write({RowKind::kString, terms_.version, counter.expires_at_ms, text});
   }
 
@@ -261,11 +239,6 @@ void note_edit(const std::optional<RowView>& present, bool was_empty, const Edit
   } else if (was_empty && head->expires_at_ms != 0) {
     head->expiry_version = terms.version;
     head->expires_at_ms = 0;
-  }
-  // In a shard with an older version, an expiry that is handed over would take later writes with it.
-  if (!terms.has_expiry_versions && terms.unheard != 0 &&
-      head->expiry_version.stamp <= terms.unheard) {
-    head->expiry_version = terms.version;
   }
   if (terms.has_log) {
     if (present) head->see(present->version);

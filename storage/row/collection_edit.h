@@ -20,12 +20,11 @@ namespace syntropy {
 
 struct ElementChange {
   enum class What : uint8_t {
-    kPut,         // the element is `value` from now on, whatever it was
-    kAdd,         // the same if it isn't there; else nothing changes
-    kRemove,      // it isn't there any more
-    kExpire,      // it expires at another time; nothing if it isn't there
-    kCount,       // `delta` is added to the integer that it is; absent: 0
-    kCountScore,  // the same for a whole score
+    kPut,     // the element is `value` from now on, whatever it was
+    kAdd,     // the same if it isn't there; else nothing changes
+    kRemove,  // it isn't there any more
+    kExpire,  // it expires at another time; nothing if it isn't there
+    kCount,   // `delta` is added to the integer that it is; absent: 0
     // These three are kPut, unless the element gets a history (storage/row/sites/history.h).
     kSum,    // an increment has made `value` of the number that the element was; absent: 0
     kRaise,  // `value` also replaces a lower score that another site has written meanwhile
@@ -43,20 +42,19 @@ struct ElementChange {
 
 /// What a collection is changed under.
 struct EditTerms {
-  Version version;       // above all that is in the row
-  Version cleared;       // what was there up to then is dead; zero: nothing
-  uint64_t now_ms = 0;   // elements that have expired by then aren't there
-  bool has_log = false;  // other nodes may have the row, so it says whose writes it has seen
+  Version version;      // above all that is in the row
+  Version cleared;      // what was there up to then is dead; zero: nothing
+  uint64_t now_ms = 0;  // elements that have expired by then aren't there
+  /// Other nodes may have the row. So it says whose writes it has seen, and an element's expiry gets a version
+  /// of its own, which undoes no write elsewhere.
+  bool has_log = false;
   HlcStamp settled = 0;  // deletions up to it have come to all nodes
-  HlcStamp unheard = 0;  // other nodes may have elements up to it that never came here
-  /// SharedState::has_expiry_versions(): an expiry and a write leave each other's versions alone.
-  bool has_expiry_versions = false;
-  /// Set at a linked site, where counters get `since`. A new counter's version is above this stamp.
-  std::optional<HlcStamp> site_floor = {};
+  /// The store is a linked site, so other sites may have elements that never came here. Needs `keeps_dead`.
+  bool is_linked = false;
   /// A removed element leaves a tombstone until it is settled. Needs `has_log`.
   bool keeps_dead = false;
-  /// Changed elements get histories, and the head an ExpiryState. Needs `site_floor`. At a linked site, an
-  /// element that has a history keeps one without this too.
+  /// Changed elements get histories, and the head an ExpiryState. Needs `is_linked`. It is false at a
+  /// linked site only for the elements of a stream, which has merge rules of its own.
   bool has_histories = false;
 };
 

@@ -130,9 +130,9 @@ Wide sum_of(const Counter& counter) {
 }
 
 // The plain way to do counter_add(), for all forms of a counter. `first` is the entry of a new writer.
-Result<int64_t> add_to_parsed(const RowView& row, RowKind kind, CounterEntry first,
+Result<int64_t> add_to_parsed(const RowView& row, CounterEntry first,
                               std::string* payload) {
-  Result<Counter> counter = parse_counter(row, kind);
+  Result<Counter> counter = parse_payload(row);
   if (!counter.ok()) return counter.status();
   const Wide sum = sum_of(*counter) + first.total;
   if (!fits(sum)) return out_of_range();
@@ -146,7 +146,7 @@ Result<int64_t> add_to_parsed(const RowView& row, RowKind kind, CounterEntry fir
     return total_is_full();
   }
   payload->clear();
-  encode_counter(*counter, payload, kind);
+  encode_counter(*counter, payload);
   return static_cast<int64_t>(sum);
 }
 
@@ -220,7 +220,7 @@ Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp,
     return static_cast<int64_t>(*base + delta);
   }
 
-  if (has_sinces(row)) return add_to_parsed(row, row.kind, {writer, stamp, delta}, payload);
+  if (has_sinces(row)) return add_to_parsed(row, {writer, stamp, delta}, payload);
   Counter head;
   Wide sum = delta;
   uint32_t count = 0;
@@ -242,12 +242,6 @@ Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp,
   if (is_there) own.stamp = std::max(stamp, own.stamp == UINT64_MAX ? UINT64_MAX : own.stamp + 1);
   put_entry(row, place, is_there, count, own, payload);
   return static_cast<int64_t>(sum);
-}
-
-Result<int64_t> counter_add_since(const RowView& row, RowKind kind, Version increment, int64_t delta,
-                                  std::string* payload) {
-  const HlcStamp since = increment.stamp > row.version.stamp ? increment.stamp : 0;
-  return add_to_parsed(row, kind, {increment.writer, increment.stamp, delta, since}, payload);
 }
 
 HlcStamp counter_last_since(const RowView& row) {

@@ -19,11 +19,12 @@
 // A kString row whose payload is a decimal 64-bit integer in its shortest form is, for merging, the
 // counter of the same version without entries (storage/row/merge.h). parse_counter() takes both.
 //
-// At a linked site an entry has `since`, the stamp of its first increment. Such an entry outlasts a
-// deletion or a base that is older than that (storage/row/merge.h). The list is left out if all are 0.
-//
-// A kScoreCounter row is the same for a member of a sorted set. Its payload begins with the sum as a
-// score (storage/row/score.h), and its base is a kString row with a whole score.
+// Linked sites count in histories (storage/row/sites/history.h). Sites of versions before 1.0 have stored two
+// other forms, which are read and merged, and which the next write replaces. In the first, an entry has `since`, the stamp
+// of its first increment. Such an entry outlasts a deletion or a base that is older than that
+// (storage/row/merge.h). The list is left out if all are 0. The second is a kScoreCounter row, for a member
+// of a sorted set. Its payload begins with the sum as a score (storage/row/score.h), and its base is a
+// kString row with a whole score.
 //
 // Thread safety: pure functions and values.
 #pragma once
@@ -99,10 +100,6 @@ Result<int64_t> counter_value_saturated(const RowView& row);
 ///                                  caller writes the sum as a string with a new version
 Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp, int64_t delta,
                             std::string* payload);
-
-/// counter_add() for a counter of that kind at a linked site: a new entry gets its `since`.
-Result<int64_t> counter_add_since(const RowView& row, RowKind kind, Version increment, int64_t delta,
-                                  std::string* payload);
 
 /// The greatest `since` in the row. 0: it has none, or is no sound counter.
 HlcStamp counter_last_since(const RowView& row);

@@ -57,31 +57,6 @@ Result<HlcStamp> newest_stamp_of(const RowView& row) {
   return expiry_version_of(row).stamp;
 }
 
-bool was_changed_by(const RowView& row, WriterId writer) {
-  const auto is_its = [&](const auto& change) { return change.writer == writer; };
-  switch (layout_of(row.kind)) {
-    case Layout::kCollection: {
-      const Result<CollectionView> view = parse_collection(row);
-      return !view.ok() || std::ranges::any_of(view->head.seen, is_its);
-    }
-    case Layout::kCounter: {
-      const Result<Counter> counter = parse_counter(row);
-      return !counter.ok() || std::ranges::any_of(counter->entries, is_its);
-    }
-    case Layout::kLongString:
-    case Layout::kPiece:
-    case Layout::kJoinable: {
-      Version changed;  // these payloads begin with it
-      ByteReader payload(row.payload);
-      return !read_version(&payload, &changed) || is_its(changed);
-    }
-    case Layout::kPlain:
-      break;
-  }
-  if (!row.history.empty()) return history_of(row, HistoryUse::kKey).find(writer) != nullptr;
-  return row.has_expiry_version() && is_its(row.expiry_version);
-}
-
 Version expiry_version_of(const RowView& row) {
   if (row.has_expiry_version()) return row.expiry_version;
   if (!accumulates(row.kind)) return row.version;

@@ -14,7 +14,6 @@
 #include <string_view>
 
 #include "storage/base/event_classes.h"
-#include "storage/base/format_level.h"
 #include "storage/base/status.h"
 #include "storage/row/version.h"
 
@@ -72,7 +71,6 @@ struct ChangeEvents {
 
 struct KindEntry {
   Layout layout;
-  FormatLevel level;       // the lowest that reads such a row
   bool is_known = true;    // false: the number is no RowKind
   bool is_string = false;  // the commands on strings read it
 
@@ -100,68 +98,53 @@ std::string_view list_event(std::string_view place, bool is_new, bool is_removed
 constexpr KindEntry make_kind_entry(RowKind kind) {
   switch (kind) {
     case RowKind::kTombstone:
-      return {.layout = Layout::kPlain, .level = FormatLevel::kStrings};
+      return {.layout = Layout::kPlain};
     case RowKind::kString:
-      return {.layout = Layout::kPlain,
-              .level = FormatLevel::kStrings,
-              .is_string = true,
-              .events = {kStringEvent, "set"}};
+      return {.layout = Layout::kPlain, .is_string = true, .events = {kStringEvent, "set"}};
     case RowKind::kCounter:
-      return {.layout = Layout::kCounter,
-              .level = FormatLevel::kStrings,
-              .is_string = true,
-              .events = {kStringEvent, "incrby"}};
+      return {.layout = Layout::kCounter, .is_string = true, .events = {kStringEvent, "incrby"}};
     case RowKind::kHash:
       return {.layout = Layout::kCollection,
-              .level = FormatLevel::kAllTypes,
               .elements_expire = true,
               .has_counters = true,
               .events = {kHashEvent, "hset", "hdel"}};
     case RowKind::kSet:
       return {.layout = Layout::kCollection,
-              .level = FormatLevel::kAllTypes,
               .has_values = false,
               .events = {kSetEvent, "sadd", "srem"}};
     case RowKind::kSortedSet:
       return {.layout = Layout::kCollection,
-              .level = FormatLevel::kAllTypes,
               .order = ElementOrder::kByScore,
               .events = {kSortedSetEvent, "zadd", "zrem"}};
     case RowKind::kList:
       return {.layout = Layout::kCollection,
-              .level = FormatLevel::kAllTypes,
               .order = ElementOrder::kByName,
               .events = {.type = kListEvent, .of_element = list_event}};
     case RowKind::kStream:
       return {.layout = Layout::kCollection,
-              .level = FormatLevel::kAllTypes,
               .order = ElementOrder::kByName,
               .merges_in_parts = true,
               .is_element = is_stream_element,
               .events = {.type = kStreamEvent, .of_element = stream_event}};
     case RowKind::kJson:
       return {.layout = Layout::kCollection,
-              .level = FormatLevel::kDocuments,
               .order = ElementOrder::kByName,
               .has_counters = true,
               .events = {kModuleEvent, "json.set", "json.del"}};
     case RowKind::kLongString:
-      return {.layout = Layout::kLongString,
-              .level = FormatLevel::kAllTypes,
-              .is_string = true,
-              .events = {kStringEvent, "set", "set"}};
+      return {
+          .layout = Layout::kLongString, .is_string = true, .events = {kStringEvent, "set", "set"}};
     case RowKind::kSketch:
       return {.layout = Layout::kJoinable,
-              .level = FormatLevel::kAllTypes,
               .is_string = true,
               .join = &kHyperLogLogRules,
               .events = {kStringEvent, "pfadd"}};
     case RowKind::kScoreCounter:
-      return {.layout = Layout::kCounter, .level = FormatLevel::kSites};
+      return {.layout = Layout::kCounter};
     case RowKind::kPiece:
-      return {.layout = Layout::kPiece, .level = FormatLevel::kAllTypes};
+      return {.layout = Layout::kPiece};
   }
-  return {.layout = Layout::kPlain, .level = kNewestFormatLevel, .is_known = false};
+  return {.layout = Layout::kPlain, .is_known = false};
 }
 
 /// By number. Every byte has an entry, so a lookup needs no check of bounds.
@@ -197,16 +180,13 @@ Status check_layout(const RowView& row);
 /// row's. kCorruption when such a payload is ill-formed.
 Result<HlcStamp> newest_stamp_of(const RowView& row);
 
-/// Whether the payload shows a change by that writer. True of an ill-formed one.
-bool was_changed_by(const RowView& row, WriterId writer);
-
 /// The version at which the expiry of a kString, or of a row that accumulates(), was set. Of other
 /// rows it is their version.
 Version expiry_version_of(const RowView& row);
 
 /// Gives the row another expiry (0: none), set at `version`. Its kind has no parts. The row may point
 /// into `buffer` afterwards. kCorruption, or kInvalidArgument if `version` isn't above a counter's;
-/// the row is unchanged then. A kString keeps its version, and then needs FormatLevel::kTerms.
+/// the row is unchanged then. A kString keeps its version.
 Status set_row_expiry(RowView* row, Version version, uint64_t expires_at_ms, std::string* buffer);
 
 /// The checked row, written anew and encoded: a counter begins again from its sum. Its kind has no

@@ -4,7 +4,7 @@
 //   key := "{" FF "functions}" name         in the physical database FFFE
 //
 // A name that begins with 00 is no library's. Such rows hold what the shard has set aside
-// (storage/merge/set_aside.h) and the order of its databases. They need FormatLevel::kTerms. Feeds lie
+// (storage/merge/set_aside.h) and the order of its databases. Feeds lie
 // there too (feeds/feed_rows.h), and only their streams have parts.
 //
 // These rows are replicated, merged and purged like others. But they aren't keys: they are never

@@ -24,11 +24,8 @@ inline constexpr char kLocalKeysBegin[] = "\x80";  // all local keys are at or a
 inline constexpr char kMetaPrefix = '\x80';
 inline constexpr char kExpiryPrefix = '\x81';
 
-/// The meta record `format` says which version can read a store. A store that is closed has the first
-/// format, or the second once it has held a value in parts. While the write-ahead log is a part of the
-/// store, or once it has held FormatLevel::kTerms, it has the third.
-inline constexpr uint32_t kFirstStoreFormat = 1;
-inline constexpr uint32_t kPartsStoreFormat = 2;
+/// The value of the meta record `format`, which says how a store's files are read: the tables together with
+/// the write-ahead log of storage/engine/logged/. A store with a greater number is refused.
 inline constexpr uint32_t kStoreFormat = 3;
 
 inline std::string encode_format(uint32_t format) {
@@ -51,9 +48,9 @@ inline std::string meta_key(std::string_view name) {
 
 /// The empty meta record which says that the store has held a value in parts.
 inline std::string parts_record_key() { return meta_key("parts"); }
-/// Of a replica: holds the greatest stamp that it has received.
-inline std::string received_record_key() { return meta_key("replication/received"); }
-/// Holds the highest FormatLevel that a replicated store has held.
+/// Holds a hash of where the store was last opened (storage/keyspace/store_home.h).
+inline std::string home_record_key() { return meta_key("home"); }
+/// Holds the FormatLevel of the last version that has opened the store.
 inline std::string format_level_record_key() { return meta_key("format-level"); }
 
 /// Appends the key of the expiry record of `row_key` to `out`.

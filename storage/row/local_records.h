@@ -15,7 +15,7 @@
 //   purged        stamp:u64                     rows that died at or before it may be gone for good
 //   commits       commits:u64                   commits that changed rows while a listener was told
 //   databases     physical:u16 * n              physical number of each logical database
-//   replication/offset, replication/history    storage/log/replication_log.h
+//   replication/offset, replication/history, replication/early-reply    storage/log/replication_log.h
 //   count/db:u16be   keys:u64 expiring:u64      counted keys of a physical database
 //   flush/db:u16be   stamp:u64                  rows of it up to this stamp are flushed
 //
@@ -47,6 +47,7 @@ std::string purged_record_key();
 std::string commits_record_key();
 std::string log_offset_record_key();
 std::string log_history_record_key();
+std::string early_reply_record_key();
 
 /// Keys of the records of a physical database, and where those of all databases begin.
 std::string count_record_key(uint16_t db);

@@ -233,25 +233,6 @@ bool is_stream_in_row(std::string_view row) {
   return first.ok() && element_count(*first) != 0;
 }
 
-FormatLevel stream_element_level(std::string_view name, const RowView& row) {
-  switch (static_cast<StreamSection>(name.front())) {
-    case StreamSection::kConsumer:
-      return row.payload.size() > kWordBytes ? FormatLevel::kTerms : FormatLevel::kAllTypes;
-    case StreamSection::kMessage:
-    case StreamSection::kSettings:
-    case StreamSection::kProduced:
-      return FormatLevel::kTerms;
-    case StreamSection::kGroup:
-      return row.payload.size() > 8 * kWordBytes ? FormatLevel::kSites : FormatLevel::kAllTypes;
-    case StreamSection::kLate:
-    case StreamSection::kMeta:
-    case StreamSection::kPending:
-    case StreamSection::kEntry:
-      break;
-  }
-  return FormatLevel::kAllTypes;
-}
-
 std::string_view stream_event(std::string_view name, bool is_new, bool is_removed) {
   if (!is_new && !is_removed) return {};
   const StreamSection section = StreamName(name).section;

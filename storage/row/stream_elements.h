@@ -33,7 +33,6 @@
 #include <string_view>
 
 #include "storage/base/coding.h"
-#include "storage/base/format_level.h"
 #include "storage/base/stream_content.h"
 #include "storage/row/row.h"
 
@@ -128,9 +127,6 @@ std::string encode_entry_fields(std::span<const std::string_view> fields);
 /// Whether an encoded first row is a stream that has its elements in the row. The row's first 64 bytes
 /// are enough.
 bool is_stream_in_row(std::string_view row);
-
-/// The lowest level that reads this element, which is well-formed.
-FormatLevel stream_element_level(std::string_view name, const RowView& row);
 
 /// Calls `visit` with the names and values of an entry in turn. False: it is cut short.
 template <class Visit>

@@ -71,11 +71,11 @@ void remove_ranks(Tick& tick, const ElementWriter::Target& target, const Ordered
   constexpr uint64_t kRemovedPerKept = 4;
   uint64_t removed = 0;
   for (const RankRange& gone : ranks) removed += gone.size();
-  // In a store that merges, replacing the value would also remove what other nodes have yet to hand over.
+  // At a linked site, replacing the value would also remove what other sites have yet to send.
   const SharedState& shared = tick.store().shared();
   // A feed gains entries during a spool, and replacing its stream would remove those.
   const bool may_gain = target.db == kLibraryDb && tick.long_command().spool() != nullptr;
-  if (!shared.merges() && !may_gain && !shared.part_limits.fits_tick(removed, 0) &&
+  if (!tick.is_linked() && !may_gain && !shared.part_limits.fits_tick(removed, 0) &&
       removed / kRemovedPerKept >= elements.size() - removed) {
     return keep_other_ranks(tick, target, elements, ranks, others);
   }

@@ -53,22 +53,14 @@ Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rule
     added.score = score;
     if (old != score) ++(old ? added.rescored : added.members);
     if (members.size() > 1) pending[member] = score;
-    if (tick().has_histories() && !tick().long_command().spool()) {
+    if (tick().is_linked() && !tick().long_command().spool()) {
       scores.append(encode_score(score));
       changes.push_back({member, change_under(rules),
                          std::string_view(scores).substr(scores.size() - kScoreBytes)});
       continue;
     }
-    if (rules.increments && tick().is_linked() && !tick().long_command().spool() &&
-        whole_score(old.value_or(0))) {
-      if (const std::optional<int64_t> step = whole_score(given); step && whole_score(score)) {
-        changes.push_back(
-            {member, ElementChange::What::kCountScore, {}, /*expires_at_ms=*/0, *step});
-        continue;
-      }
-    }
     scores.append(encode_score(score));
-    // The same score is written again only if another node may have changed it unheard.
+    // The same score is written again only if another site may have changed it.
     changes.push_back({member, old == score ? ElementChange::What::kAdd : ElementChange::What::kPut,
                        std::string_view(scores).substr(scores.size() - kScoreBytes)});
   }

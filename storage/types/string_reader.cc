@@ -98,8 +98,7 @@ SparseString StringReader::read_sparse() {
 void put_sparse(Tick& tick, uint16_t db, std::string_view key, SparseString string,
                 uint64_t expires_at_ms) {
   TickStore& store = tick.store_to_write();
-  if (string.size <= store.shared().part_limits.string_bytes ||
-      !store.shared().formats.allows(FormatLevel::kAllTypes)) {
+  if (string.size <= store.shared().part_limits.string_bytes) {
     std::string whole(string.size, '\0');
     for (const auto& [number, bytes] : string.pieces)
       bytes.copy(whole.data() + number * kPieceBytes, bytes.size());
@@ -119,8 +118,7 @@ void StringReader::write(uint16_t db, uint64_t offset, std::string_view bytes) {
   if (!at.known || is_other_type() || (!exists() && !store.rows().ok())) return;
   if (value_.row.kind != RowKind::kLongString) {
     const uint64_t size = std::max<uint64_t>(size_, offset + bytes.size());
-    if (size <= store.shared().part_limits.changed_string_bytes ||
-        !store.shared().formats.allows(FormatLevel::kAllTypes)) {
+    if (size <= store.shared().part_limits.changed_string_bytes) {
       std::string value(size, '\0');
       whole_.copy(value.data(), whole_.size());
       bytes.copy(value.data() + offset, bytes.size());

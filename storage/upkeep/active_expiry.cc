@@ -25,8 +25,8 @@ void bury(TickStore& store, RowPlace& at, const RowView& row) {
   std::string payload;
   const Version expiry_version{expiry_version_of(row).stamp + 1, 0};
   // Changes made elsewhere may keep the row's version. Then only its expiry changes, to one long past.
-  const bool keeps_version = accumulates(row.kind) ||
-                             (row.kind == RowKind::kString && store.shared().has_expiry_versions());
+  const bool keeps_version =
+      accumulates(row.kind) || (row.kind == RowKind::kString && store.shared().has_log());
   if (!keeps_version || !set_row_expiry(&dead, expiry_version, 1, &payload).ok())
     dead = {RowKind::kTombstone, {row.version.stamp + 1, 0}, 0, {}};
   store.write_row(at, dead);

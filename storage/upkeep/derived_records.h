@@ -8,7 +8,7 @@
 //                               that goes on from an older one would replace the newer elsewhere
 //   number of commits           none: trees that were saved are worth nothing
 //   purge watermark             none: what was lost must not be taken for purged where another node
-//                               hands it over
+//                               has it
 //   overrun                     none: the index that told which rows it had drained is lost
 //   flush stamps, expiry watermark, mapping of databases
 //                               as they are: what they say was true once, and is for good

@@ -32,8 +32,6 @@ void add(LogRecordBuilder& builder, const LogItem& item) {
       return builder.add_purge(item.stamp, item.row_key);
     case LogItem::Kind::kSpoolRecord:
       return builder.add_spool_record(item.row_key, item.row_value);
-    case LogItem::Kind::kUnitRecord:
-      return builder.add_unit_record(item.row_key, item.row_value);
   }
 }
 

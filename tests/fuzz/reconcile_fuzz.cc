@@ -120,10 +120,8 @@ void check_packing(const std::string& bytes) {
   const Result<std::string> read = unpack_reply(bytes);
   SYNTROPY_CHECK(read.ok() ? read->size() <= 255 * bytes.size()
                            : read.status().is(StatusCode::kCorruption));
-  for (const ReplyPacking packing : {ReplyPacking::kLzf, ReplyPacking::kLz4}) {
-    const Result<std::string> again = unpack_reply(pack_reply(bytes, packing));
-    SYNTROPY_CHECK(again.ok() && *again == bytes);
-  }
+  const Result<std::string> again = unpack_reply(pack_reply(bytes));
+  SYNTROPY_CHECK(again.ok() && *again == bytes);
 }
 
 }  // namespace

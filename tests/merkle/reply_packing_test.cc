@@ -10,38 +10,29 @@
 namespace syntropy {
 namespace {
 
-constexpr ReplyPacking kCompressions[] = {ReplyPacking::kLzf, ReplyPacking::kLz4};
-
 TEST(ReplyPacking, ARepetitiveReplyShrinksAndComesBack) {
   const std::string reply(size_t{4} << 20, 'v');
-  for (const ReplyPacking packing : kCompressions) {
-    const std::string packed = pack_reply(reply, packing);
-    EXPECT_EQ(packed.front(), static_cast<char>(packing));
-    EXPECT_LT(packed.size(), reply.size() / 50);
-    const Result<std::string> unpacked = unpack_reply(packed);
-    EXPECT_TRUE(unpacked.ok() && *unpacked == reply);
-  }
+  const std::string packed = pack_reply(reply);
+  EXPECT_EQ(packed.front(), '\2');
+  EXPECT_LT(packed.size(), reply.size() / 50);
+  const Result<std::string> unpacked = unpack_reply(packed);
+  EXPECT_TRUE(unpacked.ok() && *unpacked == reply);
 }
 
 TEST(ReplyPacking, AShortOrRandomReplyGrowsByOneByte) {
   SeededRandom random(1);
   std::string noise;
   while (noise.size() < 5000) put_fixed64_le(&noise, random.next());
-  for (const ReplyPacking packing : kCompressions) {
-    for (const std::string& reply : {std::string(), std::string(100, 'v'), noise}) {
-      EXPECT_EQ(pack_reply(reply, packing), '\0' + reply);
-      EXPECT_EQ(*unpack_reply('\0' + reply), reply);
-    }
+  for (const std::string& reply : {std::string(), std::string(100, 'v'), noise}) {
+    EXPECT_EQ(pack_reply(reply), '\0' + reply);
+    EXPECT_EQ(*unpack_reply('\0' + reply), reply);
   }
 }
 
 TEST(ReplyPacking, ACutOffReplyIsCorrupt) {
-  for (const ReplyPacking packing : kCompressions) {
-    const std::string packed = pack_reply(std::string(5000, 'v'), packing);
-    for (size_t size = 0; size < packed.size(); ++size)
-      EXPECT_TRUE(unpack_reply(packed.substr(0, size)).status().is(StatusCode::kCorruption))
-          << size;
-  }
+  const std::string packed = pack_reply(std::string(5000, 'v'));
+  for (size_t size = 0; size < packed.size(); ++size)
+    EXPECT_TRUE(unpack_reply(packed.substr(0, size)).status().is(StatusCode::kCorruption)) << size;
 }
 
 TEST(ReplyPacking, AWrongSizeOrFormatIsCorrupt) {

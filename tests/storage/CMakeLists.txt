@@ -24,10 +24,8 @@ syntropy_test(
           merge/purge_scan_test.cc
           keyspace/purge_test.cc
           log/replication_log_test.cc
-          log/unit_table_test.cc
+          migrate/store_migration_test.cc
           keyspace/version_clock_test.cc
-          merge/late_writes_test.cc
-          merge/purged_deletion_test.cc
           engine/rocks_compaction_test.cc
           engine/rocks_damage_test.cc
           engine/rocks_fault_test.cc

@@ -34,13 +34,14 @@ std::string shown_value(Tick& tick, const StoredValue& value) {
 
 }  // namespace
 
-std::vector<FeedItem> read_feed(Keyspace& keyspace, uint16_t db, std::string_view name) {
+std::vector<FeedItem> read_feed(Keyspace& keyspace, uint16_t db, std::string_view name,
+                                EntryId first) {
   Tick tick(keyspace);
   tick.begin_command(0, ReadTier::kDisk);
   tick.begin_shared();
   std::vector<FeedItem> items;
   StreamReader(tick, db, name)
-      .walk({}, UINT64_MAX, false, [&](TaggedId at, std::string_view fields) {
+      .walk({first}, UINT64_MAX, false, [&](TaggedId at, std::string_view fields) {
         FeedItem& item = items.emplace_back();
         for_each_entry_field(fields,
                              [&](std::string_view text) { item.fields.emplace_back(text); });

@@ -16,8 +16,9 @@
 
 namespace syntropy::testing {
 
-/// All entries of the feed's stream in that store.
-std::vector<FeedItem> read_feed(Keyspace& keyspace, uint16_t db, std::string_view name);
+/// The entries of the feed's stream in that store, from the id `first` on.
+std::vector<FeedItem> read_feed(Keyspace& keyspace, uint16_t db, std::string_view name,
+                                EntryId first = {});
 /// The entries of several shards, as `syntropy feed tail` prints them.
 std::vector<FeedItem> in_order_of_tail(const std::vector<std::vector<FeedItem>>& streams);
 /// Empty if the entry has no such field.

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "storage/base/coding.h"
-#include "storage/base/format_level.h"
 #include "storage/base/thread_role.h"
 #include "storage/engine/rocks/page_cache_reads.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
@@ -256,22 +255,6 @@ Status RocksEngine::write(EngineBatch& batch) {
   const rocksdb::Status status = db_->Write(write_options_, rocks.get());
   if (!status.ok()) degrade(status);
   return from_rocks(status);
-}
-
-Status RocksEngine::close() {
-  std::string record;
-  Status done = get(format_level_record_key(), ReadTier::kDisk, &record);
-  if (!done.ok() && !done.is(StatusCode::kNotFound)) return done;
-  // The versions that read formats 1 and 2 don't look at the level.
-  uint64_t level = 0;
-  ByteReader(record).read_fixed64_le(&level);
-  if (level >= static_cast<uint64_t>(FormatLevel::kTerms)) return flush();
-  done = get(parts_record_key(), ReadTier::kDisk, &record);
-  if (!done.ok() && !done.is(StatusCode::kNotFound)) return done;
-  RocksBatch batch;
-  batch.put(meta_key("format"), encode_format(done.ok() ? kPartsStoreFormat : kFirstStoreFormat));
-  done = write(batch);
-  return done.ok() ? flush() : done;
 }
 
 Status RocksEngine::health() const {

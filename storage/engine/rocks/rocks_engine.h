@@ -2,7 +2,7 @@
 //
 // One column family holds rows and local records. RocksDB's own log is off, so a sync of the tables is a
 // flush of its memtable. Older versions wrote that log; what they left in it is checked
-// (storage/engine/rocks/wal_audit.h) and replayed when the store is opened.
+// (storage/engine/rocks/migrate/wal_audit.h) and replayed when the store is opened.
 //
 // Failure. After an error of the manifest or a flush the engine is degraded (see engine.h).
 // recover() lets RocksDB resume, and flushes to new files: storage/engine/rocks/rocks_file_system.h.

@@ -28,7 +28,7 @@
 #include "storage/engine/rocks/rocks_damage.h"
 #include "storage/engine/rocks/rocks_file_system.h"
 #include "storage/engine/rocks/rocks_setup.h"
-#include "storage/engine/rocks/wal_audit.h"
+#include "storage/engine/rocks/migrate/wal_audit.h"
 
 namespace syntropy {
 
@@ -72,8 +72,6 @@ class RocksEngine final : public Engine {
   Status sync() override { return flush(); }
   Status health() const override;
   Status recover() override;
-  /// Also gives the store the oldest format that it can have without a log.
-  Status close() override;
   std::unique_ptr<EngineSnapshot> snapshot() override;
   std::unique_ptr<EngineIterator> iterate(std::string lower, std::string upper,
                                           const EngineSnapshot* snapshot) override;

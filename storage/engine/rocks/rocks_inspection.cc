@@ -15,7 +15,7 @@
 #include "storage/engine/rocks/rocks_setup.h"
 #include "storage/engine/rocks/rocks_versions.h"
 #include "storage/engine/rocks/salvage_mark.h"
-#include "storage/engine/rocks/wal_audit.h"
+#include "storage/engine/rocks/migrate/wal_audit.h"
 
 namespace syntropy {
 namespace {

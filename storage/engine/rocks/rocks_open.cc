@@ -10,6 +10,7 @@
 #include "storage/base/shell_quote.h"
 #include "storage/engine/logged/logged_engine.h"
 #include "storage/engine/rocks/deferred_deletion.h"
+#include "storage/engine/rocks/migrate/old_format.h"
 #include "storage/engine/rocks/page_cache_reads.h"
 #include "storage/engine/rocks/private_file_system.h"
 #include "storage/engine/rocks/rocks_engine.h"
@@ -20,7 +21,7 @@
 #include "storage/engine/rocks/rocks_setup.h"
 #include "storage/engine/rocks/rocks_versions.h"
 #include "storage/engine/rocks/salvage_mark.h"
-#include "storage/engine/rocks/wal_audit.h"
+#include "storage/engine/rocks/migrate/wal_audit.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -193,19 +194,6 @@ Result<std::shared_ptr<rocksdb::Logger>> prepare_directory(const rocksdb::Option
                   "cannot write " + dir + "/LOG: " + logging.ToString());
   }
   return log;
-}
-
-// An older version would ignore the write-ahead log, so it must refuse the store.
-// The first checkpoint makes the number durable.
-Status raise_format(Engine& tables) {
-  std::string format;
-  const Status read = tables.get(meta_key("format"), ReadTier::kDisk, &format);
-  if (!read.ok() && !read.is(StatusCode::kNotFound)) return read;
-  if (format == encode_format(kStoreFormat)) return {};
-  const std::unique_ptr<EngineBatch> batch = tables.new_batch();
-  if (format == encode_format(kPartsStoreFormat)) batch->put(parts_record_key(), {});
-  batch->put(meta_key("format"), encode_format(kStoreFormat));
-  return tables.write(*batch);
 }
 
 // For DescriptorPool: 0 where the process may have many times as many as the store has tables, so

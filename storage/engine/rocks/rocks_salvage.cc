@@ -80,8 +80,11 @@ Status check_format(rocksdb::DB& db, const std::string& dir) {
     }
   }
   if (!at->status().ok()) return from_rocks(at->status());
-  return from_rocks(
-      db.Put(rocksdb::WriteOptions(), meta_key("format"), encode_format(kPartsStoreFormat)));
+  // The record that says whether the store has parts may be lost as well.
+  rocksdb::Status written = db.Put(rocksdb::WriteOptions(), parts_record_key(), "");
+  if (written.ok())
+    written = db.Put(rocksdb::WriteOptions(), meta_key("format"), encode_format(kStoreFormat));
+  return from_rocks(written);
 }
 
 /// Lists anew what is left, and merges it.

@@ -7,7 +7,7 @@
 namespace syntropy {
 namespace {
 
-constexpr size_t kItemOverhead = 48;  // with a share of the unit record
+constexpr size_t kItemOverhead = 48;  // bytes of an item beside its key and value, at most
 
 void add_whole_row(const RowBlock& row, LogRecordBuilder& record) {
   if (!row.is_partial()) return record.add_row(row.key(), row.value());

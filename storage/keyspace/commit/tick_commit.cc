@@ -60,7 +60,7 @@ void TickCommit::change_log(LogChange change) {
 
 bool TickCommit::has_writes() const {
   return !rows_.overlay().empty() || !rows_.records().empty() || databases_.changed() ||
-         expiry_.changed() || log_change_.has_value();
+         expiry_.changed() || log_change_.has_value() || notes_early_reply_;
 }
 
 void TickCommit::drop_transient_writes() {
@@ -87,6 +87,10 @@ Result<bool> TickCommit::write() {
   Status written = log != nullptr ? apply_database_order(store_) : Status();
   fill_batch(*batch_);
   if (written.ok() && log != nullptr) written = stage_log(*log);
+  // Another tick may have stored the record, or the role may have changed, before this one got the lock.
+  notes_early_reply_ =
+      notes_early_reply_ && log != nullptr && log->lacks_early_reply_record() && !log_change_;
+  if (notes_early_reply_) log->stage_early_reply(*batch_);
   if (written.ok()) written = write_and_notify();
   if (written.ok() && shared_.fields) shared_.fields->publish(fields);
   const bool logged = log_staged_;
@@ -196,9 +200,9 @@ void TickCommit::fill_part_records(EngineBatch& batch) {
   const auto is_head = [](const auto& row) {
     return kind_of_parts(row.second->current->leading_bytes()).has_value();
   };
-  raises_format_ = !shared_.parts.any && (!rows_.records().empty() ||
+  adds_first_parts_ = !shared_.parts.any && (!rows_.records().empty() ||
                                           std::any_of(sorted_.begin(), sorted_.end(), is_head));
-  if (raises_format_) batch.put(parts_record_key(), {});
+  if (adds_first_parts_) batch.put(parts_record_key(), {});
 }
 
 void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
@@ -254,39 +258,11 @@ Status TickCommit::stage_log(ReplicationLog& log) {
     for (const RowBlock* const spooled : spool_records_)
       record.add_spool_record(spooled->key(), spooled->value());
     if (record.empty()) return {};  // local records alone
-    if (!units_.empty() && shared_.formats.allows(FormatLevel::kTerms)) {
-      unit_records_.push_back(shared_.units->make_record(log.offset(), units_));
-      record.add_unit_record(unit_records_.back().key, unit_records_.back().value);
-    }
   }
   const Status staged = log.stage(log_change_ ? &*log_change_ : nullptr, generation_, *batch_);
   log_staged_ = staged.ok();
   if (log_staged_ && !log_change_) note_slots(log.slot_offsets());
-  if (log_staged_) stage_units();
-  if (log_staged_ && log_change_) stage_received_stamp();
   return staged;
-}
-
-void TickCommit::stage_received_stamp() {
-  const HlcStamp received = shared_.versions.newest_remote();
-  if (log_change_->kind != LogChange::Kind::kMove) {
-    if (received != 0) batch_->put(received_record_key(), encode_u64(received));
-  } else if (log_change_->writer) {
-    batch_->erase(received_record_key());
-  }
-}
-
-void TickCommit::stage_units() {
-  if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
-    // A replica that stays where it is keeps the units that it has copied.
-    const bool stays =
-        !log_change_->writer && log_change_->position == shared_.log.load()->position();
-    if (!stays) shared_.units->cut(log_change_->position.offset, *batch_);
-  }
-  for (const UnitTable::Record& record : unit_records_) {
-    shared_.formats.hold(shared_.engine, FormatLevel::kTerms);
-    shared_.units->store(record, shared_.clock.monotonic_us() / 1000, *batch_);
-  }
 }
 
 void TickCommit::note_slots(SlotOffsets& offsets) const {
@@ -331,7 +307,7 @@ void TickCommit::show_rows() {
 // The engine has applied the batch: makes the shared state follow, even if the batch could not be
 // stored, because the counts in the batches to come build on this one.
 void TickCommit::publish() {
-  if (raises_format_) shared_.parts.any = true;
+  if (adds_first_parts_) shared_.parts.any = true;
   for (const RowBlock* const spooled : spool_records_)
     shared_.spools->note_record(spooled->key(), spooled->value());
   counts_.publish();
@@ -341,6 +317,8 @@ void TickCommit::publish() {
   }
   expiry_.publish();
   shared_.versions.saved();
+  // Whoever sees the record in the log also sees that it may have been answered early.
+  if (notes_early_reply_) shared_.log.load()->publish_early_reply();
   if (log_staged_) shared_.log.load()->publish();
   if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
     shared_.expiry.role = log_change_->writer ? ExpiryRole::kWriter : ExpiryRole::kFollower;
@@ -385,8 +363,7 @@ void TickCommit::forget_writes() {
   databases_.restore({});
   expiry_.clear();
   log_change_.reset();
-  units_.clear();
-  unit_records_.clear();
+  notes_early_reply_ = false;
   log_staged_ = false;
 }
 

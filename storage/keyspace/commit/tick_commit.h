@@ -14,7 +14,6 @@
 #include "storage/keyspace/key_counts.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/log/replication_log.h"
-#include "storage/log/unit_table.h"
 
 namespace syntropy {
 
@@ -27,8 +26,7 @@ class TickCommit {
   // Tick describes these.
   void set_routing_generation(uint64_t generation) { generation_ = generation; }
   void change_log(LogChange change);
-  void add_unit(const Unit& unit) { encode_unit(unit, &units_); }
-  void add_unit_record(UnitTable::Record record) { unit_records_.push_back(std::move(record)); }
+  void note_early_reply() { notes_early_reply_ = true; }
   bool has_writes() const;
   void drop_transient_writes();
 
@@ -42,8 +40,6 @@ class TickCommit {
   void fill_batch(EngineBatch& batch);
   void fill_row(EngineBatch& batch, Overlay::Entry& entry);
   Status stage_log(ReplicationLog& log);
-  void stage_units();
-  void stage_received_stamp();
   void note_slots(SlotOffsets& offsets) const;
   bool changes_covered_rows() const;
   Status write_and_notify();
@@ -64,16 +60,15 @@ class TickCommit {
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
   SortedRows sorted_;
-  std::vector<const RowBlock*> spool_records_;   // headers and chunks; empty values are erased
-  std::string units_;                            // encoded
-  std::vector<UnitTable::Record> unit_records_;  // of the log that is appended
+  std::vector<const RowBlock*> spool_records_;  // headers and chunks; empty values are erased
   KeyCounts counts_{store_};
   ChangeReport report_{store_, sorted_};
   RowLogger logger_{store_};
   uint64_t generation_ = UINT64_MAX;
   std::optional<LogChange> log_change_;
   bool log_staged_ = false;
-  bool raises_format_ = false;
+  bool notes_early_reply_ = false;  // the batch has the record of an early reply
+  bool adds_first_parts_ = false;   // the batch has the record `parts`
   std::unique_ptr<EngineBatch> batch_;
 };
 

@@ -80,14 +80,6 @@ void TickFeeds::note_write(const RowPlace& at) {
   notes_.push_back({FeedNote::Kind::kWritten, at.db, at.row_key, at.row});
 }
 
-void TickFeeds::note_undone(std::string_view row_key, std::string_view row) {
-  if (!is_active() || !is_writer()) return;
-  const uint16_t db = database_of_row(row_key);
-  if (!watches_row(db, row_key)) return;
-  notes_.push_back(
-      {FeedNote::Kind::kUndone, db, std::string(row_key), RowBlock::make(0, row_key, row)});
-}
-
 void TickFeeds::note_revived(uint16_t physical_db, const std::string& row_key) {
   if (is_active() && may_append()) note_write(TickRows::empty_place(physical_db, row_key));
 }

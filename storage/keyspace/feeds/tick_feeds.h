@@ -35,7 +35,6 @@ class TickStore;
 struct FeedNote {
   enum class Kind : uint8_t {
     kWritten,       // the row at `row_key`, which was `before`
-    kUndone,        // a replaced primary had `before` at `row_key`, and readers may have seen that
     kExpired,       // the first row at `row_key` was drained, with the expiry `expires_at_ms`
     kFieldExpired,  // the field `name` of the hash whose first row is at `row_key`
     kFlushed,       // the database has no keys left
@@ -81,8 +80,6 @@ class TickFeeds {
 
   /// Before the row at the place is replaced or removed.
   void note_write(const RowPlace& at);
-  /// For a row of a replaced primary that is set aside.
-  void note_undone(std::string_view row_key, std::string_view row);
   /// For a first row that is alive again without a write.
   void note_revived(uint16_t physical_db, const std::string& row_key);
   /// `kind` is kFlushed or kReplaced.

@@ -342,10 +342,10 @@ void Parts::remove(RowPlace& at, std::string_view name, HlcStamp up_to) {
 }
 
 // A replica that catches up by comparison drops the parts that its primary lacks, up to the watermark.
-// The watermark needs no proof here, because no node of a strict shard brings an old row back.
+// The watermark needs no proof here, because no node of a shard brings an old row back.
 bool Parts::remove_element(RowPlace& at, std::string_view name, HlcStamp up_to,
                            CollectionHead* head) {
-  assert(!store_.shared().merges());
+  assert(!store_.shared().site.is_linked());
   const std::optional<RowView> part = row_at(at);
   const HlcStamp newest = part ? *newest_stamp_of(*part) : 0;
   remove(at, name, up_to);

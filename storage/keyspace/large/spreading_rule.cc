@@ -11,7 +11,7 @@ constexpr uint64_t kChangesPerSpreading = 8;
 
 bool fits_narrow_row(const SharedState& shared, const CollectionShape& shape) {
   // Another site rebuilds the whole row from each delta, and merges that.
-  const bool is_merged_whole = shared.sends_whole_rows() || shared.site.is_linked();
+  const bool is_merged_whole = shared.site.is_linked();
   return shared.part_limits.fits_row(shape.kind, shape.elements, shape.bytes, is_merged_whole);
 }
 

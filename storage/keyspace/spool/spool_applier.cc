@@ -33,7 +33,7 @@ void apply_with_history(TickStore& store, Parts& parts, RowPlace& at, ElementCha
                         .cleared = {},
                         .has_log = true,
                         .settled = std::min(store.purge_floor(at), version.stamp - 1),
-                        .site_floor = store.shared().site.floor(),
+                        .is_linked = true,
                         .keeps_dead = true,
                         .has_histories = true};
   const std::optional<RowView> part = parts.row_at(at);
@@ -59,8 +59,7 @@ bool apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& c
     store.rows().fail(sound);
     return false;
   }
-  if (store.shared().site.has_histories() &&
-      !kind_entry(kind_of_owner(at.row_key)).merges_in_parts) {
+  if (store.shared().site.is_linked() && !kind_entry(kind_of_owner(at.row_key)).merges_in_parts) {
     apply_with_history(store, parts, at, change, version, *head);
     return false;
   }
@@ -73,13 +72,6 @@ bool apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& c
 }  // namespace
 
 void put_spool_record(TickStore& store, const SpoolKey& key, std::string_view value) {
-  SharedState& shared = store.shared();
-  if (!value.empty() && shared.has_log()) {
-    const Status allowed =
-        store.rows().follows_log() ? Status() : shared.formats.check(FormatLevel::kSpools);
-    if (!allowed.ok()) return store.rows().fail(allowed);
-    shared.formats.hold(shared.engine, FormatLevel::kSpools);
-  }
   store.rows().set_record(encode_spool_key(key), value);
 }
 
@@ -109,7 +101,7 @@ SpoolApplier::SpoolApplier(Keyspace& keyspace, std::optional<LogChange> change)
 
 bool SpoolApplier::may_write() const {
   const ReplicationLog* const log = keyspace_.replication_log();
-  return change_ || log == nullptr || log->check_writer(kSpoolGeneration).ok();
+  return log == nullptr || log->check_writer(kSpoolGeneration).ok();
 }
 
 bool SpoolApplier::has_work() const {
@@ -131,8 +123,7 @@ void SpoolApplier::begin_tick(Tick& tick, ReadTier tier) const {
 Result<bool> SpoolApplier::step() {
   const std::lock_guard lock(table_.step_mutex());
   if (!has_work()) return false;
-  // A replica's garbage may be the beginning of its primary's next spool.
-  const bool removes = table_.may_have_garbage() && !change_;
+  const bool removes = table_.may_have_garbage();
   const std::optional<SpoolTable::Pending> spool = removes ? std::nullopt : table_.next_pending();
   if (!removes && !spool) return false;
   const Status done = spool ? apply_next(*spool) : remove_some_garbage();

@@ -5,8 +5,8 @@
 // node may apply a spool, at any time and more than once, and a later write of the key always wins.
 //
 // The writer of the log applies spools, and its replicas follow it. A replica that is promoted goes on
-// where the log has ended. In a shard that merges, a node whose next primary may lack a spool finishes
-// that spool itself, and hands over its rows (storage/merge/log_applier.h).
+// where the log has ended. A node that discards writes which its primary lacks drops its spools
+// (storage/merge/log_applier.h).
 //
 // Thread safety: any thread that may wait for the disk, and doesn't hold the keyspace's lock.
 #pragma once
@@ -29,7 +29,7 @@ inline constexpr uint64_t kSpoolGeneration = UINT64_MAX - 1;
 class SpoolApplier {
  public:
   /// `keyspace` must outlive this. On a node that follows another one, `change` is what each commit
-  /// does to the log.
+  /// of remove_garbage() and drop_all() does to the log.
   explicit SpoolApplier(Keyspace& keyspace, std::optional<LogChange> change = std::nullopt);
 
   /// False: step() would do nothing now.

@@ -203,14 +203,6 @@ std::vector<SpoolId> SpoolTable::ids() const {
   return ids;
 }
 
-std::vector<SpoolId> SpoolTable::pending_ids() const {
-  const std::lock_guard lock(mutex_);
-  std::vector<SpoolId> ids;
-  ids.reserve(pending_.size());
-  for (const Pending& one : pending_) ids.push_back(one.id);
-  return ids;
-}
-
 bool SpoolTable::has_pending(Version version) const {
   const std::lock_guard lock(mutex_);
   return std::ranges::any_of(pending_,

@@ -99,7 +99,6 @@ class SpoolTable {
   uint64_t earlier_step() const;
   /// Of the open and the pending spools. An id may come twice.
   std::vector<SpoolId> ids() const;
-  std::vector<SpoolId> pending_ids() const;
   /// Whether a pending spool writes rows of that version.
   bool has_pending(Version version) const;
   /// Whether the id is that of an open or a pending spool.

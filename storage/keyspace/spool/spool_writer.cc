@@ -174,9 +174,8 @@ SpoolWriter::Outcome SpoolWriter::commit(Tick& tick) {
 }
 
 void SpoolWriter::commit_target(Tick& tick, const Target& target) {
-  // Elements that another node has yet to hand over outlive a removal, but not a deletion.
-  const bool is_emptied =
-      chunks_ != 0 && target.elements == 0 && keyspace_.shared().unheard_up_to() == 0;
+  // Elements that another site has yet to send outlive a removal, but not a deletion.
+  const bool is_emptied = chunks_ != 0 && target.elements == 0 && !keyspace_.site().is_linked();
   if (target.is_past(tick.now_ms()) || is_emptied) {
     tick.erase(target.db, target.key);
     return;

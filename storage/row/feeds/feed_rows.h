@@ -1,5 +1,5 @@
 // The rows of a feed of changes (docs/feed.md). They lie beside the libraries (library_row.h), so they stay
-// with their shard and their site, and no flush takes them. They need FormatLevel::kDocuments.
+// with their shard and their site, and no flush takes them.
 //
 //   name       := 00 "feed/d" db:u16 feed_name      a string: the definition
 //               | 00 "feed/l" db:u16 feed_name      a string: the listing

@@ -117,7 +117,7 @@ void Stream::stage_entries(std::span<const NewEntry> entries) {
   for (const auto& [id, fields] : entries)
     staged_.push_back({entry_name({id, tag}), encode_entry_fields(fields), /*is_unique=*/true});
   TickStore& store = tick_.store();
-  if (store.shared().merges()) {
+  if (store.shared().site.is_linked()) {
     for (const auto& [name, state] : groups()) {
       for (const NewEntry& entry : entries) {
         if (state.has_passed(entry.id) && comes_from_elsewhere(state, store, db_, key_))

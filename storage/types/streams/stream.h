@@ -41,8 +41,7 @@ struct StreamTrim {
 struct StreamConsumer {
   std::string_view group;
   std::string_view name;
-  uint64_t now_ms = 0;           // Unix time
-  bool has_active_time = false;  // otherwise it counts as active whenever it is seen
+  uint64_t now_ms = 0;  // Unix time
 };
 
 /// The options of XNACK.
@@ -187,11 +186,6 @@ class Stream final : public StreamReader {
 /// The tag of the entries that are added at that version. No writer uses one twice with the same id, and
 /// writers are random numbers. There is room above it for twins.
 constexpr uint64_t entry_tag(Version now) { return (now.stamp + now.writer) % (uint64_t{1} << 63); }
-
-/// Whether all members of the shard read a consumer whose active time is not the time when it was seen.
-inline bool allows_active_times(Tick& tick) {
-  return tick.store().shared().formats.allows(FormatLevel::kTerms);
-}
 
 /// 0 if `since_ms` lies ahead.
 constexpr uint64_t idle_ms(uint64_t since_ms, uint64_t now_ms) {

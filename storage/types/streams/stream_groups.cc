@@ -94,7 +94,6 @@ void Stream::stage_seen(const StreamConsumer& consumer, std::optional<ConsumerTi
     constexpr uint64_t kResolutionMs = 20;  // so that a busy consumer isn't written each time
     return time_ms <= consumer.now_ms && consumer.now_ms - time_ms < kResolutionMs;
   };
-  is_active = is_active || !consumer.has_active_time || !allows_active_times(tick_);
   if (last && is_recent(is_active ? last->active_ms : last->seen_ms)) return;
   ConsumerTimes now{consumer.now_ms, last ? last->active_ms : kNeverActive};
   if (is_active) now.active_ms = consumer.now_ms;
@@ -134,7 +133,7 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   uint64_t delivered = 0;
   TickStore& store = tick_.store();
   std::optional<Parts> parts;
-  if (store.shared().merges())
+  if (store.shared().site.is_linked())
     parts.emplace(store, PartOwner{store.locate(db_, key_).db, key_, RowKind::kStream});
   bool is_new = false;  // the pending entry has no row yet
   const auto hand_out = [&](TaggedId entry, std::string_view fields) {

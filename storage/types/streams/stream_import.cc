@@ -51,7 +51,7 @@ class ContentEncoder {
                                            consumer == StreamContent::kNoConsumer);
       if (stands_in) continue;
       const auto active = group.active_ms.find(consumer);
-      const bool differs = active != group.active_ms.end() && allows_active_times(tick_);
+      const bool differs = active != group.active_ms.end();
       writer_.put(consumer_name(name, consumer),
                   encode_consumer_times({seen, differs ? active->second : seen}));
     }

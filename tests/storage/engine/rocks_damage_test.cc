@@ -528,8 +528,8 @@ TEST_F(RocksDamage, NewerStoreIsRefused) {
               AllOf(HasSubstr(dir), HasSubstr("newer version")));
 }
 
-// An older version knows nothing of the log, and would start without the writes that are in it.
-TEST_F(RocksDamage, OlderVersionsCanOpenAStoreOnlyAfterACleanStop) {
+// A version that knows nothing of the log would start without the writes that are in it.
+TEST_F(RocksDamage, TheTablesNameTheFormatAfterAKillAndAfterACleanStop) {
   const std::string dir = make_store(3, 3);
   const auto stored_format = [&] {
     std::unique_ptr<rocksdb::DB> db;
@@ -540,15 +540,9 @@ TEST_F(RocksDamage, OlderVersionsCanOpenAStoreOnlyAfterACleanStop) {
   };
   EXPECT_EQ(stored_format(), encode_format(kStoreFormat));
   ASSERT_TRUE((*open(dir))->close().ok());
-  EXPECT_EQ(stored_format(), encode_format(kFirstStoreFormat));
-  {
-    const Opened opened = open(dir);
-    EXPECT_EQ(prefix(**opened), 3);
-    ASSERT_TRUE(put(**opened, parts_record_key(), "").ok());
-    ASSERT_TRUE((*opened)->close().ok());
-  }
-  EXPECT_EQ(stored_format(), encode_format(kPartsStoreFormat));
+  EXPECT_EQ(stored_format(), encode_format(kStoreFormat));
   EXPECT_EQ(newest(dir, "changes-"), "");
+  EXPECT_EQ(prefix(**open(dir)), 3);
 }
 
 TEST_F(RocksDamage, MissingSegmentStopsTheStartAndIsNamed) {

@@ -1,4 +1,4 @@
-#include "storage/engine/rocks/wal_audit.h"
+#include "storage/engine/rocks/migrate/wal_audit.h"
 
 #include <gtest/gtest.h>
 

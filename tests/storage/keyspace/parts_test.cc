@@ -322,7 +322,8 @@ TEST_F(PartsOfTwo, ANodeThatHasNotHeardOfTheSpreadingPurgesNoPart) {
   const Change spread = fill(b_, 3, 10);
   b_.run([&](Tick& tick) {
     for (const auto& [key, value] : spread.rows) {
-      EXPECT_FALSE(*RowPurger(tick).purge_row(key, watermark, RowPurger::LiveRow::kRemoveForeign));
+      EXPECT_FALSE(
+          *RowPurger(tick).purge_row(key, watermark, RowPurger::LiveRow::kRemoveUnlessSpread));
     }
   });
 }

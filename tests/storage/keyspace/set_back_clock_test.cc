@@ -301,8 +301,7 @@ TEST_F(SetBackClockOfShard, WhatWasWrittenElsewhereMeanwhileWinsOverAnExpiryAhea
   primary_.be_ahead_for_a_moment(kDayMs);
   primary_.expire();
   ASSERT_TRUE(LogApplier(replica_.keyspace())
-                  .take_over(*primary_.log().read(common, SIZE_MAX),
-                             {.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown})
+                  .take_over(*primary_.log().read(common, SIZE_MAX), RowSender::kPeer)
                   .ok());
   EXPECT_TRUE(replica_.has("k"));
 }

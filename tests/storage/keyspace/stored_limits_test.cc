@@ -1,4 +1,4 @@
-// A store that doesn't fit this version, or these options, is refused before anything is misread.
+// A store that doesn't fit these options is refused before anything is misread.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -43,13 +43,6 @@ TEST_F(StoredLimits, FewerDatabasesThanSwapdbHasExchangedAreRefused) {
   }
   EXPECT_THAT(std::string(open(9).status().message()), ::testing::HasSubstr("SWAPDB"));
   EXPECT_TRUE(open(10).ok());
-}
-
-TEST_F(StoredLimits, ANewerFormatLevelIsRefused) {
-  const uint64_t newer = static_cast<uint64_t>(kNewestFormatLevel) + 1;
-  ASSERT_TRUE(testing::put(engine_, meta_key("format-level"), encode_u64(newer)).ok());
-  EXPECT_THAT(std::string(FormatGate().load(engine_, FormatLevel::kStrings).message()),
-              ::testing::HasSubstr("a newer version wrote"));
 }
 
 TEST_F(StoredLimits, ARowThatIsIllFormedIsAnErrorAndNotAnAbsentKey) {

@@ -40,31 +40,5 @@ TEST_F(VersionClockTest, ClockThatStandsStillIsNotTakenForOneThatRuns) {
   EXPECT_LT(lead_ms(), 2100);
 }
 
-TEST_F(VersionClockTest, KeepsPaceWithAWriterThatGoesOnUntilAllIsHeard) {
-  receive(start_ms_ + 200);
-  versions_.set_writers_overlap(true);
-  versions_.advance_past_last_writer();
-  clock_.advance_ms(5000);
-  EXPECT_GE(lead_ms(), 200);
-  ASSERT_TRUE(versions_.all_heard(versions_.last()));
-  clock_.advance_ms(5000);
-  EXPECT_EQ(lead_ms(), 0);
-}
-
-TEST_F(VersionClockTest, KeepsNoMoreThanASecondOfALead) {
-  receive(start_ms_ + 10'000);
-  versions_.set_writers_overlap(true);
-  versions_.advance_past_last_writer();
-  clock_.advance_ms(20'000);
-  EXPECT_EQ(lead_ms(), 1000);
-}
-
-TEST_F(VersionClockTest, PresentWriterDoesNotJumpByAnOldLead) {
-  receive(start_ms_ + 10'000);
-  clock_.advance_ms(20'000);
-  versions_.date_unheard();
-  EXPECT_EQ(lead_ms(), 0);
-}
-
 }  // namespace
 }  // namespace syntropy

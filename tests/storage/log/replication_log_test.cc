@@ -58,6 +58,16 @@ class Store {
     return tick.commit();
   }
 
+  /// put(), for a client that gets its reply before the replicas have the write.
+  Status put_early(std::string_view key) {
+    Tick tick(*keyspace_);
+    tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    tick.put(0, key, RowKind::kString, "early", 0);
+    tick.note_early_reply();
+    return tick.commit();
+  }
+
   std::optional<std::string> get(std::string_view key) {
     Tick tick(*keyspace_);
     tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
@@ -113,7 +123,6 @@ TEST_F(ReplicationLogTest, FollowerHoldsTheSameRowsAndTheSameBytes) {
 
 TEST_F(ReplicationLogTest, TickThatChangesNoRowAppendsNothing) {
   ASSERT_TRUE(primary_.put("k", "v").ok());
-  ASSERT_TRUE(primary_.keyspace().all_heard(UINT64_MAX));
   const uint64_t offset = primary_.log().offset();
   Tick tick(primary_.keyspace());
   tick.begin_command(primary_.clock_.wall_ms(), ReadTier::kDisk);
@@ -198,17 +207,15 @@ TEST_F(ReplicationLogTest, EachStepIsOneWrite) {
   step(replica_, [&](LogApplier& it) { return it.follow(end.history, 0, LogPoint{id('b'), 9}); });
 
   step(primary_, [&](LogApplier& it) { return it.remove(rows); });
-  step(primary_, [&](LogApplier& it) { return it.take_over(records).status(); });
+  step(primary_, [&](LogApplier& it) { return it.take_over(records, RowSender::kPeer); });
   step(primary_, [&](LogApplier& it) { return it.purge(newest, rows); });
 }
 
-TEST_F(ReplicationLogTest, RowsOfALostLogAreForeignToAnotherShard) {
-  LogApplier& node = replica_.applier();
-  ASSERT_TRUE(node.follow({}, 0, LogPoint{id('x'), kAnyRow}).ok());
-  ASSERT_TRUE(node.stop_writing(LogApplier::Keep::kRows).ok());
-  EXPECT_EQ(replica_.log().position().owed, (LogPoint{id('x'), kAnyRow}));
-  ASSERT_TRUE(node.stop_writing(LogApplier::Keep::kForeignRows).ok());
-  EXPECT_EQ(replica_.log().position().owed, (LogPoint{id('x'), kAnyForeignRow}));
+TEST_F(ReplicationLogTest, ANodeThatKeepsItsRowsWithoutItsLogOwesAnyRow) {
+  ASSERT_TRUE(primary_.put("k", "v").ok());
+  ASSERT_TRUE(primary_.applier().stop_writing(LogApplier::Keep::kRows).ok());
+  EXPECT_EQ(primary_.log().position().owed, (LogPoint{LineageId(), kAnyRow}));
+  EXPECT_EQ(primary_.get("k"), "v");
 }
 
 TEST_F(ReplicationLogTest, WhileWritesArePausedTheLogStandsStill) {
@@ -232,7 +239,7 @@ TEST_F(ReplicationLogTest, WhileWritesArePausedTheLogStandsStill) {
 TEST_F(ReplicationLogTest, FollowerTakesNoWritesOfItsOwn) {
   EXPECT_TRUE(replica_.put("k", "v").is(StatusCode::kUnavailable));
   EXPECT_EQ(replica_.get("k"), std::nullopt);
-  EXPECT_TRUE(replica_.applier().take_over("").status().is(StatusCode::kUnavailable));
+  EXPECT_TRUE(replica_.applier().take_over("", RowSender::kPeer).is(StatusCode::kUnavailable));
   EXPECT_TRUE(primary_.applier().append(0, "").is(StatusCode::kUnavailable));
   // Nor does a node that has not been told its role.
   primary_.open();
@@ -349,7 +356,7 @@ TEST_F(ReplicationLogTest, PromotedReplicaContinuesTheOthers) {
   EXPECT_EQ(other.log().position(), replica_.log().position());
 }
 
-TEST_F(ReplicationLogTest, WriteAfterATakeoverIsNewerThanWhatTheOldPrimaryStillHandsOver) {
+TEST_F(ReplicationLogTest, WriteAfterAFailoverIsNewerThanAllThatTheOldPrimaryWrote) {
   // The replica's clock is behind: within what it follows, and far beyond it.
   for (const uint64_t behind_ms : {20'000, 3'600'000}) {
     SCOPED_TRACE(behind_ms);
@@ -369,7 +376,7 @@ TEST_F(ReplicationLogTest, WriteAfterATakeoverIsNewerThanWhatTheOldPrimaryStillH
     ASSERT_TRUE(replica.applier().begin_lineage(id('b')).ok());
     ASSERT_TRUE(replica.put("known", "3").ok());
     ASSERT_TRUE(replica.put("unknown", "3").ok());
-    ASSERT_TRUE(replica.applier().take_over(*primary.log().read(common, SIZE_MAX)).ok());
+    ASSERT_TRUE(replica.applier().take_over(*primary.log().read(common, SIZE_MAX), RowSender::kPeer).ok());
     EXPECT_EQ(replica.get("known"), "3");
     EXPECT_EQ(replica.get("unknown"), "3");
     EXPECT_EQ(replica.get("alone"), "2");
@@ -384,18 +391,17 @@ TEST_F(ReplicationLogTest, OldPrimaryGoesBackToTheCommonPoint) {
   ASSERT_TRUE(replica_.applier().begin_lineage(id('b')).ok());
   ASSERT_TRUE(replica_.put("b", "3").ok());
   ASSERT_EQ(primary_.log().position().common_offset(replica_.log().position()), common);
-  const Result<LogPoint> taken =
-      replica_.applier().take_over(*primary_.log().read(common, SIZE_MAX));
-  ASSERT_TRUE(taken.ok());
-  EXPECT_EQ(taken->lineage, id('b'));
-  ASSERT_TRUE(primary_.applier().follow(replica_.log().position().history, common, *taken).ok());
-  EXPECT_EQ(primary_.log().position().owed, *taken);
-  EXPECT_TRUE(primary_.log().covers(0)) << "what is common is kept";
-  EXPECT_EQ(primary_.get("alone"), "2") << "nothing is wiped";
+  ASSERT_TRUE(primary_.applier().stop_writing().ok());
+  ASSERT_TRUE(primary_.applier().begin_discard().ok());
+  std::string row_key;
+  encode_row_key(0, "alone", {}, &row_key);
+  ASSERT_TRUE(primary_.applier().discard({&row_key, 1}).ok());
+  ASSERT_TRUE(primary_.applier().arrive(replica_.log().position().history, common).ok());
+  EXPECT_EQ(primary_.get("alone"), std::nullopt);
   primary_.pull(replica_);
   EXPECT_EQ(primary_.log().position(), replica_.log().position());
   EXPECT_EQ(primary_.rows(), replica_.rows());
-  EXPECT_EQ(*primary_.log().read(0, SIZE_MAX), *replica_.log().read(0, SIZE_MAX));
+  EXPECT_EQ(*primary_.log().read(common, SIZE_MAX), *replica_.log().read(common, SIZE_MAX));
 }
 
 // Or nobody would ask it for what it wrote alone.
@@ -445,7 +451,7 @@ TEST_F(ReplicationLogTest, ACopyLeavesNoHoleInTheBacklog) {
 TEST_F(ReplicationLogTest, TakingOverWhatIsThereAppendsNothing) {
   ASSERT_TRUE(primary_.put("a", "1").ok());
   const uint64_t offset = primary_.log().offset();
-  ASSERT_TRUE(primary_.applier().take_over(*primary_.log().read(0, SIZE_MAX)).ok());
+  ASSERT_TRUE(primary_.applier().take_over(*primary_.log().read(0, SIZE_MAX), RowSender::kPeer).ok());
   EXPECT_EQ(primary_.log().offset(), offset);
 }
 
@@ -473,6 +479,61 @@ TEST_F(ReplicationLogTest, RowsFromElsewhereAreOwedUntilAllHaveArrived) {
   EXPECT_FALSE(fresh.log().position().owed);
   fresh.pull(primary_);
   EXPECT_EQ(fresh.rows(), primary_.rows());
+}
+
+TEST_F(ReplicationLogTest, AnEarlyReplyIsStoredWithItsWriteOnceInEachLineage) {
+  MemoryEngine& engine = primary_.engine();
+  ASSERT_TRUE(primary_.put("a", "1").ok());
+  EXPECT_FALSE(primary_.keyspace().early_reply_lineage());
+  const uint64_t writes = engine.writes();
+  ASSERT_TRUE(primary_.put_early("b").ok());
+  EXPECT_EQ(engine.writes(), writes + 1);
+  EXPECT_EQ(primary_.keyspace().early_reply_lineage(), id('a'));
+  replica_.pull(primary_);
+  EXPECT_FALSE(replica_.keyspace().early_reply_lineage()) << "the replica has answered nobody";
+
+  const uint64_t before_plain = engine.changes();
+  ASSERT_TRUE(primary_.put("c", "1").ok());
+  const uint64_t before_early = engine.changes();
+  ASSERT_TRUE(primary_.put_early("d").ok());
+  EXPECT_EQ(engine.changes() - before_early, before_early - before_plain);
+
+  ASSERT_TRUE(engine.sync().ok());
+  primary_.lose_power();
+  ASSERT_TRUE(primary_.applier().begin_lineage(id('b')).ok());
+  ASSERT_TRUE(primary_.put("e", "1").ok());
+  EXPECT_EQ(primary_.keyspace().early_reply_lineage(), id('a'));
+  ASSERT_TRUE(primary_.put_early("f").ok());
+  EXPECT_EQ(primary_.keyspace().early_reply_lineage(), id('b'));
+  primary_.lose_power();
+  EXPECT_EQ(primary_.get("f"), std::nullopt);
+  EXPECT_EQ(primary_.keyspace().early_reply_lineage(), id('a'));
+}
+
+TEST_F(ReplicationLogTest, AnEarlyReplyWhoseCommitFailsIsStoredWithTheNextOne) {
+  primary_.engine().fail_next_write(Status::io_error("injected"));
+  EXPECT_FALSE(primary_.put_early("a").ok());
+  EXPECT_FALSE(primary_.keyspace().early_reply_lineage());
+  ASSERT_TRUE(primary_.engine().recover().ok());
+  ASSERT_TRUE(primary_.put_early("a").ok());
+  primary_.open();
+  EXPECT_EQ(primary_.keyspace().early_reply_lineage(), id('a'));
+}
+
+// The rows of a long write are committed before the tick that answers it.
+TEST_F(ReplicationLogTest, ATickWithoutRowsStoresAnEarlyReplyOnlyAtTheWriter) {
+  Store standalone(300, /*replicated=*/false);
+  for (Store* const store : {&primary_, &replica_, &standalone}) {
+    Tick tick(store->keyspace());
+    tick.note_early_reply();
+    EXPECT_EQ(tick.has_writes(), store == &primary_);
+    ASSERT_TRUE(tick.commit().ok());
+  }
+  EXPECT_FALSE(replica_.keyspace().early_reply_lineage());
+  EXPECT_FALSE(standalone.keyspace().early_reply_lineage());
+  primary_.open();
+  EXPECT_EQ(primary_.keyspace().early_reply_lineage(), id('a'));
+  EXPECT_EQ(primary_.log().offset(), 0U);
 }
 
 TEST(StartOfReplication, KeepsTheRowsAndMakesAWriter) {

@@ -302,7 +302,7 @@ TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
       }
       if (random.one_in(8)) now.settled = now.version.stamp - 1 - random.below(4);
       if (random.one_in(30)) now.cleared = all_up_to(now.version.stamp - 1 - random.below(3));
-      now.unheard = random.one_in(20) ? now.version.stamp - 1 : 0;
+      now.is_linked = random.one_in(20) && now.keeps_dead;
       std::vector<ElementChange> changes(random.one_in(2) ? 1 : 1 + random.below(6));
       for (ElementChange& change : changes) {
         change =

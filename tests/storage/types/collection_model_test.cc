@@ -1,6 +1,7 @@
-// Hashes and sets that several nodes change at the same time, held against what people expect: of each
-// element the newest change counts, and what was deleted with its key is gone; increments add up. Clocks
+// Hashes and sets that several stores change apart, held against what people expect of their merge: of each
+// element the newest value counts, and what was deleted with its key is gone; increments add up. Clocks
 // are apart, states come in any order, and old ones come again when their deletions have been purged.
+// Only linked sites record the removal of single elements, and tests/sites has the model of that.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -31,7 +32,6 @@ constexpr std::string_view kCounted = "counted";  // a hash whose field "n" is o
 struct Deed {
   RowKind kind;         // kTombstone: the key was deleted
   std::string element;  // empty: the whole key
-  bool is_there = false;
   std::string value;
 };
 using Deeds = std::map<Version, Deed>;
@@ -45,10 +45,8 @@ Contents expected(const Deeds& deeds) {
   for (const auto& [version, deed] : deeds) {
     if (deed.kind != kind) {
       contents.clear();  // whoever made the newest one a collection of its kind deleted this first
-    } else if (deed.is_there) {
+    } else if (kind != RowKind::kTombstone) {
       contents[deed.element] = deed.value;
-    } else {
-      contents.erase(deed.element);
     }
   }
   return contents;
@@ -122,14 +120,11 @@ class ModelRun {
         return;
       }
       deed.element = std::string(1, static_cast<char>('a' + random_.below(5)));
-      deed.is_there = !random_.one_in(3);
       if (deed.kind == RowKind::kHash) deed.value = std::to_string(random_.below(100));
       ElementChange element;
       element.name = deed.element;
       element.value = deed.value;
-      element.what = !deed.is_there                ? What::kRemove
-                     : deed.kind == RowKind::kHash ? What::kPut
-                                                   : What::kAdd;
+      element.what = deed.kind == RowKind::kHash ? What::kPut : What::kAdd;
       tick.change_elements(kDb, key, deed.kind, {&element, 1});
     });
     const auto row = change.rows.find(testing::row_key(kDb, key));

@@ -265,18 +265,16 @@ TEST(RowOrder, GivesWhatASortOfTheWholeRowGives) {
   EXPECT_GT(ranked, 30);
 }
 
-TEST(List, StaysOneRowForLongerWhereNoReplicaGetsItsWholeRows) {
-  for (const auto& [replicated, has_old_replica] :
-       {std::pair(false, false), std::pair(true, false), std::pair(true, true)}) {
+TEST(List, StaysOneRowForLongerInAStandaloneStore) {
+  for (const bool replicated : {false, true}) {
     MergingNode node(1, {}, replicated);
-    if (has_old_replica) node.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
     const std::string value(100, 'v');
     const auto push = [&](size_t count) {
       const std::vector<std::string_view> values(count, value);
       node.run([&](Tick& tick) { List(tick, 0, "k").push(ListEnd::kRight, values); });
     };
     push(50);
-    EXPECT_EQ(node.rows().size(), has_old_replica ? 51U : 1U);
+    EXPECT_EQ(node.rows().size(), 1U);
     push(50);
     EXPECT_EQ(node.rows().size(), replicated ? 101U : 1U);
     push(400);

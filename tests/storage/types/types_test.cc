@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "storage/keyspace/format_gate.h"
 #include "storage/row/hyperloglog.h"
 #include "tests/storage/merge/merging_node.h"
 
@@ -99,13 +98,6 @@ TEST(Types, AnImportedStateReplacesTheOldOneOnOtherNodes) {
   other.merge(writer.run(import_of("old")));
   other.merge(writer.run(import_of("new")));
   EXPECT_EQ(other.rows(), writer.rows());
-}
-
-TEST(Types, APartHasTheFormatLevelOfItsKind) {
-  const std::string element = row(RowKind::kString, {1, 1}, "value");
-  const std::string subkey = static_cast<char>(RowKind::kHash) + std::string("field");
-  EXPECT_EQ(format_level_of_row(row_key(0, "a"), element), FormatLevel::kStrings);
-  EXPECT_EQ(format_level_of_row(row_key(0, "a", subkey), element), FormatLevel::kAllTypes);
 }
 
 }  // namespace

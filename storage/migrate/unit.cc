@@ -1,5 +1,6 @@
-#include "storage/row/unit.h"
+#include "storage/migrate/unit.h"
 
+#include "storage/base/text_coding.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -13,40 +14,6 @@ std::string UnitKey::row_key() const {
   std::string encoded;
   encode_row_key(db, key, {}, &encoded);
   return encoded;
-}
-
-void put_text(std::string* out, std::string_view text) {
-  put_varint64(out, text.size());
-  out->append(text);
-}
-
-bool read_text(ByteReader* reader, std::string* text) {
-  uint64_t size = 0;
-  std::string_view bytes;
-  if (!reader->read_varint64(&size) || !reader->read_bytes(size, &bytes)) return false;
-  text->assign(bytes);
-  return true;
-}
-
-void encode_unit(const Unit& unit, std::string* out) {
-  put_varint64(out, unit.time_ms);
-  if (unit.first_origin) {
-    put_fixed16_le(out, kFirstOriginMark);
-    put_log_point(*unit.first_origin, out);
-  }
-  put_fixed16_le(out, unit.db);
-  put_varint64(out, unit.keys.size());
-  for (const auto& [key, is_written] : unit.keys) {
-    out->push_back(is_written ? 1 : 0);
-    put_fixed16_le(out, key.db);
-    put_text(out, key.key);
-  }
-  put_varint64(out, unit.requests.size());
-  for (const std::vector<std::string>& request : unit.requests) {
-    put_varint64(out, request.size());
-    for (const std::string& word : request) put_text(out, word);
-  }
-  put_text(out, unit.reply);
 }
 
 bool decode_unit(ByteReader* reader, Unit* unit) {

@@ -1,13 +1,11 @@
-// Unit: a request whose writes must stay together: a transaction, a script, or a command that writes
-// and names several keys. A primary logs its units, so that whoever hands them over after a failover
-// knows which rows belong together (storage/merge/bundle.h).
+// Unit: a transaction, a script or a command with several keys, as versions 1.x have set it aside. Their
+// entries (storage/merge/set_aside.h) stay in a store until an operator drops them. Nothing writes units.
 //
-//   units := unit*
 //   unit  := time_ms:varint (FFFF point)? db:u16 n:varint key*n m:varint request*m reply:text
 //   key   := written:u8 db:u16 text
 //   point := as in storage/base/log_point.h
 //   request := n:varint text*n
-//   text  := bytes:varint bytes
+//   text  := as in storage/base/text_coding.h
 //   Check: the unit at time 1 that wrote the key "k", without requests or reply, is
 //   01 0000 01 01 0000 01 6B 00 00.
 //
@@ -24,7 +22,6 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/log_point.h"
-#include "storage/base/status.h"
 
 namespace syntropy {
 
@@ -41,9 +38,6 @@ struct UnitKey {
 };
 
 struct Unit {
-  /// More of a reply is not kept.
-  static constexpr size_t kMaxReplyBytes = 1024;
-
   uint64_t time_ms = 0;  // Unix time
   uint16_t db = 0;       // that its client had selected
   /// The keys that it has watched, read or written. True: it may have written the key.
@@ -51,7 +45,7 @@ struct Unit {
   /// As the client has sent them, without MULTI, EXEC, logins and commands of administration.
   /// Empty: a batch of the embedded node.
   std::vector<std::vector<std::string>> requests = {};
-  std::string reply = {};  // RESP
+  std::string reply = {};  // RESP, cut off after 1024 bytes
   /// Where its log record began at the primary that ran it. Unset: no other primary has merged the
   /// unit and logged it again.
   std::optional<LogPoint> first_origin = {};
@@ -60,11 +54,7 @@ struct Unit {
   bool operator==(const Unit&) const = default;
 };
 
-void put_text(std::string* out, std::string_view text);
-bool read_text(ByteReader* reader, std::string* text);
-
-void encode_unit(const Unit& unit, std::string* out);
-/// False if the next bytes are not what encode_unit() writes.
+/// False if the next bytes are no unit.
 bool decode_unit(ByteReader* reader, Unit* unit);
 
 }  // namespace syntropy
