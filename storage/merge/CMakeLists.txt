@@ -11,14 +11,13 @@ syntropy_library(
           element_merger.cc
           value_image.cc
           value_merger.cc
-          bundle.cc
-          document_contests.cc
-          edge_scope.cc
-          history_conflicts.cc
-          late_writes.cc
           set_aside.cc
-          site_merger.cc
-          site_rows.cc
+          sites/document_contests.cc
+          sites/edge_scope.cc
+          sites/history_conflicts.cc
+          sites/late_writes.cc
+          sites/site_merger.cc
+          sites/site_rows.cc
   LINK syntropy_keyspace
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_merge 20)

@@ -9,17 +9,12 @@
 #include <utility>
 
 #include "storage/base/last_stamp.h"
-#include "storage/keyspace/libraries.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/late_writes.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
-#include "storage/merge/set_aside.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/row/library_row.h"
-#include "storage/row/local_keys.h"
-#include "storage/row/local_records.h"
-#include "storage/merge/site_rows.h"
 #include "storage/row/life.h"
 
 namespace syntropy {
@@ -86,30 +81,6 @@ size_t bytes_of_next_commit(std::string_view records) {
 // Returns when the commit that is under way has ended.
 void await_commit(Keyspace& keyspace) { const std::shared_lock lock(keyspace.shared().lock); }
 
-// A shard gives its last slots away only without entries, so these rows only keep the books.
-std::vector<std::string> set_aside_row_keys(Keyspace& keyspace) {
-  Tick tick(keyspace);
-  tick.begin_command(0, ReadTier::kDisk);
-  std::vector<std::string> row_keys;
-  walk_library_rows(tick.store().rows(), [&](std::string_view row_key, std::string_view) {
-    if (!holds_code(row_key)) row_keys.emplace_back(row_key);
-    return true;
-  });
-  return row_keys;
-}
-
-// A node that owes rows leaves its history behind when it is promoted. It must still know which units it
-// has had, or it would set them aside as well.
-Status note_units_as_merged(Tick& tick, const LogPosition& former) {
-  uint64_t end = former.offset;
-  for (auto at = former.history.rbegin(); at != former.history.rend(); ++at) {
-    if (at->start >= end) continue;
-    if (Status raised = raise_resolved_offset(tick, at->id, end); !raised.ok()) return raised;
-    end = at->start;
-  }
-  return {};
-}
-
 Status store_spool_record(Tick& tick, const LogItem& item) {
   const std::optional<SpoolKey> key = decode_spool_key(item.row_key);
   if (!key || key->prefix != kSpoolPrefix)
@@ -120,12 +91,6 @@ Status store_spool_record(Tick& tick, const LogItem& item) {
   }
   put_spool_record(tick.store_to_write(), *key, item.row_value);
   return {};
-}
-
-Status store_unit_record(Tick& tick, const LogItem& item) {
-  Status checked = UnitTable::check(item.row_key, item.row_value);
-  if (checked.ok()) tick.add_unit_record({std::string(item.row_key), std::string(item.row_value)});
-  return checked;
 }
 
 Status apply_item(Tick& tick, const LogItem& item) {
@@ -144,8 +109,7 @@ Status apply_item(Tick& tick, const LogItem& item) {
     case LogItem::Kind::kPurge:
       return RowPurger(tick).purge_row(item.row_key, item.stamp).status();
     case LogItem::Kind::kSpoolRecord:
-    case LogItem::Kind::kUnitRecord:
-      break;  // only the primary that this node follows says which spools and units it has
+      break;  // only the primary that this node follows says which spools it has
   }
   return {};
 }
@@ -158,7 +122,6 @@ bool needs_whole_copy(const LogItem& item) {
 // Of the primary that this node copies from.
 Status merge_in(Tick& tick, std::string_view records) {
   return for_each_row(tick, records, [&](const LogItem& item) {
-    if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
     if (item.kind == LogItem::Kind::kSpoolRecord) return store_spool_record(tick, item);
     return needs_whole_copy(item) ? Status() : apply_item(tick, item);
   });
@@ -200,50 +163,20 @@ Status check_above_flush(Keyspace& keyspace, std::span<const PurgedRow> rows, Hl
   return {};
 }
 
-LateWrites late_writes_of(Tick& tick, const RowSender& sender) {
-  return {tick, sender.parted_at, LateWrites::Sender::kOwnSite,
-          sender.own_slots.value_or(SlotRanges::all())};
-}
-
-// Before the purges, which would take single pieces from a long string that stays.
-Status merge_purged_deletions(std::string_view records, LateWrites& late) {
-  return for_each_item(records, [&](const LogItem& item) {
-    return item.kind == LogItem::Kind::kPurge ? late.before_purge(item.row_key, item.stamp)
-                                              : Status();
-  });
-}
-
-Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, LateWrites& late) {
-  if (item.is_patch()) return Status::corruption("log record: a patch can't be handed over");
-  const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
-  if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
+Status take_over_item(Tick& tick, const LogItem& item, RowSender sender) {
+  if (item.is_patch()) return Status::corruption("log record: a patch can't be taken over");
+  const bool owns_slots = sender == RowSender::kSlotOwner;
+  if (item.kind == LogItem::Kind::kPurge && owns_slots) {
     return RowPurger(tick)
-        .purge_row(item.row_key, item.stamp, RowPurger::LiveRow::kRemoveForeign)
+        .purge_row(item.row_key, item.stamp, RowPurger::LiveRow::kRemoveUnlessSpread)
         .status();
   }
-  if (purges(item) && !sender.same_shard) return {};
-  if (item.kind != LogItem::Kind::kRow) return apply_item(tick, item);
-  if (is_site_row(item.row_key)) {
-    const bool is_of_site = owns_slots || sender.slot_owner == RowSender::SlotOwner::kThisShard;
-    return is_of_site ? take_over_site_row(tick, item.row_key, item.row_value) : Status();
-  }
-  if (owns_slots) return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
-  if (const std::optional<LineageId> lineage = resolved_lineage_of(item.row_key))
-    return merge_resolved_offset(tick, *lineage, item.row_value);
-  if (Status ready = late.before_row(item.row_key, item.row_value); !ready.ok()) return ready;
-  const bool may_be_outdated =
-      !sender.purged_further && sender.purged < tick.store().databases().purged_up_to();
-  if (sender.slot_owner == RowSender::SlotOwner::kThisShard && may_be_outdated) {
-    const Result<RowKeyView> key = decode_row_key(item.row_key);
-    Status merged = key.ok() && sender.own_slots && sender.own_slots->contains(key->slot)
-                        ? late.before_outdated_row(item.row_key, item.row_value, sender.restarted_at)
-                        : Status();
-    if (merged.ok())
-      merged = RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
-    if (merged.ok()) late.after_row(item.row_key, item.row_value, sender.restarted_at);
-    return merged;
-  }
-  return apply_item(tick, item);
+  // The sender's watermark and flushes say nothing about the other rows here.
+  if (item.kind != LogItem::Kind::kRow) return {};
+  if (is_site_row(item.row_key)) return take_over_site_row(tick, item.row_key, item.row_value);
+  RowMerger merger(tick);
+  return owns_slots ? merger.merge_from_owner(item.row_key, item.row_value).status()
+                    : merger.merge_unless_purged(item.row_key, item.row_value).status();
 }
 
 }  // namespace
@@ -273,80 +206,23 @@ Status LogApplier::move(std::optional<HlcStamp> writes_above, Make&& make) {
   return tick.commit();
 }
 
-HlcStamp LogApplier::received() const {
-  std::string record;
-  if (!keyspace_.engine().get(received_record_key(), ReadTier::kDisk, &record).ok()) return 0;
-  const Result<uint64_t> stamp = decode_u64(record);
-  return stamp.ok() ? *stamp : 0;
-}
-
 Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   const Status checked = check_stamp(lost_clock, "clock");
   if (!checked.ok()) return checked;
-  LogPosition before = log().position();
-  before.history = before.history_of_units();
-  before.offset =
-      std::max(before.offset, keyspace_.units().end());  // with those that it has copied
-  const bool orphans_units = before.owed && keyspace_.units().end() != 0 &&
-                             keyspace_.formats().allows(FormatLevel::kTerms);
-  // This node may be replaced, and its successor must know which of the units it has.
-  Status begun =
-      orphans_units ? UnitTable::store_origins(keyspace_.engine(), before.history) : Status();
-  if (!begun.ok()) return begun;
-  begun = move(lost_clock, [&] {
+  return move(lost_clock, [&] {
     LogPosition position = log().position();
-    // First, because a higher offset could seem to pay the debt, though the rows never came.
-    position.drop_paid_debt();
-    if (position.owed) position.history.clear();
-    if (orphans_units) position.offset = before.offset;  // or the move would cut them off
     position.begin_lineage(id);
     return position;
   });
-  if (!begun.ok() || !orphans_units) return begun;
-  return commit(std::nullopt, [&](Tick& tick) { return note_units_as_merged(tick, before); });
 }
 
-Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender& sender) {
-  assert(sender.same_shard || !sender.purged_further);
-  const Status role = log().check_writer();
-  if (!role.ok()) return role;
-  if (sender.slot_owner == RowSender::SlotOwner::kStrictShard) records = {};
-  // In a commit of its own: a flush counts the committed rows that survive it.
-  const Status shielded = commit(std::nullopt, [&](Tick& tick) {
-    return for_each_item(records, [&](const LogItem& item) {
-      const bool is_flush = item.kind == LogItem::Kind::kFlush && sender.same_shard;
-      return is_flush ? late_writes_of(tick, sender).before_flush(item.db, item.stamp) : Status();
-    });
+Status LogApplier::take_over(std::string_view records, RowSender sender) {
+  Status role = log().check_writer();
+  if (!role.ok() || sender == RowSender::kIgnored) return role;
+  return commit(std::nullopt, [&](Tick& tick) {
+    return for_each_row(tick, records,
+                        [&](const LogItem& item) { return take_over_item(tick, item, sender); });
   });
-  if (!shielded.ok()) return shielded;
-  const Status merged = commit(std::nullopt, [&](Tick& tick) {
-    LateWrites late = late_writes_of(tick, sender);
-    Status taken = sender.purged_further ? merge_purged_deletions(records, late) : Status();
-    if (!taken.ok()) return taken;
-    taken = for_each_row(tick, records, [&](const LogItem& item) {
-      return take_over_item(tick, item, sender, late);
-    });
-    return taken.ok() ? late.set_aside_losers() : taken;
-  });
-  if (!merged.ok()) return merged;
-  const LogPosition position = log().position();
-  return LogPoint{position.history.back().id, position.offset};
-}
-
-Result<std::vector<BundleOutcome>> LogApplier::take_bundles(const BundleBatch& batch,
-                                                            const RowSender& sender) {
-  Result<std::vector<BundleOutcome>> outcomes = std::vector<BundleOutcome>();
-  Status done = commit(std::nullopt, [&](Tick& tick) {
-    if (Status role = log().check_writer(); !role.ok()) return role;
-    LateWrites late = late_writes_of(tick, sender);
-    outcomes = merge_bundles(tick, batch, log().position(), sender.parted_at, [&](const EncodedRow& row) {
-      return take_over_item(tick, {.row_key = row.first, .row_value = row.second}, sender, late);
-    });
-    return outcomes.ok() ? late.set_aside_losers() : outcomes.status();
-  });
-  // The sender discards its rows next.
-  if (done.ok()) done = keyspace_.engine().sync();
-  return done.ok() ? outcomes : done;
 }
 
 Status LogApplier::purge(HlcStamp watermark, std::span<const PurgedRow> rows) {
@@ -443,17 +319,6 @@ Status LogApplier::finish_spools() {
   return log().check_writer(kSpoolGeneration);
 }
 
-// The next primary may lack these spools. So their rows are written here, and handed over.
-Status LogApplier::owe_spools() {
-  LogChange change;
-  change.kind = LogChange::Kind::kMerge;
-  // Without a history, only the debt tells from which log the node has copied its transactions.
-  const LogPosition position = log().position();
-  const bool has_copied = position.history.empty() && position.owed;
-  change.owed = LogPoint{has_copied ? position.owed->lineage : position.lineage(), kAnyRow};
-  return SpoolApplier(keyspace_, change).finish();
-}
-
 SpoolApplier LogApplier::unlogged_spools() {
   LogChange change;
   change.kind = LogChange::Kind::kNone;
@@ -470,57 +335,23 @@ void LogApplier::release() {
 Status LogApplier::stop_writing(Keep keep) {
   const SpoolTable::Pause pause(keyspace_.spools());
   await_commit(keyspace_);
-  // With its log, the node stays complete: follow() will see whether its primary ends the spools.
-  if (keep != Keep::kNothing && keep != Keep::kLog && keyspace_.spools().pending_count() != 0) {
-    Status done = move(std::nullopt, [&] { return log().position(); });
-    if (done.ok()) done = owe_spools();
-    if (!done.ok()) return done;
-  }
-  const Status moved = move(std::nullopt, [&] {
+  return move(std::nullopt, [&] {
     keyspace_.spools().spoil_open();
-    LogPosition position = log().position();
-    if (keep == Keep::kLog) return position;
+    if (keep == Keep::kLog) return log().position();
     LogPosition afresh;
-    if (keep == Keep::kRows || keep == Keep::kForeignRows) {
-      afresh.owed = position.owed.value_or(LogPoint{position.lineage(), position.offset});
-      if (keep == Keep::kForeignRows && afresh.owed->offset == kAnyRow) {
-        afresh.owed->offset = kAnyForeignRow;
-      }
-    }
+    if (keep == Keep::kRows) afresh.owed = LogPoint{LineageId(), kAnyRow};
     return afresh;
   });
-  return moved.ok() && keep == Keep::kCopies ? discard(set_aside_row_keys(keyspace_)) : moved;
 }
 
 Status LogApplier::follow(const History& history, uint64_t offset,
-                          const std::optional<LogPoint>& owed,
-                          std::span<const std::string> discards, std::string_view records,
-                          const PrimarySpools& spools) {
+                          const std::optional<LogPoint>& owed) {
   const LogPosition own = log().position();
-  const bool shares_log = !history.empty() && !own.history.empty();
-  const bool keeps_log = shares_log && offset == own.offset;
-  const bool keeps_writer = keeps_log && history.back().id == own.history.back().id;
-  // Finishing a spool here takes long, and this node acknowledges nothing meanwhile. So it leaves the
-  // spool to a primary that is sure to end it: one that has written it, or says that it holds it. A primary
-  // without a common log may have been promoted during its copy, with a part of that spool.
-  const auto is_left_to_primary = [&](SpoolId id) {
-    const bool is_named = shares_log && std::ranges::count(spools.ids, id) != 0;
-    return keeps_writer || spools.is_strict || is_named;
-  };
-  if (!std::ranges::all_of(keyspace_.spools().pending_ids(), is_left_to_primary)) {
-    const Status owes = owe_spools();
-    return owes.ok() ? Status::unavailable("the rows of a long write are handed over first") : owes;
-  }
+  const bool keeps_log = !history.empty() && !own.history.empty() && offset == own.offset;
   // Chunks without a header are no garbage while the log goes on, because it may bring that header.
   const Status removed = keeps_log ? Status() : unlogged_spools().remove_garbage();
   if (!removed.ok()) return removed;
-  LogChange change;
-  change.kind = LogChange::Kind::kMove;
-  change.position = {history, offset, owed};
-  return commit(std::move(change), [&](Tick& tick) {
-    const Status discarded = discard_in(tick, discards);
-    return discarded.ok() ? merge_in(tick, records) : discarded;
-  });
+  return move(std::nullopt, [&] { return LogPosition{history, offset, owed}; });
 }
 
 Status LogApplier::append(uint64_t offset, std::string_view records) {
@@ -541,9 +372,7 @@ Status LogApplier::append_in_one_commit(uint64_t offset, std::string_view record
   change.offset = offset;
   change.records = records;
   return commit(std::move(change), [&](Tick& tick) {
-    keyspace_.shared().versions.note_handed_over();
     return for_each_row(tick, records, [&](const LogItem& item) {
-      if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
       if (item.kind == LogItem::Kind::kPurgeWatermark) {
         RowPurger(tick).follow_purge_watermark(item.stamp);
         return Status();

@@ -2,8 +2,7 @@
 // change together, or not at all. A call is one commit, unless its comment names more.
 //
 //   a primary    begin_lineage()   when it starts, and when it is promoted
-//                take_over()       rows that a node hands over which others don't have
-//                take_bundles()    transactions that such a node hands over
+//                take_over()       rows of slots that move here, and rows that a check mends
 //                purge()           rows that all replicas are proved to hold as dead
 //                remove()          rows of slots that have gone to another node
 //                restamp()         rows that a flush of the node that gets them would kill
@@ -17,7 +16,7 @@
 //                drop()            rows that were purged while this node was away
 //                raise_watermark() what was purged, once such a copy is complete
 //                follow_clock()    before it says that it holds what the primary does
-//                begin_discard()   before it removes rows that were never committed, or are set aside
+//                begin_discard()   before it removes rows that its primary lacks
 //                discard()         rows that the primary doesn't have as they are here
 //
 // A call that returns ok is visible; whether it is durable is Durability's business, as after every
@@ -33,63 +32,26 @@
 #include <string_view>
 #include <vector>
 
-#include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/lineage.h"
 #include "storage/log/log_record.h"
-#include "storage/merge/bundle.h"
 #include "storage/merge/purge_scan.h"
 
 namespace syntropy {
 
 class SpoolApplier;
 
-/// The node whose records a primary takes over. Each side may have purged rows that the other still
-/// has, and these facts decide whose purges count. The default is a replica that was away.
-struct RowSender {
-  enum class SlotOwner : uint8_t {
-    /// This shard. A row that was purged here is dropped, unless the sender has purged further.
-    kThisShard,
-    /// The sender, which is moving the slots here. It decides what has expired and what has gone:
-    /// a row that it has purged is removed here, dead or alive, unless this writer wrote it.
-    kSender,
-    /// Not known: the sender has left another shard to join this one. Every row is taken, and its
-    /// flushes don't count.
-    kUnknown,
-    /// This shard, which is strict. Nothing is taken: whatever it lacks was never committed.
-    kStrictShard,
-  };
-
-  /// Its purges were proved of this shard's replicas. So its watermark holds here, and a row that
-  /// it has purged is purged here if that row is dead.
-  bool same_shard = true;
-  /// Who owns the slots of the rows.
-  SlotOwner slot_owner = SlotOwner::kThisShard;
-  /// It is of this shard, and has the greater watermark. Every row is taken, and a row that it has
-  /// purged is removed here, dead or alive, unless this writer wrote it.
-  bool purged_further = false;
-  /// Writes with greater stamps were made after its log and this one had parted. 0: not known.
-  HlcStamp parted_at = 0;
-  /// It has made its writes with greater stamps after a restart, and this log has none of them. They
-  /// may be below this node's watermark, if it has lost its clock with its disk. 0: there are none.
-  HlcStamp restarted_at = 0;
-  /// Its watermark. If this node's is no greater, the sender has no row that a purged one had deleted,
-  /// so every row is taken. This node may lack an old row because it was promoted during a copy.
-  HlcStamp purged = 0;
-  /// The slots that this shard owns, if the sender follows this node. Of any other slot, this node may have
-  /// a part of a collection, and what that part lacks is not purged. Nor is such a row written anew.
-  std::optional<SlotRanges> own_slots = {};
-
-  bool operator==(const RowSender&) const = default;
-};
-
-/// What a node knows about the spools of the primary that it begins to follow.
-struct PrimarySpools {
-  /// The shard is strict. Its primary has all spools of its log, and needs no others.
-  bool is_strict = false;
-  /// The ids of the spools that the primary has named as open or pending.
-  std::span<const uint64_t> ids = {};
+/// The node whose records a primary takes over. Each side may have purged rows that the other still has, and
+/// this decides whose purges count.
+enum class RowSender : uint8_t {
+  /// It has a copy of this shard's rows. A row that was purged here is dropped.
+  kPeer,
+  /// It owns the slots, and is moving them here. It decides what has expired and what has gone: a row that it
+  /// has purged is removed here, dead or alive.
+  kSlotOwner,
+  /// Nothing is taken from it: what this shard lacks was never committed.
+  kIgnored,
 };
 
 class LogApplier {
@@ -97,17 +59,13 @@ class LogApplier {
   /// The keyspace must be replicated, and outlive this.
   explicit LogApplier(Keyspace& keyspace) : keyspace_(keyspace) {}
 
-  /// The greatest stamp that this node has received since it was the writer last. 0: not known.
-  HlcStamp received() const;
   /// From here on this node is the writer, of lineage `id`, which follows on what it has. What it
-  /// writes is stamped above `lost_clock`, too: where it had come to before it lost its disk.
+  /// writes is stamped above `lost_clock`, too: where it had come to before it lost its disk. A node that
+  /// owes rows leaves its history behind, so all others compare their rows with it.
   Status begin_lineage(const LineageId& id, HlcStamp lost_clock = 0);
-  /// Merges the rows of whole records in ticks of this writer, which log what they change. Returns
-  /// a point of the log that has them all. kUnavailable when this node isn't the writer, or has no
-  /// room for what it must set aside (late_writes.h).
-  Result<LogPoint> take_over(std::string_view records, const RowSender& sender = {});
-  /// merge_bundles() in one tick, which is synced. Errors as take_over().
-  Result<std::vector<BundleOutcome>> take_bundles(const BundleBatch& batch, const RowSender& sender);
+  /// Merges the rows of whole records in a tick of this writer, which logs what it changes. kUnavailable when
+  /// this node isn't the writer.
+  Status take_over(std::string_view records, RowSender sender);
   /// Raises the purge watermark and removes those of `rows` that RowPurger::purge_row() lets go, in one
   /// record of the log. `watermark` has to be proved: every replica holds what died at or before
   /// it, and its clock has followed it. Not above the newest stamp of any row that all of them hold
@@ -135,24 +93,19 @@ class LogApplier {
   Status hold(uint64_t generation);
   void release();
 
-  /// What of this node's data counts for those whom it is going to follow.
-  enum class Keep {
-    kLog,          // the log: they have a part of it
-    kRows,         // they have nothing of the log, and may lack some of the rows
-    kNothing,      // they need nothing from here
-    kCopies,       // the same, and what is here may be what they have
-    kForeignRows,  // as kRows, and they are of another shard
+  /// What of this node's data counts for those whom it is going to follow. The numbers are stored.
+  enum class Keep : uint8_t {
+    kLog = 0,      // the log: they have a part of it
+    kRows = 1,     // they have nothing of the log, and may lack some of the rows
+    kNothing = 2,  // they need nothing from here
   };
-  /// From here on this node takes no writes of its own. If it keeps rows but not its log, it
-  /// applies its pending spools, and owes their rows.
+  /// From here on this node takes no writes of its own. If it keeps rows but not its log, it owes any row, and
+  /// to no lineage.
   Status stop_writing(Keep keep = Keep::kLog);
   /// From here on this node follows a primary with this history from `offset` on, up to where its
-  /// own log is the same. `owed`: what it then has beyond that, as LogPosition says. kUnavailable: it
-  /// has applied spools that this primary may lack, and has to hand over their rows first.
-  /// The same commit removes the rows of `discards`, as discard() does, and then merges `records`.
-  Status follow(const History& history, uint64_t offset, const std::optional<LogPoint>& owed,
-                std::span<const std::string> discards = {}, std::string_view records = {},
-                const PrimarySpools& spools = {});
+  /// own log is the same. `owed`: what it then has beyond that, as LogPosition says. Its pending spools stay,
+  /// because the primary's log ends them.
+  Status follow(const History& history, uint64_t offset, const std::optional<LogPoint>& owed);
   /// Merges whole records, which begin at `offset` in the log and are appended to it. Errors:
   /// kInvalidArgument when the log ends elsewhere, kUnavailable when this node is the writer,
   /// kCorruption when they are no records, kNotFound when this node lacks the base of a patch;
@@ -191,8 +144,6 @@ class LogApplier {
   Status discard(std::span<const std::string> row_keys);
 
  private:
-  /// Applies the pending spools outside of the log. If there is one, any row is owed. As drop().
-  Status owe_spools();
   ReplicationLog& log() { return *keyspace_.replication_log(); }
   Status append_in_one_commit(uint64_t offset, std::string_view records);
   Status finish_spools();

@@ -38,15 +38,13 @@ class RowMerger {
   Status apply_range_patch(std::string_view row_key, std::string_view patch, uint64_t base);
   Status apply_element_patch(std::string_view row_key, std::string_view patch, uint64_t base);
   /// This node becomes the writer: from here on its versions are above all that the last writer can
-  /// have given until now, what never came here included. That one's clock may be ahead of ours,
-  /// and what it still hands over is older than what is written here from now on. Until it has, there
-  /// are unheard rows (storage/keyspace/keyspace.h).
+  /// have given until now, what never came here included. That one's clock may be ahead of ours.
   void advance_past_last_writer(HlcStamp known = 0) {
     shared_.versions.advance_past_last_writer(known);
   }
   /// Another node's clock has come to `stamp`: what is written here from now on is above it.
   void observe(HlcStamp stamp) { shared_.versions.follow(stamp); }
-  /// merge_row() for what somebody hands over who was away: but for what was purged here meanwhile. That is
+  /// merge_row() for the row of a node that may have missed a purge: but for what was purged here meanwhile. That is
   /// a row, or an element, that isn't here, and of which nothing is newer than Keyspace::purged_up_to().
   Result<bool> merge_unless_purged(std::string_view row_key, std::string_view row_value);
   /// merge_row() for a key that was not written here, so its sender has already added what a merge of a

@@ -89,8 +89,6 @@ bool RowMerger::merge_elements(const RowKeyView& key, const RowView& small, cons
 // row of that stream is merged, unless that is the same row. `key` is of the `incoming` row.
 // If that node has spread the stream since, the merge only repeats that, and is no write of its own.
 bool RowMerger::spread_own_stream(const RowKeyView& key, std::string_view incoming) {
-  // The store has never had a stream in one row.
-  if (shared_.formats.held() < FormatLevel::kPatches) return false;
   RowPlace& first = rows_.locate(key.db, store_.first_row_key(key.db, key.key));
   if (!first.row || !is_stream_in_row(first.row->value()) || first.row->value() == incoming)
     return false;
@@ -111,8 +109,7 @@ bool RowMerger::spread_own_stream(const RowKeyView& key, std::string_view incomi
 // Whether `merged` is a stream in one row that can't be stored as it is. Without parts here, the rules
 // of a stream's merge have nothing to apply to.
 bool RowMerger::needs_spreading(const RowPlace& at, std::string_view merged) {
-  return is_stream_in_row(merged) && (!shared_.formats.allows(FormatLevel::kPatches) ||
-                                      store_.part_summary(at.row_key, RowKind::kStream).rows != 0);
+  return is_stream_in_row(merged) && store_.part_summary(at.row_key, RowKind::kStream).rows != 0;
 }
 
 // A merge that spreads `row` by itself counts as a write. With the row's version in the head, a node

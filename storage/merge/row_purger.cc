@@ -13,12 +13,6 @@
 
 namespace syntropy {
 
-bool RowPurger::is_ours(const RowView& row) const {
-  if (*newest_stamp_of(row) <= shared_.versions.handed_over()) return false;
-  if (row.version.writer == shared_.versions.writer()) return true;
-  return was_changed_by(row, shared_.versions.writer());
-}
-
 Result<bool> RowPurger::purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive) {
   if (stamp == UINT64_MAX) return Status::corruption("purge: the stamp is no time");
   const Result<RowPlace*> at = store_.locate_given(row_key);
@@ -34,9 +28,7 @@ Result<bool> RowPurger::purge_row(std::string_view row_key, HlcStamp stamp, Live
     const bool purged = purge_part(key, **at, *row, stamp, alive);
     return rows_.ok() ? Result<bool>(purged) : rows_.outcome();
   }
-  const bool may_live =
-      !rows_.follows_log() &&
-      (alive == LiveRow::kKeep || (alive == LiveRow::kRemoveForeign && is_ours(*row)));
+  const bool may_live = !rows_.follows_log() && alive == LiveRow::kKeep;
   if (may_live && store_.live(*row, (*at)->db, row_key)) return false;
   // A node that copies dead parts knows only by the first row that they are dead.
   if (may_live && has_stored_parts(key)) return false;
@@ -128,7 +120,7 @@ bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& p
     if (alive != LiveRow::kKeep && head && part.version <= part_floor(*head, head->kind))
       spread = 0;
     if (spread > std::max(stamp, store_.purged_up_to(key.slot))) return false;
-    const bool may_live = alive == LiveRow::kKeep || is_ours(part) || spread > stamp;
+    const bool may_live = alive == LiveRow::kKeep || spread > stamp;
     if (may_live && is_live_part(key, at, part)) return false;
     if (alive == LiveRow::kKeep && head && is_spread(*head) &&
         !shared_.site.only_reads(at.row_key)) {

@@ -12,10 +12,7 @@
 //   3. What is written from then on, counters that begin anew included, is above the watermark
 //      (TickStore::purge_floor()). So whatever comes back with another node loses against it.
 //   4. A row or element of which nothing is above the watermark, and which this node lacks, was purged
-//      here, and is no news (RowMerger::merge_unless_purged()). The other way round, a writer that has
-//      come back with an older disk learns from a follower with a greater watermark what was purged
-//      meanwhile, and removes it, alive or not. It keeps what it wrote itself since: with its disk it
-//      may have lost how far its clock was ahead. For a value that has both, see late_writes.h.
+//      here, and is no news (RowMerger::merge_unless_purged()).
 //
 // What a writer purges goes to its log. Errors are those of RowMerger::merge_row().
 //
@@ -37,8 +34,9 @@ class RowPurger {
   explicit RowPurger(Tick& tick) : RowPurger(tick.store_to_write()) {}
   explicit RowPurger(TickStore& store) : store_(store) {}
 
-  /// What becomes of a live row. kRemoveForeign: it goes unless this node has written to it (rule 4).
-  enum class LiveRow { kKeep, kRemoveForeign, kRemove };
+  /// What becomes of a live row. kRemoveUnlessSpread: a part stays if its collection was spread here after the
+  /// stamp of the purge, because the other node may still have the element in the collection's row.
+  enum class LiveRow { kKeep, kRemoveUnlessSpread, kRemove };
 
   /// Removes the row for good, as if it had never been: no tombstone stays. False when there is
   /// none, or something of it is newer than `stamp` (newest_stamp_of()), or, in a tick that changes
@@ -57,9 +55,6 @@ class RowPurger {
   /// raise_purge_watermark() for a node that follows the log. That log names each purged row, so
   /// Keyspace::purged_keys_up_to() rises only with these.
   void follow_purge_watermark(HlcStamp stamp);
-  /// Whether this writer has written to the checked row, since the last start that was not clean.
-  /// What it has handed over to another primary since then counts as that one's.
-  bool is_ours(const RowView& row) const;
 
  private:
   void note_purged_key(HlcStamp stamp);

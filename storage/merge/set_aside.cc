@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <functional>
 #include <iterator>
+#include <optional>
 #include <tuple>
 
+#include "storage/base/text_coding.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/libraries.h"
-#include "storage/merge/row_merger.h"
 #include "storage/row/library_row.h"
-#include "storage/row/local_records.h"
 
 namespace syntropy {
 namespace {
@@ -22,7 +22,6 @@ constexpr uint8_t kSetAsideFormat = 1;
 constexpr std::string_view kEntryName = "\0entry/"sv;
 constexpr std::string_view kRollbackId = "rollback-";
 constexpr std::string_view kConflictId = "conflict-";
-constexpr std::string_view kLineageName = "\0lineage/"sv;
 
 std::string joined(std::string_view a, std::string_view b) { return std::string(a).append(b); }
 
@@ -58,12 +57,6 @@ bool read_summary(ByteReader* reader, SetAsideSummary* summary) {
          reader->read_varint64(&summary->rows) && read_text(reader, &summary->first_key);
 }
 
-std::string first_key_of(const SetAsideEntry& entry) {
-  if (!entry.rows.empty()) return std::string(decode_row_key(entry.rows.front().first)->key);
-  const bool has_key = !entry.units.empty() && !entry.units.front().keys.empty();
-  return has_key ? entry.units.front().keys.begin()->first.key : std::string();
-}
-
 std::string id_of(std::string_view contents) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   const uint64_t hash = XXH3_64bits(contents.data(), contents.size());
@@ -74,19 +67,30 @@ std::string id_of(std::string_view contents) {
 
 bool is_conflict(const SetAsideSummary& entry) { return entry.id.starts_with(kConflictId); }
 
-// The entry without its origins, and the name that it has with that kind of id.
-std::pair<std::string, std::string> encode_entry(const SetAsideEntry& entry, std::string_view kind,
-                                                 uint64_t now_ms) {
+// The entry of these rows, and the name that it has with that kind of id.
+std::pair<std::string, std::string> encode_entry(const std::vector<EncodedRow>& rows,
+                                                 std::string_view kind, uint64_t now_ms) {
   std::string bytes(1, static_cast<char>(kSetAsideFormat));
   put_fixed64_le(&bytes, now_ms);
   const size_t header = bytes.size();
-  put_varint64(&bytes, entry.units.size());
-  put_varint64(&bytes, entry.rows.size());
-  put_text(&bytes, first_key_of(entry));
-  for (const Unit& unit : entry.units) encode_unit(unit, &bytes);
-  encode_rows(entry.rows, &bytes);
+  put_varint64(&bytes, 0);  // units
+  put_varint64(&bytes, rows.size());
+  put_text(&bytes, rows.empty() ? std::string_view() : decode_row_key(rows.front().first)->key);
+  encode_rows(rows, &bytes);
   std::string name = joined(kEntryName, kind) + id_of(std::string_view(bytes).substr(header));
   return {std::move(bytes), std::move(name)};
+}
+
+Status store_entry(Tick& tick, std::string_view name, std::string_view bytes) {
+  const Result<std::optional<std::string>> present = read_shard_row(tick, name);
+  if (!present.ok() || *present) return present.status();
+  SetAsideTotals& totals = tick.store_to_write().shared().set_aside;
+  if (totals.bytes >= kMaxSetAsideBytes) {
+    return Status::unavailable(
+        "the primary has no room for writes that it must set aside: see 'syntropy set-aside'");
+  }
+  ++totals.entries;  // a move of slots must not wait for the next count
+  return write_library(tick, name, bytes);
 }
 
 void note_conflicts(const std::vector<SetAsideSummary>& oldest_first, SetAsideTotals* totals) {
@@ -99,8 +103,10 @@ void note_conflicts(const std::vector<SetAsideSummary>& oldest_first, SetAsideTo
 
 }  // namespace
 
-bool is_set_aside_key(const UnitKey& key) {
-  return key.db == kLibraryDb && key.key.starts_with(joined(kLibraryPrefix, kEntryName));
+bool is_set_aside_row(std::string_view row_key) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  return key.ok() && key->db == kLibraryDb &&
+         key->key.starts_with(joined(kLibraryPrefix, kEntryName));
 }
 
 Result<SetAsideEntry> decode_set_aside(std::string_view bytes) {
@@ -112,8 +118,10 @@ Result<SetAsideEntry> decode_set_aside(std::string_view bytes) {
     is_sound = decode_unit(&reader, &entry.units.emplace_back());
   }
   is_sound = is_sound && decode_rows(&reader, &entry.rows);
-  if (!reader.at_end()) entry.origins.resize(entry.units.size());
-  for (LogPoint& origin : entry.origins) is_sound = is_sound && read_log_point(&reader, &origin);
+  // The points say where each unit was logged, which nothing needs.
+  LogPoint origin;
+  for (size_t left = reader.at_end() ? 0 : entry.units.size(); is_sound && left != 0; --left)
+    is_sound = read_log_point(&reader, &origin);
   if (is_sound && reader.at_end()) return entry;
   return ill_formed_entry();
 }
@@ -186,9 +194,7 @@ Result<SetAsideEntry> read_set_aside(Tick& tick, std::string_view id) {
   const Result<std::optional<std::string>> bytes = read_shard_row(tick, joined(kEntryName, id));
   if (!bytes.ok()) return bytes.status();
   if (!*bytes) return Status::not_found("nothing with this id is set aside in this shard");
-  Result<SetAsideEntry> entry = decode_set_aside(**bytes);
-  if (entry.ok()) entry->is_rollback = id.starts_with(kRollbackId);
-  return entry;
+  return decode_set_aside(**bytes);
 }
 
 Result<bool> drop_set_aside(Tick& tick, std::string_view id) {
@@ -200,25 +206,19 @@ Result<bool> drop_set_aside(Tick& tick, std::string_view id) {
   return true;
 }
 
-Status write_set_aside(Tick& tick, const SetAsideEntry& entry) {
-  SharedState& shared = tick.store_to_write().shared();
-  auto [bytes, name] =
-      encode_entry(entry, entry.is_rollback ? kRollbackId : "", shared.clock.wall_ms());
-  const Result<std::optional<std::string>> present = read_shard_row(tick, name);
-  if (!present.ok() || *present) return present.status();
-  if (shared.set_aside.bytes >= kMaxSetAsideBytes) {
-    return Status::unavailable(
-        "the primary has no room for writes that it must set aside: see 'syntropy set-aside'");
-  }
-  ++shared.set_aside.entries;  // a move of slots must not wait for the next count
-  for (const auto& [row_key, row] : entry.rows) tick.feeds().note_undone(row_key, row);
-  for (const LogPoint& origin : entry.origins) put_log_point(origin, &bytes);
-  if (!entry.units.empty()) {
-    Unit unit{shared.clock.wall_ms()};
-    unit.note_key({kLibraryDb, joined(kLibraryPrefix, name)}, /*is_written=*/true);
-    tick.add_unit(unit);
-  }
-  return write_library(tick, name, bytes);
+Status write_set_aside(Tick& tick, const std::vector<EncodedRow>& rows, SetAsideKind kind) {
+  const auto [bytes, name] = encode_entry(rows, kind == SetAsideKind::kRollback ? kRollbackId : "",
+                                          tick.store().shared().clock.wall_ms());
+  return store_entry(tick, name, bytes);
+}
+
+Status adopt_set_aside(Tick& tick, const EncodedRow& row) {
+  const std::string_view name = decode_row_key(row.first)->key.substr(kLibraryPrefix.size());
+  const RowView entry = *decode_row(row.second);
+  if (entry.kind != RowKind::kString || name.starts_with(joined(kEntryName, kConflictId)))
+    return {};
+  const Status sound = decode_set_aside(entry.payload).status();
+  return sound.ok() ? store_entry(tick, name, entry.payload) : sound;
 }
 
 Status write_conflict(Tick& tick, std::vector<EncodedRow> rows) {
@@ -226,16 +226,16 @@ Status write_conflict(Tick& tick, std::vector<EncodedRow> rows) {
   SetAsideTotals& totals = shared.set_aside;
   if (totals.conflicts >= 2 * kMaxConflictEntries || totals.conflict_bytes >= 2 * kMaxConflictBytes)
     return {};
-  SetAsideEntry entry;
+  std::vector<EncodedRow> kept;
   uint64_t room = kMaxConflictBytes / 16;
   for (EncodedRow& row : rows) {
     const uint64_t row_bytes = row.first.size() + row.second.size();
     if (row_bytes > room) continue;
     room -= row_bytes;
-    entry.rows.push_back(std::move(row));
+    kept.push_back(std::move(row));
   }
-  if (entry.rows.empty()) return {};
-  const auto [bytes, name] = encode_entry(entry, kConflictId, shared.clock.wall_ms());
+  if (kept.empty()) return {};
+  const auto [bytes, name] = encode_entry(kept, kConflictId, shared.clock.wall_ms());
   ++totals.conflicts;
   totals.conflict_bytes += bytes.size();
   if (totals.oldest_conflict_ms == 0) totals.oldest_conflict_ms = shared.clock.wall_ms();
@@ -271,37 +271,6 @@ Status trim_conflicts(Tick& tick) {
   std::ranges::reverse(kept);
   note_conflicts(kept, &shared.set_aside);
   return {};
-}
-
-Result<uint64_t> read_resolved_offset(Tick& tick, const LineageId& lineage) {
-  const auto bytes = read_shard_row(tick, joined(kLineageName, lineage.bytes()));
-  if (!bytes.ok()) return bytes.status();
-  return *bytes ? decode_u64(**bytes) : uint64_t{0};
-}
-
-Status raise_resolved_offset(Tick& tick, const LineageId& lineage, uint64_t offset) {
-  const Result<uint64_t> resolved = read_resolved_offset(tick, lineage);
-  if (!resolved.ok() || *resolved >= offset) return resolved.status();
-  return write_library(tick, joined(kLineageName, lineage.bytes()), encode_u64(offset));
-}
-
-std::optional<LineageId> resolved_lineage_of(std::string_view row_key) {
-  const Result<RowKeyView> key = decode_row_key(row_key);
-  if (!key.ok() || key->db != kLibraryDb || !key->subkey.empty()) return std::nullopt;
-  const std::string prefix = joined(kLibraryPrefix, kLineageName);
-  if (!key->key.starts_with(prefix)) return std::nullopt;
-  return LineageId::from_bytes(key->key.substr(prefix.size()));
-}
-
-Status merge_resolved_offset(Tick& tick, const LineageId& lineage, std::string_view row_value) {
-  const Result<uint64_t> own = read_resolved_offset(tick, lineage);
-  if (!own.ok()) return own.status();
-  const Result<RowView> row = decode_row(row_value);
-  const Result<uint64_t> theirs = row.ok() ? decode_u64(row->payload) : row.status();
-  if (!theirs.ok()) return theirs.status();
-  const std::string row_key = shard_row_key(joined(kLineageName, lineage.bytes()));
-  const Status merged = RowMerger(tick).merge_row(row_key, row_value).status();
-  return merged.ok() ? raise_resolved_offset(tick, lineage, std::max(*own, *theirs)) : merged;
 }
 
 }  // namespace syntropy

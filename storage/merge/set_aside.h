@@ -1,43 +1,34 @@
-// What a primary has set aside: writes of a replaced primary that it could not merge without tearing a
-// transaction or erasing later writes, and committed writes that a strict shard has rolled back. They wait for an operator (docs/internals/consistency.md).
+// What a primary has set aside: writes that another node of its shard has and the shard's log lacks, although a
+// client may have seen them acknowledged. They wait for an operator (docs/internals/consistency.md).
 //
 // An entry is a row beside the libraries (storage/row/library_row.h), so the shard's nodes all get it.
 //
-//   name  := 00 "entry/" id          id: 16 hex digits, a hash of the units and rows; for a
-//                                    rollback "rollback-", and for a conflict "conflict-", and those digits
+//   name  := 00 "entry/" id          id: 16 hex digits, a hash of the rows; for a rollback "rollback-", and
+//                                    for a conflict "conflict-", and those digits
 //   entry := format:u8=1 time_ms:u64 n:varint m:varint first_key:text unit*n rows (point*n)?
 //   rows  := m:varint (row_key:text row:text)*m
-//   unit, point, text := as in storage/row/unit.h
+//   text  := as in storage/base/text_coding.h
+//
+// Only an entry of version 1.x has units and points (storage/migrate/unit.h). An entry without units and rows
+// stands for a flush.
 //
 // A *conflict* has writes of another site that have lost. That is normal service: such entries are only a
 // history of recent ones, wait for nobody, and don't count in SetAsideTotals.
 //
-// Setting units aside is itself logged as a unit, which writes only the entry. So a primary that is
-// replaced hands the entry over as a bundle (bundle.h), and its successor can decline it.
-//
-// A second kind of row says up to where a lineage's units have been dealt with. Several nodes may hand
-// over the same units, and each is listed once. So this offset never falls, whichever row is the newer one.
-//
-//   name := 00 "lineage/" id:20      its value is an offset:u64 (little-endian)
-//
-// All functions read the disk. Those that write need the lock, and a shard that allows
-// FormatLevel::kTerms.
+// All functions read the disk. Those that write need the lock.
 //
 // Thread safety: as the tick.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "storage/base/lineage_id.h"
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
-#include "storage/log/lineage.h"
-#include "storage/row/unit.h"
+#include "storage/migrate/unit.h"
 
 namespace syntropy {
 
@@ -52,12 +43,15 @@ inline constexpr uint64_t kMaxConflictAgeMs = uint64_t{24} * 3'600'000;
 /// A row key and its row, both encoded.
 using EncodedRow = std::pair<std::string, std::string>;
 
+enum class SetAsideKind : uint8_t {
+  kUnconfirmed,  // the writes may have been acknowledged, without being committed
+  kRollback,     // they were committed
+};
+
 struct SetAsideEntry {
-  uint64_t time_ms = 0;                // Unix time at which it was set aside
-  std::vector<Unit> units = {};        // in their order; empty: plain writes
-  std::vector<EncodedRow> rows = {};   // that hold what the data lack
-  std::vector<LogPoint> origins = {};  // of the units, in their order; empty: not known
-  bool is_rollback = false;            // decode_set_aside() can't tell, because the id says it
+  uint64_t time_ms = 0;               // Unix time at which it was set aside
+  std::vector<Unit> units = {};       // transactions that version 1.x has set aside, in their order
+  std::vector<EncodedRow> rows = {};  // that hold what the data lack
 };
 
 struct SetAsideSummary {
@@ -77,9 +71,12 @@ Status count_set_aside(Keyspace& keyspace);
 Result<SetAsideEntry> read_set_aside(Tick& tick, std::string_view id);
 /// False if there is no such entry.
 Result<bool> drop_set_aside(Tick& tick, std::string_view id);
-/// Gives the entry the present time. Nothing happens if the same entry is there already.
+/// Writes an entry of these checked rows, with the present time. Nothing happens if the same entry is there already.
 /// kUnavailable: the last count has reached kMaxSetAsideBytes.
-Status write_set_aside(Tick& tick, const SetAsideEntry& entry);
+Status write_set_aside(Tick& tick, const std::vector<EncodedRow>& rows, SetAsideKind kind);
+/// Stores the entry in a checked row of another node, with its id and time. is_set_aside_row() holds for the
+/// row's key. Nothing happens for a deleted entry or a conflict. Errors as write_set_aside(), or kCorruption.
+Status adopt_set_aside(Tick& tick, const EncodedRow& row);
 
 /// Adds an entry with those of the rows that fit into a sixteenth of kMaxConflictBytes. It adds none while the
 /// history waits for trim_conflicts() with twice its limits.
@@ -89,16 +86,8 @@ bool has_excess_conflicts(const SetAsideTotals& totals, uint64_t now_ms);
 /// Drops the oldest conflicts that exceed the limits.
 Status trim_conflicts(Tick& tick);
 
-/// The units of the lineage below this offset are merged or set aside. 0: none are.
-Result<uint64_t> read_resolved_offset(Tick& tick, const LineageId& lineage);
-Status raise_resolved_offset(Tick& tick, const LineageId& lineage, uint64_t offset);
-/// The lineage whose resolved offset has this row key. Unset: it is the key of another row, or of none.
-std::optional<LineageId> resolved_lineage_of(std::string_view row_key);
-/// Merges such a row of a former primary, and keeps the greater offset. Errors as RowMerger::merge_row().
-Status merge_resolved_offset(Tick& tick, const LineageId& lineage, std::string_view row_value);
-
-/// Whether that is the key of an entry.
-bool is_set_aside_key(const UnitKey& key);
+/// Whether that is the row key of an entry.
+bool is_set_aside_row(std::string_view row_key);
 /// `bytes` are the payload of an entry's row. kCorruption if they are ill-formed.
 Result<SetAsideEntry> decode_set_aside(std::string_view bytes);
 

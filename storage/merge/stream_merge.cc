@@ -153,22 +153,12 @@ class StreamMerge {
     }
   }
 
-  // Whether the group's reader is sure to have had the entry. Its watermark says nothing of what this
-  // node has written while it was forgotten, or after the loss of its disk.
-  bool is_settled(const RowView& entry, const StreamGroup& group) const {
-    const VersionClock& versions = store_.shared().versions;
-    const bool is_unproved = versions.unheard_up_to() != 0 &&
-                             entry.version.writer == versions.writer() &&
-                             entry.version.stamp > std::min(versions.unheard_up_to(), purged_);
-    return entry.version.stamp <= group.settled && !is_unproved;
-  }
-
   void check_passed(std::string_view group, TaggedId id) {
     const Element row = read(group_name(group));
     const Element entry = read(entry_name(id));
     StreamGroup state = decode_stream_group(row.payload);
     if (!is_alive(entry) || !state.has_passed(id.id)) return;
-    if (entry.version.writer == state.reader || is_settled(entry, state)) return;
+    if (entry.version.writer == state.reader || entry.version.stamp <= state.settled) return;
     state.entries_read = kUnknownReads;
     merge(group_name(group), {RowKind::kString, row.version, 0, encode_stream_group(state)});
     if (!was_delivered(group, id)) mark_late(group, id, std::max(entry.version, row.version));

@@ -6,7 +6,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/merge/copy_version.h"
 #include "storage/merge/element_merger.h"
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/long_string.h"

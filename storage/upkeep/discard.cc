@@ -80,7 +80,7 @@ Status discard_rows(Keyspace& keyspace) {
   shared.sizes->count_again();
   shared.fields->clear();
   shared.listeners.reset_rows(KilledRows::kAll);
-  return shared.has_log() ? shared.formats.forget(shared.engine) : Status();
+  return {};
 }
 
 Status lower_purge_watermark(Keyspace& keyspace, HlcStamp stamp) {

@@ -15,7 +15,7 @@ class Keyspace;
 /// any write. After an error of the engine, or a crash, some rows are left: call it again.
 Status discard_rows(Keyspace& keyspace);
 
-/// For a replica that has discarded the uncommitted writes of a strict shard: its purge watermark is at
+/// For a replica that has discarded uncommitted writes: its purge watermark is at
 /// most `stamp`, its primary's, from here on. Errors are the engine's.
 Status lower_purge_watermark(Keyspace& keyspace, HlcStamp stamp);
 

@@ -20,8 +20,8 @@ def dead_rows(node):
 class AntiEntropy(E2ETest):
     def setUp(self):
         options = ["--anti-entropy-interval", "1", "--repl-backlog-size", "16kb"]
-        self.cluster = Cluster(self, 2, options=options).create(1)
-        self.primary, self.replica = self.cluster.nodes
+        self.cluster = Cluster(self, 3, options=options).create(1)
+        self.primary, self.replica, _ = self.cluster.nodes  # the third is for a majority
         for begin in range(0, ROWS, 100):
             self.primary.text("MSET", *(word for number in range(begin, begin + 100)
                                         for word in (f"{{t}}k{number}", f"value {number}")))
@@ -59,20 +59,20 @@ class AntiEntropy(E2ETest):
         self.delete()
         for number in range(400):  # more than the backlog holds
             self.primary.text("SET", "{t}busy", f"{number} {'x' * 100}")
-        sent = int(self.primary.fields("INFO", "stats")["total_net_repl_output_bytes"])
         # Long enough for several passes.
         begun = self.primary.fields("INFO", "server")["uptime_in_seconds"]
         wait_until(lambda: int(self.primary.fields("INFO", "server")["uptime_in_seconds"]) >=
                    int(begun) + 3, SETTLE_TIMEOUT_S, "three seconds pass")
         self.assertEqual(dead_rows(self.primary), len(DELETED))
+        sent = int(self.primary.fields("INFO", "stats")["total_net_repl_output_bytes"])
         self.replica.start()
         wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows again")
         wait_until(lambda: self.replica.keys() == ROWS - len(DELETED) + 1, SETTLE_TIMEOUT_S,
                    "the replica has heard of the deletions")
         self.wait_purged()
         self.cluster.wait_ok()
-        self.replica.text("READONLY")
         for node in self.cluster.nodes:
+            node.text("READONLY")
             found = sum(int(node.text("EXISTS", f"{{t}}k{number}")) for number in DELETED)
             self.assertEqual(found, 0)
         # It was told of what had changed; all rows would have been more.
@@ -80,12 +80,12 @@ class AntiEntropy(E2ETest):
         self.assertLess(sent, 120 * len(DELETED))
 
     def test_a_node_that_was_forgotten_brings_nothing_back(self):
+        replica = self.replica.id()
         self.replica.kill()
         self.delete()
-        replica = self.primary.nodes().keys() - {self.primary.id()}
         wait_until(lambda: any("fail" in peer["flags"] for peer in self.primary.nodes().values()),
                    SETTLE_TIMEOUT_S, "the replica is FAIL")
-        self.primary.text("CLUSTER", "FORGET", replica.pop())
+        self.primary.text("CLUSTER", "FORGET", replica)
         wait_until(lambda: dead_rows(self.primary) == 0, SETTLE_TIMEOUT_S, "the deletions are purged")
         self.replica.start()
         self.cluster.meet(self.replica, self.primary)

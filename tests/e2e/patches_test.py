@@ -34,13 +34,13 @@ def logged(node, *command):
 @unittest.skipUnless(os.access(CLI, os.X_OK), "no command line tool: set SYNTROPY_E2E_TOOLS")
 class Shard(E2ETest):
     def setUp(self):
-        self.cluster = Cluster(self, 2).create(1)
-        self.primary, self.replica = self.cluster.nodes
+        self.cluster = Cluster(self, 3).create(1)
+        self.primary, self.replica, _ = self.cluster.nodes
         wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows")
 
     def wait_equal(self):
         wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows")
-        sides = [address(node.server) for node in self.cluster.nodes]
+        sides = [address(node.server) for node in (self.primary, self.replica)]
         wait_until(lambda: cli("compare", *sides)[0] == 0, SETTLE_TIMEOUT_S, "the rows are equal")
 
     def test_a_write_costs_what_it_changes_and_survives_a_failover(self):
@@ -86,10 +86,9 @@ class Shard(E2ETest):
         self.assertEqual(code, 0, report + error)
 
 
-class StrictShard(WaitingCase):
+class Notifications(WaitingCase):
     def test_a_replica_publishes_the_elements_that_its_primary_changes(self):
-        members = ReplicaSet(self.new_server, "--cluster-consistency", "strict",
-                             "--cluster-write-acks-timeout", 30_000, shards=1)
+        members = ReplicaSet(self.new_server, "--cluster-write-acks-timeout", 30_000, shards=1)
         self.addCleanup(members.disconnect)
         primary = members.start().primary()
         primary.text("HSET", "hash", *FIELDS)
@@ -126,7 +125,7 @@ class LinkedSites(E2ETest):
         await_writes(eu, us)
         self.assertLess(offset(primary) - before, 2500)  # with some marks; the row has 6,000
         self.assertEqual(eu.text("HGET", "hash", "f3"), "of the peer")
-        self.assertEqual((eu.total("us", "format_level"), us.total("eu", "format_level")), (9, 9))
+        self.assertEqual((eu.total("us", "format_level"), us.total("eu", "format_level")), (10, 10))
 
 
 if __name__ == "__main__":

@@ -27,6 +27,13 @@ def key(number):
     return f"{{t}}k{number}"
 
 
+def send_all(node, commands):
+    """In one pipeline, because each reply waits for the syncs of a majority."""
+    node.text("PING")  # connects
+    errors = [reply for reply in node.connection.pipeline(list(commands)) if reply[0] == "-"]
+    assert not errors, errors[0]
+
+
 @unittest.skipUnless(os.access(CLI, os.X_OK), "no command line tool: set SYNTROPY_E2E_TOOLS")
 class SalvageCase(E2ETest):
     def fill(self, call, names, value):
@@ -199,14 +206,14 @@ class NodeOfACluster(SalvageCase):
 class RunningNodeOfACluster(SalvageCase):
     """Of a table file a block is damaged: what it held comes back from the other node, unasked."""
 
-    def begin(self, index, options=(), db=0):
+    def begin(self, index, options=(), db=0, count=2):
         """Node `index` is down, and a block in the middle of its rows is damaged."""
-        self.cluster = Cluster(self, 2, options=options).create(1)
+        self.cluster = Cluster(self, count, options=options).create(1)
         self.node, self.other = self.cluster.nodes[index], self.cluster.nodes[1 - index]
         for node in self.cluster.nodes:
             node.text("SELECT", db)
-        for number in range(KEYS):
-            self.cluster.nodes[0].text("SET", f"k{number}", f"value of {number} {'x' * 100}")
+        send_all(self.cluster[0], (("SET", f"k{number}", f"value of {number} {'x' * 100}")
+                                   for number in range(KEYS)))
         wait_until(lambda: self.cluster.nodes[1].keys() == KEYS, SETTLE_TIMEOUT_S, "the replica has all keys")
         self.node.kill()
         self.node.start()  # what was in its log is in a table file then
@@ -268,9 +275,9 @@ class RunningNodeOfACluster(SalvageCase):
 
     def replace_all_rows(self, *options, db=0):
         """Nobody has the rows any more that were in the block: all were replaced or deleted."""
-        self.begin(1, options, db)
-        for number in range(KEYS):
-            self.other.text(*(["DEL", f"k{number}"] if number % 3 == 0 else ["SET", f"k{number}", "newer"]))
+        self.begin(1, options, db, count=3)
+        send_all(self.other, (("DEL", f"k{number}") if number % 3 == 0 else ("SET", f"k{number}", "newer")
+                              for number in range(KEYS)))
         self.node.start()
         self.wait_mended()
 
@@ -289,7 +296,6 @@ class LogOfAClusterNode(SalvageCase):
         # The state is ok a moment before a restarted primary has taken up its log.
         wait_until(lambda: self.cluster[0].call("EXISTS", key(0))[0] != "-", SETTLE_TIMEOUT_S,
                    "the primary serves")
-        self.node.text("CONFIG", "SET", "appendfsync", "always")
         for begin in range(0, KEYS, BATCH):
             self.fill(self.cluster[0].text, map(key, range(begin, begin + BATCH)), "value")
             self.assertEqual(int(self.cluster[0].text("WAIT", 1, 25000)), 1)
@@ -336,8 +342,7 @@ class PrimaryOfACluster(SalvageCase):
         self.replica = self.cluster.replica_of(self.primary)[0]
         names = [name for name in (f"k{number}" for number in range(KEYS))
                  if int(self.primary.text("CLUSTER", "KEYSLOT", name)) < SLOTS // 3]
-        for name in names:
-            self.primary.text("SET", name, f"value of {name} {'x' * 100}")
+        send_all(self.primary, (("SET", name, f"value of {name} {'x' * 100}") for name in names))
         self.keys = len(names)
         self.wait_all_keys(self.replica)
 
@@ -361,8 +366,7 @@ class PrimaryOfACluster(SalvageCase):
         self.wait_all_keys(self.primary, self.replica)
 
     @heavy
-    def test_goes_on_and_is_mended_if_its_replica_cannot_be_elected(self):
-        """A replica that hasn't heard of its primary since it started isn't elected."""
+    def test_is_mended_from_a_replica_that_was_down_too(self):
         self.begin(node_timeout_ms=1000)
         self.replica.kill()
         self.salvage_primary()

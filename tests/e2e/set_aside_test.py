@@ -1,124 +1,101 @@
 #!/usr/bin/env python3
-"""What becomes of a replaced primary's writes, and what an operator does with those that are set
-aside (docs/internals/consistency.md)."""
+"""What becomes of writes that a failover leaves out, and what an operator does with those that are
+set aside (docs/internals/consistency.md)."""
+
+import os
+import signal
+import socketserver
 
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli
-from harness.cluster import SETTLE_TIMEOUT_S
-from harness.parting import Parting
-
-MOVE_ALL = """local amount = redis.call('GETSET', KEYS[1], 0)
-              return redis.call('INCRBY', KEYS[2], amount)"""
+from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.refusing_relay import RefusingRelay, encode_reply, read_command
+from harness.resp import Connection
 
 
-class PartingTest(E2ETest):
-    def write_apart(self, common, old, new):
-        """A request is a text or a tuple of words."""
-        self.shard = Parting(self)
-        self.send(self.shard.old, common)
-        self.shard.part()
-        self.send(self.shard.old, old)
-        self.shard.fail_over()
-        self.send(self.shard.new, new)
-        self.shard.rejoin()
-
-    @staticmethod
-    def send(node, requests):
-        return [node.text(*(one.split() if isinstance(one, str) else one)) for one in requests]
-
-    def assert_data(self, expected):
-        for node in (self.shard.new, self.shard.old):
-            node.call("READONLY")
-            self.assertEqual(dict(zip(expected, self.send(node, expected))), expected)
-
-    def tool(self, action, *ids, exit_code=0):
-        code, output, errors = cli("set-aside", action, "-p", self.shard.old.port, *ids)
+class SetAsideCase(E2ETest):
+    def tool(self, port, action, *ids, exit_code=0):
+        code, output, errors = cli("set-aside", action, "-p", port, *ids)
         self.assertEqual(code, exit_code, output + errors)
         return output + errors
 
-    def await_entries(self, count):
-        wait_until(lambda: self.shard.new.fields("INFO")["set_aside_entries"] == str(count),
-                   SETTLE_TIMEOUT_S, f"INFO counts {count} entries")
 
+class EarlyReplies(SetAsideCase):
+    def test_those_that_a_failover_loses_are_shown_and_dropped(self):
+        # The primary's lease, a third of the timeout, must outlast the writes.
+        cluster = Cluster(self, 3, node_timeout_ms=4500).create(1)
+        old, *replicas = cluster.nodes
+        client = self.connect(old.server)
+        client.text("MSET", "{t}deleted", "old", "{t}kept", "old")
+        client.text("HSET", "hash", *(word for number in range(3000) for word in (number, "v")))
+        self.assertEqual(client.integer("WAIT", 2, 0), 2)
+        client.text("CLIENT", "WRITE-ACKS", 1)
+        for replica in replicas:
+            os.kill(replica.server.pid(), signal.SIGSTOP)
+        replies = client.pipeline([("SET", "new", "\x1b[2J"), ("DEL", "{t}deleted"),
+                                   ("HDEL", "hash", 7)])
+        self.assertEqual([kind for kind, _ in replies], ["+", ":", ":"])
+        for node in cluster.nodes:
+            node.kill()
+        for replica in replicas:
+            replica.start()
+        new = wait_until(lambda: next((one for one in replicas if one.is_primary()), None),
+                         SETTLE_TIMEOUT_S, "a replica is elected")
+        old.start()
+        wait_until(lambda: old.is_linked() and new.fields("INFO")["set_aside_entries"] == "1",
+                   SETTLE_TIMEOUT_S, "the old primary follows, and its writes are set aside")
 
-class Transactions(PartingTest):
-    def test_a_conflict_is_set_aside_shown_replayed_and_dropped(self):
-        self.write_apart(["SET {x}a 100", "SET {y}a 7"],
-                         [("EVAL", MOVE_ALL, 2, "{x}a", "{x}b"),
-                          ("EVAL", MOVE_ALL, 2, "{y}a", "{y}b")],
-                         [("EVAL", MOVE_ALL, 2, "{x}a", "{x}c")])
-        self.assert_data({"GET {x}a": "0", "GET {x}b": None, "GET {x}c": "100", "GET {y}a": "0",
-                          "GET {y}b": "7", "DBSIZE": "4", "FUNCTION LIST": []})
-        (name,) = self.shard.set_aside()
-        self.await_entries(1)
-        self.assertIn("set-aside", self.shard.new.text("INFO", "everything"))
-        self.assertIn(name, self.tool("list", exit_code=1))
-        self.assertIn('string "{x}b" = "100"', self.tool("show", name))
-        self.assertRegex(self.tool("replay", name, exit_code=1), r'reply: "100"\s+reply now: +"0"')
-        self.shard.new.text("SET", "{x}a", 100)
-        self.tool("replay", name)
-        self.assertEqual(self.shard.new.text("GET", "{x}b"), "100")
-        self.tool("drop", name)
-        self.assertIn("Nothing is set aside", self.tool("list"))
-        self.assertIn("no entry has the id", self.tool("show", name, exit_code=2))
-        self.await_entries(0)
-
-    def test_keys_that_were_only_watched_or_read_conflict_too(self):
-        script = "redis.call('GET', '{y}undeclared') redis.call('SET', KEYS[1], '\\27[2J')"
-        self.write_apart([], ["WATCH {x}a", "MULTI", "SET {x}b 1", "ACL SETUSER u >secret", "EXEC",
-                              ("EVAL", script, 1, "{y}b")], ["SET {x}a 1", "SET {y}undeclared 1"])
-        self.assert_data({"GET {x}b": None, "GET {y}b": None})
-        shown = self.tool("show", "--all")
-        self.assertIn(r'"\x1b[2J"', shown)
-        self.assertNotIn("secret", shown)
-        self.shard.old.text("CLUSTER", "FAILOVER")
-        wait_until(self.shard.new.is_linked, SETTLE_TIMEOUT_S, "the roles have changed")
-        self.assertEqual(len(self.tool("list", exit_code=1).splitlines()), 3)
-        self.tool("drop", "--all")
-        self.shard.old.text("WAIT", 1, 0)
-        self.tool("list")
-
-    def test_a_script_that_was_called_by_its_digest_must_be_loaded_for_a_replay(self):
-        self.shard = Parting(self)
-        self.shard.part()
-        digest = self.shard.old.text("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])")
-        self.shard.old.text("EVALSHA", digest, 1, "n")
-        self.shard.fail_over()
-        self.shard.new.text("SET", "n", 0)
-        self.shard.rejoin()
-        self.assertIn("SCRIPT LOAD", self.tool("replay", *self.shard.set_aside(), exit_code=2))
-        self.shard.new.text("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])")
-        self.tool("replay", *self.shard.set_aside())
-
-
-class PlainWrites(PartingTest):
-    def test_an_expiry_and_a_write_do_not_undo_each_other(self):
-        self.write_apart(
-            ["SET out 1", "SET set old", "HSET h a 1 b 1", "EXPIRE h 1000", "HSET short a 1"],
-            ["DEL out", "SET set new PX 1", "PERSIST h", "HDEL h b", "PEXPIRE short 1"],
-            ["GETEX out EX 1000", "EXPIREAT set 4000000000", "HSET h c 1",
-             "HEXPIRE h 1000 FIELDS 1 b", "HSET short b 1"])
-        self.assert_data({"GET out": None, "GET set": "new", "EXPIRETIME set": "4000000000",
-                          "TTL h": "-1", "HLEN h": "2", "HKEYS short": [("$", b"b")],
-                          "TTL short": "-1"})
-        self.assertEqual(self.shard.set_aside(), [])
-
-    def test_an_older_write_erases_no_increments(self):
-        self.write_apart(["SET n 5", "SET m 5", "HSET h n 5", "HSET g n 5 x 1", "PFADD p a"],
-                         ["SET n 0", "DEL m", "HSET h n 0", "DEL g", "DEL p"],
-                         ["INCRBY n 300", "INCR m", "HINCRBY h n 1", "HINCRBY g n 1", "PFADD p b"])
-        self.assert_data({"GET n": "305", "GET m": "6", "HGET h n": "6", "HVALS g": [("$", b"6")],
-                          "PFCOUNT p": "2"})
-        shown = self.tool("show", *self.shard.set_aside())
-        for line in ('string "n" = "0"', '"m" = (deleted)', 'hash "h" "n" = "0"'):
+        self.assertEqual([new.text("GET", key) for key in ("new", "{t}deleted")], [None, "old"])
+        problems = new.text("INFO", "everything")
+        self.assertIn("set-aside", problems)
+        self.assertNotIn("writes-rolled-back", problems)
+        name = self.tool(old.port, "list").splitlines()[1].split()[0]
+        shown = self.tool(old.port, "show", name)
+        for line in (r'string "new" = "\x1b[2J"', '"{t}deleted" = (deleted)',
+                     'hash "hash" "7" = (deleted)'):
             self.assertIn(line, shown)
-        self.assertIn("plain writes", self.tool("replay", *self.shard.set_aside(), exit_code=2))
+        self.assertNotIn("kept", shown)
+        self.assertIn("no requests", self.tool(old.port, "replay", name, exit_code=2))
+        self.tool(old.port, "drop", "--all")
+        self.assertIn("Nothing is set aside", self.tool(old.port, "list"))
+        self.assertIn("no entry has the id", self.tool(old.port, "show", name, exit_code=2))
 
-    def test_an_older_flush_erases_no_increments(self):
-        self.write_apart(["SET k 1", "HSET h x 1"], ["FLUSHALL"],
-                         ["INCRBY n 300", "HINCRBY h n 3", "PFADD p a", "EXPIRE k 1000"])
-        self.assert_data({"GET n": "300", "HVALS h": [("$", b"3")], "PFCOUNT p": "1",
-                          "DBSIZE": "3"})
+
+def as_reply(value):
+    if isinstance(value, list):
+        return "*", [as_reply(element) for element in value]
+    return (":", b"%d" % value) if isinstance(value, int) else ("$", value.encode())
+
+
+class WithOldEntry(socketserver.StreamRequestHandler):
+    """Passes requests on to a standalone node, and shows the relay's `entry` as if it were stored
+    there. Only version 1.x has set transactions aside."""
+
+    def handle(self):
+        with Connection(self.server.onward_port) as onward:
+            while command := read_command(self.rfile):
+                is_for_entry = b"GETSETASIDE" in command
+                reply = as_reply(self.server.entry) if is_for_entry else onward.call(*command)
+                self.wfile.write(encode_reply(reply))
+
+
+class TransactionsOfVersion1(SetAsideCase):
+    def test_they_are_shown_and_replayed_once_their_script_is_loaded(self):
+        server = self.start_server()
+        client = self.connect(server)
+        script = "return redis.call('INCR', KEYS[1])"
+        digest = client.text("SCRIPT", "LOAD", script)
+        client.text("SCRIPT", "FLUSH")
+        relay = RefusingRelay(server, refuse=None)
+        relay.RequestHandlerClass = WithOldEntry
+        relay.entry = [[[1000, ["n"], [["EVALSHA", digest, "1", "n"]], ":1\r\n", 0]], []]
+        with relay:
+            self.assertIn(f'"EVALSHA" "{digest}"', self.tool(relay.port, "show", "id"))
+            self.assertIn("SCRIPT LOAD", self.tool(relay.port, "replay", "id", exit_code=2))
+            client.text("SCRIPT", "LOAD", script)
+            self.tool(relay.port, "replay", "id")
+            self.assertRegex(self.tool(relay.port, "replay", "id", exit_code=1),
+                             r'reply: "1"\s+reply now: +"2"')
 
 
 if __name__ == "__main__":

@@ -90,7 +90,7 @@ void print_cluster(const std::optional<NodeId>& node) {
     return;
   }
   print_line("cluster", "node " + node->hex() +
-                            "; once started, it exchanges missing rows with the other nodes");
+                            "; once started, it copies the missing rows from its primary");
 }
 
 /// Makes consistent what is left.
@@ -163,7 +163,8 @@ void add_salvage_command(CLI::App& app, int* exit_code) {
       "A cluster node repairs itself from the others after it starts, and is not treated as\n"
       "complete until then. A replica catches up with its primary. A primary is replaced by one "
       "of\n"
-      "its replicas, then catches up. If no node has more data, it continues with what is left.\n"
+      "its replicas, then catches up. If no node of its shard is whole, one continues with what\n"
+      "it has left, and the rows that only the others have are set aside.\n"
       "If its cluster record is lost, it would start as a new node: copy its rows with\n"
       "'syntropy repair DIR/ HOST:PORT', and start an empty node in its place.\n\n"
       "First look for the missing file in DIR/snapshots. Snapshots share files with the store, so\n"

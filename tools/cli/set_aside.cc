@@ -1,4 +1,4 @@
-// `syntropy set-aside`: the writes that the shards of a cluster could not merge after a failover.
+// `syntropy set-aside`: the writes that a failover has left out of the data, and that the shards keep.
 #include <fmt/format.h>
 #include <strings.h>
 
@@ -105,7 +105,6 @@ class SetAside {
     return {};
   }
 
-  /// False if there is an entry.
   Result<bool> list(const std::string&) {
     bool is_empty = true;
     const Status listed = for_each_entry([&](const ClusterMember& primary, const auto& fields) {
@@ -119,14 +118,18 @@ class SetAside {
     });
     if (!listed.ok()) return listed;
     if (is_empty) fmt::print("Nothing is set aside.\n");
-    return is_empty;
+    return true;
   }
 
   Result<bool> show(const std::string& id) {
     const Result<RespReply> entry = find(id);
     if (!entry.ok()) return entry.status();
     for (const RespReply& unit : entry->elements[0].elements) print_unit(unit);
-    if (!entry->elements[1].elements.empty()) fmt::print("Values that are not in the data:\n");
+    if (!entry->elements[1].elements.empty()) {
+      fmt::print("Values that are not in the data:\n");
+    } else if (entry->elements[0].elements.empty()) {
+      fmt::print("A FLUSHDB or FLUSHALL was undone: the keys that it removed are in the data.\n");
+    }
     for (const RespReply& row : entry->elements[1].elements) {
       const std::vector<RespReply>& fields = row.elements;
       fmt::print(
@@ -149,7 +152,7 @@ class SetAside {
     };
     if (units.empty() || std::ranges::any_of(units, lacks_requests)) {
       return Status::invalid_argument("entry " + id +
-                                      " has plain writes, whose requests are not kept: see 'show'");
+                                      " has values, and no requests to run again: see 'show'");
     }
     for (const RespReply& unit : units) {
       if (Status loaded = check_scripts(unit); !loaded.ok()) return loaded;
@@ -304,15 +307,18 @@ int run_set_aside(const SetAsideOptions& options, SetAsideAction action) {
 
 void add_set_aside_command(CLI::App& app, int* exit_code) {
   CLI::App* const command =
-      app.add_subcommand("set-aside", "List, replay or drop writes that could not be merged");
+      app.add_subcommand("set-aside", "List, show or drop writes that a failover has left out");
   command->require_subcommand(1);
   command->footer(
-      "A replaced primary may have acknowledged transactions that its successor lacks. If their\n"
-      "keys have changed since, they are set aside whole instead of being merged. A site also\n"
-      "keeps here the writes that have lost to those of another site.\n\n"
-      "'replay' checks no WATCH, needs the scripts to be loaded, and doesn't repeat plain writes.\n"
-      "Each call runs the transactions once more. Drop an entry when you are done with it.\n\n"
-      "Exit code: 0 done, 1 there are entries (list) or a reply differs (replay), 2 failed.\n\n"
+      "A failover can leave out writes that were acknowledged early (cluster-write-acks 1). So "
+      "can\n"
+      "'cluster recover' and a takeover. A node that still has such writes gives their values to\n"
+      "its new primary, which sets them aside. Write again what you need, and then drop the "
+      "entry.\n"
+      "A site also keeps here the writes that have lost to those of another site.\n\n"
+      "'replay' is for the transactions that version 1.x has set aside. It checks no WATCH, and\n"
+      "needs the scripts to be loaded. Each call runs the transactions once more.\n\n"
+      "Exit code: 0 done, 1 a reply differs (replay), 2 failed.\n\n"
       "Examples:\n"
       "  syntropy set-aside list -h db1\n"
       "  syntropy set-aside show -h db1 3f6c1a07d2b94e58");

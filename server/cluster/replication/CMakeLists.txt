@@ -6,14 +6,14 @@ syntropy_library(
           comparison.cc
           copy/spool_copy.cc
           copy/staged_copy.cc
-          copy/unit_copy.cc
-          hand_over/bundle_exchange.cc
-          hand_over/known_commit.cc
-          hand_over/rollback_exchange.cc
           primary_session.cc
           replica_session.cc
           row_steps.cc
           stream.cc
+          tail/known_commit.cc
+          tail/tail_exchange.cc
+          tail/tail_keeper.cc
+          tail/tail_verdict.cc
           tree_sessions.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees)
 syntropy_lump(syntropy_replication 14)

@@ -9,9 +9,7 @@ std::optional<uint64_t> counted_offset(const NodeId& node, const Leadership& lea
   const FollowerProgress* const follower = progress.find(node);
   if (follower == nullptr) return std::nullopt;
   // A node that is recovering may have forgotten its promise of a higher term.
-  if (leadership.term != 0 && follower->promise != Promise{leadership.term, false}) {
-    return std::nullopt;
-  }
+  if (follower->promise != Promise{leadership.term, false}) return std::nullopt;
   return follower->offset;
 }
 

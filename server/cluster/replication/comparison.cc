@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "merkle/reply_packing.h"
 #include "storage/base/coding.h"
 #include "storage/log/log_record.h"
 
@@ -13,7 +14,7 @@ constexpr TimeMs kFreezeRetryMs = 500;  // trees that are being made take second
 // A step takes replies until it has so many bytes.
 constexpr size_t kStepReplyBytes = size_t{64} << 10;
 
-enum What : uint8_t { kFlushes = 1, kRequest, kEnd, kMissed, kPurges };
+enum What : uint8_t { kFreezeRows = 1, kRequest, kEnd, kMissed, kPurges };
 
 std::string record_of(std::string_view head, std::string_view body) {
   std::string record;
@@ -78,11 +79,9 @@ void ComparisonAsker::worked(const RowStep& step) {
   working_ = false;
   has_unstored_rows_ = step.has_unstored_rows;
   if (done_) return;
-  // Otherwise the primary's rows are frozen already, and it has what flushed rows here.
-  if (asks_.next_offset() == 0) {
-    if (purpose_ == Purpose::kHandOver) ask(kFlushes, step.flushes);
-    if (purpose_ == Purpose::kMove || purpose_ == Purpose::kDiscard) ask(kFlushes, {});
-  }
+  // For the other purposes, the primary has frozen its rows already.
+  const bool is_awaited = purpose_ == Purpose::kMove || purpose_ == Purpose::kDiscard;
+  if (is_awaited && asks_.next_offset() == 0) ask(kFreezeRows, {});
   for (const std::string& request : step.requests) ask(kRequest, request);
   if (!step.purges.empty()) ask(kPurges, step.purges);
   if (!step.done) return;
@@ -110,20 +109,19 @@ void ComparisonAsker::collect(ReplicationSessionId session, TimeMs now,
 // --- the primary's side --------------------------------------------------------------------------
 
 ComparisonAnswerer::ComparisonAnswerer(uint64_t round, std::shared_ptr<RowAnswers> rows,
-                                       bool told_flushes, const CompareRate& rate,
+                                       bool waits_for_asker, const CompareRate& rate,
                                        const StreamOptions& options)
     : round_(round),
       rows_(std::move(rows)),
       replies_(0, options),
       rate_(rate),
-      freeze_at_(told_flushes ? UINT64_MAX : 0) {}
+      freeze_at_(waits_for_asker ? UINT64_MAX : 0) {}
 
 Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::hear(std::string_view what) {
   ByteReader in(what);
   uint8_t kind = 0;
   in.read_u8(&kind);
-  if (kind == kFlushes && !frozen_) {
-    flushes_ = in.rest();
+  if (kind == kFreezeRows && !frozen_) {
     freeze_at_ = 0;
     return std::optional<Work>();
   }
@@ -149,7 +147,7 @@ Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::take_work(Ti
     if (freeze_at_ != UINT64_MAX) {
       if (now < freeze_at_) break;
       freeze_at_ = UINT64_MAX;
-      work = Work{rows_, Work::Kind::kFreeze, flushes_};
+      work = Work{rows_, Work::Kind::kFreeze, {}};
     } else {
       if (!asks_.has_records() || replies_.room() == 0 || now < answer_at_) break;
       Result<std::optional<Work>> heard = hear(body_of(asks_.take(1)));
@@ -212,9 +210,9 @@ TimeMs ComparisonAnswerer::next_deadline() const {
 
 Result<std::string> answer_work(const ComparisonAnswerer::Work& work) {
   using Kind = ComparisonAnswerer::Work::Kind;
-  if (work.kind == Kind::kAnswer) return pack_reply(work.rows->answer(work.bytes), work.packing);
+  if (work.kind == Kind::kAnswer) return pack_reply(work.rows->answer(work.bytes));
   const Status done =
-      work.kind == Kind::kFreeze ? work.rows->freeze(work.bytes) : work.rows->purge(work.bytes);
+      work.kind == Kind::kFreeze ? work.rows->freeze() : work.rows->purge(work.bytes);
   if (!done.ok()) return done;
   return std::string();
 }

@@ -8,7 +8,7 @@
 // Both streams carry records of the shape that stream.h wants:
 //
 //   ask   := body_bytes:u32 01 what                                     (little-endian)
-//   what  := 01 flushes:rest           of the replica, to be taken over before rows are frozen
+//   what  := 01                        the first one, if the other side waits for it to freeze its rows
 //          | 02 request:rest           merkle/reconcile_message.h
 //          | 03 differences:varint     the end: rows in which both differed, and differ no more
 //          | 04                        the end: it could not be begun
@@ -26,7 +26,6 @@
 #include <vector>
 
 #include "membership/base/entry.h"
-#include "merkle/reply_packing.h"
 #include "server/cluster/replication/message.h"
 #include "server/cluster/replication/row_sessions.h"
 #include "server/cluster/replication/stream.h"
@@ -37,7 +36,6 @@ namespace syntropy {
 class ComparisonAsker {
  public:
   enum class Purpose : uint8_t {
-    kHandOver,  // the primary may lack rows that this node has
     kDiscard,   // this node may have rows that the primary's log doesn't account for
     kCopy,      // the other way round, and the log doesn't tell which
     kCheck,     // nothing should differ: both stand at the same point of one log
@@ -105,17 +103,16 @@ class ComparisonAnswerer {
     enum class Kind : uint8_t { kFreeze, kAnswer, kPurge };
     std::shared_ptr<RowAnswers> rows;
     Kind kind = Kind::kAnswer;
-    std::string bytes;  // the replica's flushes; a request; what it has purged
-    ReplyPacking packing = ReplyPacking::kLzf;  // of an answer; every version reads this one
+    std::string bytes;  // a request; what the other side has purged
   };
   struct End {
     bool missed = false;  // it could not be begun
     uint64_t differences = 0;
   };
 
-  /// `told_flushes`: rows are frozen once the replica has told its flush stamps; else at once.
+  /// `waits_for_asker`: rows are frozen once the other side has frozen its own; else at once.
   /// `rate`: of replies, packed as they may be.
-  ComparisonAnswerer(uint64_t round, std::shared_ptr<RowAnswers> rows, bool told_flushes,
+  ComparisonAnswerer(uint64_t round, std::shared_ptr<RowAnswers> rows, bool waits_for_asker,
                      const CompareRate& rate, const StreamOptions& options);
 
   uint64_t round() const { return round_; }
@@ -146,7 +143,6 @@ class ComparisonAnswerer {
   TimeMs work_at_ = 0;      // when the last began
   TimeMs answer_at_ = 0;    // not before
   TimeMs freeze_at_;        // UINT64_MAX: not yet, or done
-  std::string flushes_;
   bool frozen_ = false;
   bool working_ = false;
   Work::Kind work_ = Work::Kind::kFreeze;

@@ -2,17 +2,14 @@
 //
 //   replica                                  primary
 //   Follow  ------------------------------>
-//           <------------------------------  HandOver        the replica has what nobody else has
-//   HandOverData ... --------------------->
-//           <------------------------------  HandOverAck ...
+//           <------------------------------  Discard         if the replica has what the primary lacks
 //           <------------------------------  Begin           the log from here on, or a copy and it
 //           <------------------------------  LogData ..., PrimaryHeartbeat
 //   ReplicaAck ... ----------------------->
 //           <------------------------------  Compare         once in a while: are we equal?
 //
-// A comparison of rows (comparison.h) is part of a hand-over and of a copy where the logs don't
-// tell which rows they are about, and follows Compare. It has a number, its *round*; a message of
-// another round than the present one is ignored.
+// A comparison of rows (comparison.h) follows Discard, Compare, and the Begin of a copy. It has a
+// number, its *round*; a message of another round than the present one is ignored.
 //
 //   Ask ... ------------------------------>
 //           <------------------------------  Reply ...
@@ -52,31 +49,18 @@ struct StreamPiece {
 struct Follow {
   ReplicationSessionId session = 0;
   LogPosition position;
-  HlcStamp purged = 0;  // RowSessions::purged_for_sure()
-  bool strict = false;  // the replica has stored that its shard is strict
   bool lacks_base = false;  // its last session ended at a patch that it couldn't apply
 };
 
 /// The rounds of comparisons that are part of the way to follow; later ones are checks.
-inline constexpr uint64_t kHandOverRound = 1;
+inline constexpr uint64_t kDiscardRound = 1;
 inline constexpr uint64_t kCopyRound = 2;
 
-/// The replica is to hand over what it has beyond `common`, up to where both logs are the same; or,
-/// if that isn't known, those of its rows that differ, in a comparison. In a strict shard it discards
-/// those rows, and `common` is 0 if the logs share nothing.
-struct HandOver {
+/// The replica is to discard its tail (tail/tail_exchange.h).
+struct Discard {
   ReplicationSessionId session = 0;
-  std::optional<uint64_t> common;
-};
-
-struct HandOverData {
-  ReplicationSessionId session = 0;
-  StreamPiece piece;
-};
-
-struct HandOverAck {
-  ReplicationSessionId session = 0;
-  uint64_t received = 0;  // as StreamSender::acknowledged()
+  History history;                 // the primary's
+  std::optional<uint64_t> common;  // up to where both logs are the same; nullopt: they share nothing
 };
 
 /// What the other side of a comparison has to know of a store, as of the moment of its rows.
@@ -89,7 +73,7 @@ struct StoreMarks {
   HlcStamp purged = 0;
   /// Slots of other shards. Rows of these that it hasn't got any more nobody needs.
   SlotRanges foreign;
-  /// The ids of its open and pending spools. Older versions name none.
+  /// The ids of its open and pending spools.
   std::vector<uint64_t> spools = {};
 };
 
@@ -98,11 +82,10 @@ struct Begin {
   ReplicationSessionId session = 0;
   History history;                 // the primary's
   std::optional<uint64_t> common;  // the replica's own log counts up to here; nullopt: not at all
-  std::optional<LogPoint> owed;    // the primary's log has what the replica handed over by here
   /// Rows have to be compared as well, because the log doesn't reach back.
   bool copy = false;
   uint64_t log_offset = 0;  // where LogData begins: `common`, or the moment of the primary's rows
-  StoreMarks marks;         // of the primary; without a copy, only its spools
+  StoreMarks marks;         // of the primary; only with a copy
 };
 
 struct LogData {
@@ -147,8 +130,7 @@ struct ReplyAck {
 struct PrimaryHeartbeat {
   ReplicationSessionId session = 0;
   uint64_t log_end = 0;
-  /// The replica is to sync its log up to here (WAITAOF). 0: not at all. Only for a replica that has
-  /// promised a term, because older versions don't read it.
+  /// The replica is to sync its log up to here (WAITAOF). 0: not at all.
   uint64_t sync_to = 0;
 };
 
@@ -164,13 +146,13 @@ struct ReplicaAck {
   /// False while a copy is under way: the offsets below say nothing yet.
   bool following = false;
   uint64_t applied = 0;       // visible to readers of the replica
-  uint64_t acknowledged = 0;  // as durable as the replica's appendfsync demands; <= applied
+  uint64_t acknowledged = 0;  // synced; <= applied
   Promise promise = {};       // when the acknowledgement was sent
-  uint64_t synced = 0;        // after PrimaryHeartbeat::sync_to; <= applied; 0 without a promise
+  uint64_t synced = 0;        // after PrimaryHeartbeat::sync_to; <= applied
 };
 
-using ReplicaMessage = std::variant<Follow, HandOverData, ReplicaAck, Ask, ReplyAck>;
-using PrimaryMessage = std::variant<Refused, HandOver, HandOverAck, Begin, LogData,
+using ReplicaMessage = std::variant<Follow, ReplicaAck, Ask, ReplyAck>;
+using PrimaryMessage = std::variant<Refused, Discard, Begin, LogData,
                                     PrimaryHeartbeat, Compare, AskAck, Reply>;
 
 }  // namespace syntropy

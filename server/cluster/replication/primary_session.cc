@@ -36,7 +36,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   if (message.session == 0) return;
   last_heard_ = now;
   if (message.session == session_) {
-    if (!begun_ && !taking_over_) control_due_ = std::min(control_due_, now);
+    if (!begun_) control_due_ = std::min(control_due_, now);
     return;
   }
   if (state_ != State::kWaiting) return close("the replica has restarted its session");
@@ -44,47 +44,16 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   const LogPosition position = log_.position();
   if (!log_.writer() || position.history.empty()) return close("this node is not a primary");
   lineage_ = position.history.back().id;
-  if (const Status fits = check_mode(message); !fits.ok())
-    return close(std::string(fits.message()));
-  plan_ = message.strict ? plan_to_follow_strictly(position, message.position)
-                         : plan_to_follow(position, message.position);
+  if (term_of(message.position) > term_of(lineage_))
+    return close("the replica has followed a later term");
+  plan_ = plan_to_follow(position, message.position);
   owes_rows_ = message.position.owed.has_value();
   lacks_base_ = message.lacks_base;
-  if (message.strict) {
-    sender_.slot_owner = RowSender::SlotOwner::kStrictShard;
-  } else if (!is_of_shard(position, message.position)) {
-    sender_ = {.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown};
-  } else {
-    sender_.purged = message.purged;
-    sender_.purged_further = message.purged > rows_.purged_for_sure();
-  }
-  sender_.own_slots = SlotRanges::all().difference(rows_.foreign());
-  if (plan_.hand_over == FollowPlan::HandOver::kNothing) return begin();
-  if (plan_.common) {
-    // Either side may be the one that began a lineage there.
-    sender_.parted_at = std::max(stamp_of_parting(position.history, *plan_.common),
-                                 stamp_of_parting(message.position.history, *plan_.common));
-  }
-  sender_.restarted_at = stamp_of_restart(message.position.history, plan_.common);
-  state_ = State::kTakingOver;
+  if (!plan_.has_tail) return begin();
+  state_ = State::kDiscarding;
   control_due_ = now;
-  if (plan_.hand_over == FollowPlan::HandOver::kLog) {
-    outdated_ = message.purged < rows_.purged_for_sure();
-    handed_over_.emplace(0);
-  } else {
-    answerer_.emplace(kHandOverRound, rows_.answers(sender_), /*told_flushes=*/true,
-                      options_.compare_rate, options_.stream);
-  }
-}
-
-Status PrimarySession::check_mode(const Follow& message) const {
-  const Term term = term_of(lineage_);
-  if (message.strict != (term != 0)) {
-    return Status::unavailable(term != 0 ? "the shard is strict, and the replica doesn't know it"
-                                         : "the primary hasn't begun a strict term");
-  }
-  const bool is_outdated = term != 0 && term_of(message.position) > term;
-  return is_outdated ? Status::unavailable("the replica has followed a later term") : Status();
+  answerer_.emplace(kDiscardRound, rows_.answers(RowSender::kIgnored), /*waits_for_asker=*/true,
+                    options_.compare_rate, options_.stream);
 }
 
 void PrimarySession::request_sync(uint64_t offset) {
@@ -93,52 +62,27 @@ void PrimarySession::request_sync(uint64_t offset) {
   sync_due_ = 0;
 }
 
-void PrimarySession::on(const HandOverData& message, TimeMs now) {
-  if (message.session != session_ || state_ != State::kTakingOver || !handed_over_) return;
-  last_heard_ = now;
-  control_due_ = UINT64_MAX;  // it has understood
-  ack_hand_over_ = true;
-  const Status accepted = handed_over_->accept(message.piece);
-  if (!accepted.ok()) close(std::string(accepted.message()));
-}
-
-void PrimarySession::taken_over(const Result<LogPoint>& result) {
-  if (!taking_over_) return;
-  taking_over_ = false;
-  if (state_ != State::kTakingOver) return;
-  if (!result.ok()) return close(std::string(result.status().message()));
-  taken_ = *result;
-  ack_hand_over_ = true;
-}
-
 void PrimarySession::begin() {
   if (!still_writer()) return close("this node is no longer a primary");
-  handed_over_.reset();
-  // Where rows were compared to be handed over, the replica may also lack some: what it had purged. And
-  // of what a forgotten node hands over some may be purged here, and has to go there as well.
-  const bool compared = std::exchange(answerer_, std::nullopt).has_value() || outdated_;
-  begin_ = Begin{session_, {}, plan_.common, taken_, false, 0, {}};
+  answerer_.reset();
+  begin_ = Begin{session_, {}, plan_.common, false, 0, {}};
   // The reader holds the backlog from here on, so look at what it covers afterwards.
   if (plan_.common) reader_ = std::make_unique<LogReader>(log_, *plan_.common);
-  if (reader_ && !compared && can_read_backlog()) {
-    begin_->marks.spools = rows_.spools();
-    return begin_to_stream();
-  }
+  if (reader_ && !plan_.has_tail && can_read_backlog()) return begin_to_stream();
   reader_.reset();
   whole_rows_ = std::make_unique<WholeRows>(log_);  // before the rows are frozen
   state_ = State::kCopying;
-  answerer_.emplace(kCopyRound, rows_.answers(RowSender()), /*told_flushes=*/false,
+  answerer_.emplace(kCopyRound, rows_.answers(RowSender::kIgnored), /*waits_for_asker=*/false,
                     options_.compare_rate, options_.stream);
 }
 
-// What the replica owes or has handed over is in the log by now, so later patches find their bases.
+// What the replica owes is in the log by now, so later patches find their bases.
 bool PrimarySession::can_read_backlog() const {
-  const bool reads_patches = !owes_rows_ && !lacks_base_ && plan_.hand_over == FollowPlan::HandOver::kNothing &&
-                             rows_.allows(FormatLevel::kElementPatches);
+  const bool reads_patches = !owes_rows_ && !lacks_base_;
   return log_.covers(*plan_.common) && (reads_patches || !log_.has_patch_from(*plan_.common));
 }
 
-// They are frozen.
+// Called once the rows are frozen.
 void PrimarySession::begin_with_rows() {
   const RowAnswers& rows = *answerer_->rows();
   const History& history = rows.position().history;
@@ -164,16 +108,10 @@ void PrimarySession::begin_to_stream() {
 void PrimarySession::on(const Ask& message, TimeMs now) {
   if (message.session != session_) return;
   last_heard_ = now;
-  if (state_ == State::kTakingOver && handed_over_ && message.round == kHandOverRound) {
-    // Its backlog has lost what its log has beyond the common point.
-    handed_over_.reset();
-    answerer_.emplace(kHandOverRound, rows_.answers(sender_), /*told_flushes=*/true,
-                      options_.compare_rate, options_.stream);
-  }
   if (!answerer_ || answerer_->round() != message.round) return;
   compare_.reset();  // it has come
   compare_due_ = UINT64_MAX;
-  if (state_ == State::kTakingOver) control_due_ = UINT64_MAX;
+  if (state_ == State::kDiscarding) control_due_ = UINT64_MAX;
   const Status accepted = answerer_->accept(message.piece);
   if (!accepted.ok()) close(std::string(accepted.message()));
 }
@@ -205,9 +143,7 @@ void PrimarySession::answered(const Result<std::string>& result, TimeMs now) {
 void PrimarySession::follow_comparison(TimeMs now) {
   if (!answerer_ || !answerer_->end()) return;
   const ComparisonAnswerer::End end = *answerer_->end();
-  if (state_ == State::kTakingOver) {
-    // The log has by now whatever was handed over.
-    taken_ = LogPoint{lineage_, log_.offset()};
+  if (state_ == State::kDiscarding) {
     begin();
   } else if (checking()) {
     end_check(end, now);
@@ -219,8 +155,8 @@ void PrimarySession::begin_check(TimeMs now) {
   if (answerer_ && !answerer_->end()) return;
   check_at_ = UINT64_MAX;
   check_ended_ = false;
-  answerer_.emplace(++last_round_, rows_.answers(RowSender()),
-                    /*told_flushes=*/false, options_.compare_rate, options_.stream);
+  answerer_.emplace(++last_round_, rows_.answers(RowSender::kPeer),
+                    /*waits_for_asker=*/false, options_.compare_rate, options_.stream);
 }
 
 void PrimarySession::end_check(const ComparisonAnswerer::End& end, TimeMs now) {
@@ -253,7 +189,6 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   note_progress(message, now);
   ack_.log_received = std::max(ack_.log_received, message.log_received);
   ack_.synced = std::max(ack_.synced, message.synced);
-  if (ack_.synced < sync_to_ && ack_.promise.term == 0) sync_due_ = 0;
   const bool has_applied_more = message.applied > ack_.applied || !ack_.following;
   ack_.following = message.following;
   ack_.applied = std::max(ack_.applied, message.applied);
@@ -298,7 +233,7 @@ void PrimarySession::stop_pacing_if_stalled(TimeMs now) {
   if (now >= *unapplied_since_ + kMaxStallMs) reader_->note_applied(UINT64_MAX);
 }
 
-PrimarySession::Ready PrimarySession::take_ready(TimeMs now, uint64_t log_end) {
+PrimarySession::Ready PrimarySession::take_ready(TimeMs now) {
   Ready ready;
   stop_pacing_if_stalled(now);
   if (state_ != State::kClosed && now >= last_heard_ + options_.timeout_ms) {
@@ -307,18 +242,9 @@ PrimarySession::Ready PrimarySession::take_ready(TimeMs now, uint64_t log_end) {
   if (session_ != 0 && state_ != State::kClosed && !still_writer()) {
     close("this node is no longer a primary");
   }
-  if (state_ == State::kTakingOver && handed_over_ && !taking_over_) {
-    if (handed_over_->has_records()) {
-      ready.take_over = handed_over_->take(options_.store_bytes);
-      ready.sender = sender_;
-      taking_over_ = true;
-    } else if (handed_over_->done()) {
-      begin();
-    }
-  }
   work_on_comparison(now, &ready);
   send_control(now, &ready);
-  send_streams(now, log_end, &ready);
+  send_streams(now, &ready);
   if (state_ == State::kClosed) {
     ready.answer.reset();
     ready.send.clear();
@@ -339,9 +265,6 @@ void PrimarySession::work_on_comparison(TimeMs now, Ready* ready) {
     round = answerer_->round();
     Result<std::optional<ComparisonAnswerer::Work>> work = answerer_->take_work(now);
     if (!work.ok()) return close(std::string(work.status().message()));
-    // Asked for each reply: the shard's level may rise during a long copy.
-    if (*work && round == kCopyRound && rows_.allows(FormatLevel::kPatches))
-      (*work)->packing = ReplyPacking::kLz4;
     ready->answer = std::move(*work);
     ready->answer_changes = round != kCopyRound;
     answerer_->collect(session_, now, &ready->send);
@@ -355,27 +278,23 @@ void PrimarySession::send_control(TimeMs now, Ready* ready) {
     compare_due_ = now + options_.stream.retry_ms;
   }
   if (now >= sync_due_) {
-    const bool is_wanted = ack_.synced < sync_to_ && ack_.promise.term != 0;
+    const bool is_wanted = ack_.synced < sync_to_;
     if (is_wanted) ready->send.push_back(PrimaryHeartbeat{session_, log_.offset(), sync_to_});
     sync_due_ = is_wanted ? now + options_.heartbeat_ms : UINT64_MAX;
-  }
-  if (handed_over_ && std::exchange(ack_hand_over_, false)) {
-    ready->send.push_back(HandOverAck{session_, handed_over_->received()});
   }
   if (now < control_due_) return;
   if (begin_ && !begun_) {
     ready->send.push_back(*begin_);
-  } else if (state_ == State::kTakingOver) {
-    const bool is_by_rows = plan_.hand_over == FollowPlan::HandOver::kRows;
-    ready->send.push_back(
-        HandOver{session_, is_by_rows ? std::nullopt : std::optional(plan_.common.value_or(0))});
+  } else if (state_ == State::kDiscarding) {
+    ready->send.push_back(Discard{session_, log_.position().history, plan_.common});
   }
   control_due_ = now + options_.stream.retry_ms;
 }
 
-void PrimarySession::fill_log(uint64_t log_end) {
+void PrimarySession::fill_log() {
   // Until the rows of a check are frozen, nothing beyond that moment may be sent.
   if (checking() && answerer_->rows() == nullptr) return;
+  const uint64_t log_end = log_.offset();  // writers may go on for ever
   while (log_out_->room() > 0 && reader_->offset() < log_end) {
     Result<std::string> bytes =
         reader_->read(std::min<uint64_t>(log_out_->room(), log_end - reader_->offset()));
@@ -385,9 +304,9 @@ void PrimarySession::fill_log(uint64_t log_end) {
   }
 }
 
-void PrimarySession::send_streams(TimeMs now, uint64_t log_end, Ready* ready) {
+void PrimarySession::send_streams(TimeMs now, Ready* ready) {
   if (!log_out_) return;
-  fill_log(log_end);
+  fill_log();
   if (state_ == State::kClosed) return;
   std::vector<StreamPiece> pieces;
   log_out_->collect(now, &pieces);

@@ -1,6 +1,6 @@
 // PrimarySession: a primary's side of one replica that follows it (message.h has the conversation).
 //
-// It decides with what the replica begins (follow_plan.h), lets it hand over first what the primary
+// It decides with what the replica begins (follow_plan.h), lets it first discard what the primary
 // lacks, and then streams the log from the point up to which both are the same. Where the backlog
 // doesn't reach back that far, rows are compared beside it (comparison.h), those of the primary as
 // of the moment from which the log is sent; the replica merges what differs, so nothing that it has
@@ -14,8 +14,8 @@
 // all changes are. Either lasts until a check has ended, because a copy leaves rows that are newer than
 // the primary's.
 //
-// If the lineage names a term (term_lineage.h), the shard is strict. The session then serves only a
-// replica that knows this, and whose log has no later term. That replica hands nothing over.
+// The lineage names the primary's term (term_lineage.h). The session serves no replica whose log has a
+// later term.
 //
 // Anti-entropy. Every check_interval_ms the rows of both are compared as of one point of the log,
 // at which they must be equal whatever is written: that takes one round trip, and what differs all
@@ -57,20 +57,15 @@ struct ReplicationSessionOptions {
 class PrimarySession {
  public:
   /// What for INFO and ROLE is wait_bgsave, send_bulk and online.
-  enum class State { kWaiting, kTakingOver, kCopying, kStreaming, kClosed };
+  enum class State { kWaiting, kDiscarding, kCopying, kStreaming, kClosed };
 
   struct Ready {
     std::vector<PrimaryMessage> send;
-    /// Whole records to merge by LogApplier::take_over(), whose result goes to taken_over().
-    /// Nothing more is asked for until then.
-    std::optional<std::string> take_over;
     /// What is to be done for a comparison, by answer_work(), whose result goes to answered().
     /// Nothing more is asked for until then.
     std::optional<ComparisonAnswerer::Work> answer;
-    /// The rows of the replica are taken over by that: it changes the store.
+    /// That work may store rows of the replica, or set them aside.
     bool answer_changes = false;
-    /// With what take_over is merged.
-    RowSender sender = {};
     /// The session is over: send what is in `send`, then end the connection.
     bool close = false;
   };
@@ -84,15 +79,13 @@ class PrimarySession {
   void step(const ReplicaMessage& message, TimeMs now);
   /// Asks the replica to sync its log up to `offset`, until synced() says that it has.
   void request_sync(uint64_t offset);
-  void taken_over(const Result<LogPoint>& result);
   void answered(const Result<std::string>& result, TimeMs now);
-  /// To be called after each of these, at next_deadline(), and when the log has grown. Sends none
-  /// of the log from `log_end` on.
-  Ready take_ready(TimeMs now, uint64_t log_end = UINT64_MAX);
+  /// To be called after each of these, at next_deadline(), and when the log has grown.
+  Ready take_ready(TimeMs now);
   TimeMs next_deadline() const;
 
   State state() const { return state_; }
-  /// The replica has this much of the log, as durable as it promises (ReplicaAck). 0 until it
+  /// The replica has synced this much of the log. 0 until it
   /// follows by the log alone.
   uint64_t acknowledged() const { return ack_.following ? ack_.acknowledged : 0; }
   uint64_t applied() const { return ack_.following ? ack_.applied : 0; }
@@ -125,13 +118,11 @@ class PrimarySession {
 
  private:
   void on(const Follow& message, TimeMs now);
-  void on(const HandOverData& message, TimeMs now);
   void on(const ReplicaAck& message, TimeMs now);
   void on(const Ask& message, TimeMs now);
   void on(const ReplyAck& message, TimeMs now);
   void note_progress(const ReplicaAck& message, TimeMs now);
   void stop_pacing_if_stalled(TimeMs now);
-  Status check_mode(const Follow& message) const;
   void begin();
   bool can_read_backlog() const;
   void begin_with_rows();
@@ -144,8 +135,8 @@ class PrimarySession {
   void close(std::string reason);
   bool still_writer() const;
   void send_control(TimeMs now, Ready* ready);
-  void fill_log(uint64_t log_end);
-  void send_streams(TimeMs now, uint64_t log_end, Ready* ready);
+  void fill_log();
+  void send_streams(TimeMs now, Ready* ready);
 
   ReplicationLog& log_;
   RowSessions& rows_;
@@ -156,19 +147,11 @@ class PrimarySession {
   ReplicationSessionId session_ = 0;
   LineageId lineage_;  // that this node writes while the session lasts
   FollowPlan plan_;
-  RowSender sender_;       // of the rows that the replica hands over
   bool owes_rows_ = false;  // as the replica has said
   bool lacks_base_ = false;  // the same
-  bool outdated_ = false;  // what it hands over may have been purged here meanwhile
   TimeMs last_heard_;
   TimeMs last_sent_ = 0;
-  TimeMs control_due_ = UINT64_MAX;  // when HandOver or Begin is sent (again)
-
-  // Taking over.
-  std::optional<RecordReceiver> handed_over_;
-  bool ack_hand_over_ = false;
-  bool taking_over_ = false;  // the store is at it
-  std::optional<LogPoint> taken_;
+  TimeMs control_due_ = UINT64_MAX;  // when Discard or Begin is sent (again)
 
   // Sending.
   std::optional<Begin> begin_;

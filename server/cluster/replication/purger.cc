@@ -61,8 +61,7 @@ void Purger::stop(TimeMs now) {
 
 void Purger::prove(std::optional<HlcStamp> stamp, TimeMs now) {
   now_ = now;
-  const bool heard = keyspace_.unheard_up_to() == 0;
-  pass_at_ = now + (heard ? options_.interval_ms : options_.pause_ms * 10);
+  pass_at_ = now + options_.interval_ms;
   if (passing_ || (stamp && *stamp <= last_)) return;
   passing_ = true;
   watermark_ = stamp;
@@ -122,11 +121,10 @@ Purger::Step Purger::look(std::optional<HlcStamp> watermark, const std::string& 
       keyspace_.spools().limit_proof(watermark ? *watermark : keyspace_.freeze({}).clock);
   if (from.empty()) {
     skipped = locate_dead_rows();
-    const bool dead_rows = skipped != nullptr;
-    if (!dead_rows && keyspace_.unheard_up_to() == 0) return step;
+    if (skipped == nullptr) return step;
     // What is purged elsewhere because of this node must not come back here with a loss of power.
     step.status = keyspace_.engine().sync();
-    if (!step.status.ok() || !dead_rows) return step;
+    if (!step.status.ok()) return step;
   }
   Result<PurgeScan> scan =
       scan_purgeable(keyspace_, 0, kSlotCount - 1, step.watermark, from, rows, *skipped);
@@ -151,11 +149,9 @@ Purger::Step Purger::look(std::optional<HlcStamp> watermark, const std::string& 
 
 void Purger::looked(uint64_t serial, Step step) {
   if (serial != serial_) return;
-  const bool told = step.rows.empty() && keyspace_.unheard_up_to() == 0;
-  if (!step.status.ok() || told) return go_on(step, step.status);
+  if (!step.status.ok() || step.rows.empty()) return go_on(step, step.status);
   work_.change([this, serial, step = std::move(step)] {
     const Status done = applier_.purge(step.watermark, step.rows);
-    if (done.ok()) keyspace_.all_heard(step.watermark);
     events_.post([this, serial, step, done] { purged(serial, step, done); });
     if (done.ok()) work_.when_durable([](const Status&) {});
   });

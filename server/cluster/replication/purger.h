@@ -8,11 +8,6 @@
 // Options::interval_ms after it, and only if the trees count rows that aren't keys. It reads only the
 // slots that have such rows.
 //
-// The first watermark of a reign also says that no other node has rows that aren't here
-// (Keyspace::all_heard()): from then on the deletion of a key that isn't there leaves no tombstone.
-// The watermark goes to all replicas even if nothing is to be purged: who was forgotten, and comes
-// back with such a key, is told by it.
-//
 // Thread safety: the loop's.
 #pragma once
 
@@ -41,8 +36,7 @@ class Purger {
   struct Events {
     /// Runs it on the loop, whatever thread asks.
     std::function<void(std::function<void()>)> post;
-    /// Any thread. Slots of other shards: their rows stay, dead ones too. What the owner has wasn't
-    /// proved, and may be what they have deleted; they go once he has been offered them.
+    /// Any thread. Slots of other shards. Their rows stay, dead ones too: a move may be bringing them here.
     std::function<SlotRanges()> foreign;
     /// Any thread. Slots that are being moved away. A purge may rewrite a head, which the target would miss.
     std::function<SlotRanges()> leaving;
@@ -54,9 +48,7 @@ class Purger {
   Purger(Keyspace& keyspace, RowTrees& trees, LogApplier& applier, StoreWork& work, Events events);
 
   void set_options(const Options& options) { options_ = options; }
-  /// Another role: no pass goes on. The next one begins Options::interval_ms later at the soonest, so
-  /// that whoever has rows which never came here, as the target of a move that was broken off does,
-  /// has offered them by then.
+  /// Another role: no pass goes on. The next one begins Options::interval_ms later at the soonest.
   void stop(TimeMs now);
 
   /// Whether a proof is wanted now.

@@ -5,7 +5,6 @@
 
 #include "server/cluster/replication/follow_plan.h"
 #include "storage/merge/log_applier.h"
-#include "storage/row/collection.h"
 
 namespace syntropy {
 namespace {
@@ -15,33 +14,10 @@ bool same(const ReplicaAck& a, const ReplicaAck& b) {
          a.acknowledged == b.acknowledged && a.promise == b.promise && a.synced == b.synced;
 }
 
-// The log has every state of a key. An expiry that was changed again must not reach the primary, which
-// would delete the key's elements by it (storage/merge/late_writes.h).
-bool can_hand_over_log(ReplicationLog& log, uint64_t from) {
-  constexpr uint64_t kMaxBytes = uint64_t{8} << 20;  // the cluster's loop reads them
-  if (!log.covers(from) || log.offset() - from > kMaxBytes || log.has_patch_from(from)) return false;
-  std::string records;
-  for (LogReader tail(log, from); tail.offset() < log.offset();) {
-    const Result<std::string> bytes = tail.read(kMaxBytes);
-    if (!bytes.ok()) return false;
-    records += *bytes;
-  }
-  LogRecordReader reader(records);
-  LogItem item;
-  for (Result<bool> more = reader.next(&item); more.ok() && *more; more = reader.next(&item)) {
-    // A strict primary has deleted that element. The new primary may keep it, and must then send it back.
-    if (item.kind == LogItem::Kind::kPurge && has_subkey(item.row_key)) return false;
-    if (item.kind != LogItem::Kind::kRow) continue;
-    const Result<RowView> row = decode_row(item.row_value);
-    if (row.ok() && is_collection(row->kind) && key_expiry(*row) != 0) return false;
-  }
-  return true;
-}
-
-StoreOpResult result_of_records(LogApplier& applier, const StoreOp& op, const Status& applied) {
+StoreOpResult result_of_records(LogApplier& applier, const Status& applied) {
   const bool missed_patch = applied.is(StatusCode::kNotFound);
-  // The node's rows are not those of its log, so a strict shard must not elect it before its next copy.
-  const Status marked = missed_patch && op.is_strict ? applier.begin_discard() : Status();
+  // The node's rows are not those of its log, so its shard must not elect it before its next copy.
+  const Status marked = missed_patch ? applier.begin_discard() : Status();
   return {marked.ok() ? applied : marked, {}, missed_patch};
 }
 
@@ -60,14 +36,12 @@ StoreOpResult apply_store_op(LogApplier& applier, const StoreOp& op) {
     if (!noted.ok()) return {noted, {}};
   }
   switch (op.kind) {
-    case StoreOp::Kind::kFollow: {
-      const PrimarySpools spools{op.is_strict, op.spools};
-      return {applier.follow(op.history, op.offset, op.owed, op.discards, op.records, spools), {}};
-    }
+    case StoreOp::Kind::kFollow:
+      return {applier.follow(op.history, op.offset, op.owed), {}};
     case StoreOp::Kind::kAppend:
-      return result_of_records(applier, op, applier.append(op.offset, op.records));
+      return result_of_records(applier, applier.append(op.offset, op.records));
     case StoreOp::Kind::kMerge:
-      return result_of_records(applier, op, applier.merge(op.records, op.source));
+      return result_of_records(applier, applier.merge(op.records, op.source));
     case StoreOp::Kind::kArrive: {
       const Status purged = op.records.empty() ? Status() : applier.purge_as_told(op.records);
       if (!purged.ok()) return {purged, {}};
@@ -94,14 +68,9 @@ ReplicaSession::ReplicaSession(ReplicationLog& log, RowSessions& rows, SlotRange
 void ReplicaSession::forget_session() {
   session_ = 0;
   ask_at_ = UINT64_MAX;
-  own_log_.reset();
-  hand_over_.reset();
   begin_.reset();
   follow_asked_ = false;
   is_discard_due_ = false;
-  unit_step_ = UnitStep::kOver;
-  units_.clear();
-  discards_.clear();
   log_in_.reset();
   comparison_.reset();
   purges_.clear();
@@ -128,14 +97,7 @@ void ReplicaSession::connected(TimeMs now) {
   while (session_ == 0) session_ = random_.next();
   heard_since_ = now;
   ask_at_ = now;
-  is_strict_ = wants_strict_;
   lacks_base_ = std::exchange(has_missed_base_, false);
-}
-
-void ReplicaSession::set_strict(bool strict, TimeMs now) {
-  if (std::exchange(wants_strict_, strict) == strict) return;
-  backoff_ms_ = options_.backoff_min_ms;
-  if (state_ == State::kIdle) connect_at_ = now;
 }
 
 void ReplicaSession::disconnected(TimeMs now) {
@@ -164,35 +126,14 @@ void ReplicaSession::on(const Refused& message, TimeMs now) {
   fail(message.reason, now);
 }
 
-void ReplicaSession::begin_comparison(uint64_t round, ComparisonAsker::Purpose purpose,
-                                      RowFlow flow, StoreMarks theirs, uint64_t offset) {
-  comparison_.emplace(round, purpose, rows_.questions(flow, slots_), std::move(theirs), offset,
-                      options_.stream);
-}
-
-void ReplicaSession::on(const HandOver& message, TimeMs) {
+void ReplicaSession::on(const Discard& message, TimeMs now) {
   if (state_ != State::kAsking) return;
-  state_ = State::kHandingOver;
-  if (is_strict_) {
-    const DiscardTime time = may_stage() ? DiscardTime::kWithCopy : DiscardTime::kNow;
-    // An older primary names no common point, and can't set rows aside.
-    const uint64_t common = message.common.value_or(UINT64_MAX);
-    comparison_.emplace(kHandOverRound, ComparisonAsker::Purpose::kDiscard,
-                        rows_.discard_questions(common, time, slots_), StoreMarks(), 0,
-                        options_.stream);
-  } else if (auto bundles = rows_.bundle_questions(message.common.value_or(0), slots_)) {
-    comparison_.emplace(kHandOverRound, ComparisonAsker::Purpose::kHandOver, std::move(bundles),
-                        StoreMarks(), 0, options_.stream);
-  } else if (message.common && can_hand_over_log(log_, *message.common)) {
-    hand_over_.emplace(0, options_.stream);
-    own_log_ = std::make_unique<LogReader>(log_, *message.common);
-  } else {
-    begin_comparison(kHandOverRound, ComparisonAsker::Purpose::kHandOver, RowFlow::kPush, {}, 0);
-  }
-}
-
-void ReplicaSession::on(const HandOverAck& message, TimeMs now) {
-  if (hand_over_) hand_over_->acknowledged(message.received, now);
+  if (message.history.empty()) return fail("the primary sent an invalid message", now);
+  state_ = State::kDiscarding;
+  const DiscardPlan plan{message.history, message.common,
+                         may_stage() ? DiscardTime::kWithCopy : DiscardTime::kNow};
+  comparison_.emplace(kDiscardRound, ComparisonAsker::Purpose::kDiscard,
+                      rows_.discard_questions(plan, slots_), StoreMarks(), 0, options_.stream);
 }
 
 void ReplicaSession::on(const Begin& message, TimeMs now) {
@@ -200,26 +141,17 @@ void ReplicaSession::on(const Begin& message, TimeMs now) {
     sent_ack_.reset();
     return;
   }
-  if (state_ == State::kHandingOver &&
-      !(hand_over_ ? hand_over_->finished() : comparison_->done())) {
-    return;
-  }
+  if (state_ == State::kDiscarding && !comparison_->done()) return;
   if (message.history.empty() || (message.common && *message.common > log_.offset()) ||
       (!message.copy && message.common != message.log_offset)) {
     return fail("the primary sent an invalid message", now);
   }
-  own_log_.reset();
-  hand_over_.reset();
   comparison_.reset();
   ask_at_ = UINT64_MAX;
   begin_ = message;
-  // A node that has discarded rows owes any row, until its copy has ended.
-  const std::optional<LogPoint> owed = log_.position().owed;
-  const bool has_discarded = message.copy && owed && owed->offset == kAnyRow;
-  if (is_strict_ || has_discarded) begin_->owed.reset();
   log_in_.emplace(message.log_offset);
   backoff_ms_ = options_.backoff_min_ms;
-  // Without a common log, the node has no commit that the shard could need, and discards all its rows.
+  // Without a common log, the node has no commit that the shard could need, and removes all its rows.
   if (message.common) {
     // The primary holds its log back during a staged copy. If it writes too much for that, the session
     // ends, and the next one finds this node far behind.
@@ -227,18 +159,22 @@ void ReplicaSession::on(const Begin& message, TimeMs now) {
     if (message.copy && may_stage() && !is_far_behind) return begin_staged_copy(message);
     if (is_discard_due_) return restart_in_place(now);
   }
-  if (message.copy) begin_copy(message);
+  if (message.copy) {
+    comparison_.emplace(kCopyRound, ComparisonAsker::Purpose::kCopy,
+                        rows_.questions(flow_of_copy(message), slots_), message.marks, 0,
+                        options_.stream);
+  }
   state_ = message.copy ? State::kCopying : State::kFollowing;
 }
 
 bool ReplicaSession::may_stage() const {
-  return is_strict_ && !copies_in_place_ && !log_.position().owed;
+  return !copies_in_place_ && !log_.position().owed;
 }
 
 void ReplicaSession::begin_staged_copy(const Begin& begin) {
   const LogApplier::OwnRow own =
       is_discard_due_ ? LogApplier::OwnRow::kReplaced : LogApplier::OwnRow::kMerged;
-  const StagedCopyPlan plan{begin.history, *begin.common, begin.log_offset, own,
+  const StagedCopyPlan plan{begin.history, begin.log_offset, own,
                             options_.staged_bytes};
   comparison_.emplace(kCopyRound, ComparisonAsker::Purpose::kCopy, rows_.staged_questions(plan),
                       begin.marks, 0, options_.stream);
@@ -253,18 +189,8 @@ void ReplicaSession::restart_in_place(TimeMs now) {
   connect_at_ = now;
 }
 
-void ReplicaSession::begin_copy(const Begin& begin) {
-  std::shared_ptr<RowQuestions> questions =
-      is_strict_ ? nullptr : rows_.unit_questions(begin.common.value_or(0), slots_, discards_);
-  unit_step_ = questions ? UnitStep::kToAsk : UnitStep::kOver;
-  if (!questions) questions = rows_.questions(flow_of_copy(begin), slots_);
-  comparison_.emplace(kCopyRound, ComparisonAsker::Purpose::kCopy, std::move(questions),
-                      begin.marks, 0, options_.stream);
-}
-
 RowFlow ReplicaSession::flow_of_copy(const Begin& begin) const {
-  if (!is_strict_) return RowFlow::kPull;
-  if (state_ == State::kHandingOver && begin.common) return RowFlow::kPullAfterDiscard;
+  if (state_ == State::kDiscarding && begin.common) return RowFlow::kPullAfterDiscard;
   const LogPosition primary{begin.history, begin.log_offset, std::nullopt};
   return begin.common || has_part_of_copy(primary, log_.position()) ? RowFlow::kPull
                                                                     : RowFlow::kPullAfresh;
@@ -289,8 +215,9 @@ void ReplicaSession::on(const Compare& message, TimeMs) {
   if (state_ != State::kFollowing || message.round <= kCopyRound) return;
   // One at a time; the message comes again.
   if (comparison_ && (!comparison_->done() || comparison_->round() >= message.round)) return;
-  begin_comparison(message.round, ComparisonAsker::Purpose::kCheck, RowFlow::kBoth, message.marks,
-                   message.offset);
+  comparison_.emplace(message.round, ComparisonAsker::Purpose::kCheck,
+                      rows_.questions(RowFlow::kBoth, slots_), message.marks, message.offset,
+                      options_.stream);
   if (log_in_->taken() > message.offset) comparison_->give_up();
 }
 
@@ -319,11 +246,7 @@ void ReplicaSession::stored(const StoreOpResult& result, TimeMs now) {
     pulled_rows_ = result.step.pulled;
     holds_log_ = result.step.holds_log;
     comparison_->worked(result.step);
-    if (state_ == State::kHandingOver) discards_ = result.step.discards;
     if (result.step.puts_off_discard) is_discard_due_ = true;
-    units_ = result.step.units;
-    if (unit_step_ != UnitStep::kOver)
-      unit_step_ = static_cast<UnitStep>(static_cast<int>(unit_step_) + 1);
   }
   if (*kind == StoreOp::Kind::kArrive) {
     begin_->copy = copies_in_place_ = false;
@@ -352,25 +275,17 @@ StoreOp ReplicaSession::follow_op() {
   // A log that the primary's has nothing in common with is no history to go on from.
   if (begin_->common) op.history = begin_->history;
   op.offset = begin_->common.value_or(0);
-  op.spools = begin_->marks.spools;
-  op.records = std::exchange(units_, {});
-  op.discards = std::exchange(discards_, {});
-  op.owed = begin_->owed ? begin_->owed : log_.position().owed;
-  const LineageId& lineage = begin_->history.back().id;
-  if (!op.records.empty() && (!op.owed || op.owed->offset != kAnyRow))
-    op.owed = LogPoint{lineage, begin_->log_offset};
   // Should another primary take this one's place, no lineage would tell it whose the rows are.
-  const bool is_unaccounted = !begin_->common && has_rows_of_shard(log_.position());
-  // A copy drops what its primary has purged, and a strict shard may never commit that purge.
-  if (is_unaccounted || (is_strict_ && begin_->common && begin_->copy) || !op.discards.empty())
-    op.owed = LogPoint{lineage, kAnyRow};
+  const bool is_unaccounted = !begin_->common && is_discard_due_;
+  // A copy drops what its primary has purged, and the shard may never commit that purge.
+  const bool copies_onto_log = begin_->common && begin_->copy;
+  op.owed = is_unaccounted || copies_onto_log ? LogPoint{begin_->history.back().id, kAnyRow} : log_.position().owed;
   return op;
 }
 
 std::optional<StoreOp> ReplicaSession::next_op() {
-  if (!begin_ || unit_step_ < UnitStep::kAnswered) return next_comparison_op();
+  if (!begin_) return next_comparison_op();
   if (!std::exchange(follow_asked_, true)) return follow_op();
-  if (unit_step_ == UnitStep::kAnswered) return next_comparison_op();
   if (state_ == State::kCopying && comparison_->done()) {
     StoreOp op;
     op.session = session_;
@@ -431,20 +346,8 @@ std::optional<StoreOp> ReplicaSession::next_comparison_op() {
 void ReplicaSession::ask(TimeMs now, Ready* ready) {
   // A step on the store that an earlier session asked for may still move the log.
   if (now < ask_at_ || op_) return;
-  ready->send.push_back(Follow{session_, log_.position(), rows_.purged_for_sure(), is_strict_, lacks_base_});
+  ready->send.push_back(Follow{session_, log_.position(), lacks_base_});
   ask_at_ = now + options_.stream.retry_ms;
-}
-
-void ReplicaSession::fill_hand_over(TimeMs now) {
-  for (size_t room = hand_over_->room(); room > 0; room = hand_over_->room()) {
-    Result<std::string> bytes = own_log_->read(room);
-    if (!bytes.ok()) return fail(std::string(bytes.status().message()), now);
-    if (bytes->empty()) {
-      hand_over_->finish();
-    } else {
-      hand_over_->push(std::move(*bytes));
-    }
-  }
 }
 
 // An append is received, applied and then durable. Only the last step is news that a client waits
@@ -468,7 +371,7 @@ void ReplicaSession::send_ack(TimeMs now, Ready* ready) {
   if (ack.following) {
     ack.applied = log_.offset();
     ack.acknowledged = std::min(acknowledged_, ack.applied);
-    if (promise_.term != 0) ack.synced = std::min(synced_, ack.applied);
+    ack.synced = std::min(synced_, ack.applied);
   }
   if (sent_ack_ && now < ack_at_ && (same(*sent_ack_, ack) || may_delay(ack))) return;
   ready->send.push_back(ack);
@@ -481,11 +384,9 @@ ReplicaSession::Ready ReplicaSession::take_ready(TimeMs now) {
   if (in_session() && now >= heard_since_ + options_.timeout_ms) {
     fail("the primary timed out", now);
   }
-  if (hand_over_) fill_hand_over(now);
   if (!op_) {
     ready.op = next_op();
     if (ready.op) {
-      ready.op->is_strict = is_strict_;
       op_ = ready.op->kind;
       op_session_ = session_;
     }
@@ -497,13 +398,6 @@ ReplicaSession::Ready ReplicaSession::take_ready(TimeMs now) {
   }
   if (!in_session()) return ready;
   ask(now, &ready);
-  if (hand_over_) {
-    std::vector<StreamPiece> pieces;
-    hand_over_->collect(now, &pieces);
-    for (StreamPiece& piece : pieces) {
-      ready.send.push_back(HandOverData{session_, std::move(piece)});
-    }
-  }
   if (comparison_) comparison_->collect(session_, now, &ready.send);
   const bool has_log = state_ == State::kFollowing && op_ != StoreOp::Kind::kFollow;
   if (has_log && synced_ < sync_to_ && sync_to_ <= log_.offset() && !is_syncing_) {
@@ -519,7 +413,6 @@ TimeMs ReplicaSession::next_deadline() const {
   if (state_ == State::kConnecting) return UINT64_MAX;
   TimeMs deadline = heard_since_ + options_.timeout_ms;
   if (!op_) deadline = std::min(deadline, ask_at_);
-  if (hand_over_) deadline = std::min(deadline, hand_over_->next_deadline());
   if (comparison_) deadline = std::min(deadline, comparison_->next_deadline());
   return std::min(deadline, ack_at_);
 }

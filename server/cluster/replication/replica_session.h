@@ -1,15 +1,15 @@
 // ReplicaSession: a replica's side of following its primary (message.h has the conversation).
 //
-// It connects, says where it stands, hands over what only it has, and applies what comes: each step
+// It connects, says where it stands, discards what its primary lacks, and applies what comes: each step
 // on the store is handed out as a StoreOp for LogApplier (storage/merge/log_applier.h) or for a
 // comparison of rows (comparison.h), one at a time, and the session goes on when it has been done.
 // It tells the primary what is applied and what is acknowledged (storage/log/replication_log.h says
 // what these mean). When anything fails, or the primary isn't heard for timeout_ms, it connects
 // anew after a back-off, from wherever the store stands.
 //
-// In a strict shard it hands nothing over: it discards the rows that differ, and copies them anew. If
-// they were committed, it first has them set aside (hand_over/rollback_exchange.h). It stays electable
-// meanwhile, as long as the differences fit into one commit (copy/staged_copy.h).
+// If the primary lacks rows that may have been acknowledged, the replica first has them set aside
+// (tail/tail_exchange.h). Otherwise it stays electable, as long as the differences fit into one commit
+// (copy/staged_copy.h).
 //
 // The node must have stopped to write when the session starts.
 //
@@ -43,10 +43,7 @@ struct StoreOp {
   History history;               // kFollow, kArrive
   uint64_t offset = 0;           // kFollow, kAppend, kArrive
   std::optional<LogPoint> owed;  // kFollow
-  std::string records;           // kFollow, kAppend, kMerge; of kArrive: what was purged meanwhile
-  std::vector<std::string> discards;  // kFollow: row keys
-  std::vector<uint64_t> spools;  // kFollow: StoreMarks::spools of the primary
-  bool is_strict = false;        // ReplicaSession::is_strict()
+  std::string records;           // kAppend, kMerge; of kArrive: what was purged meanwhile
   LogPoint source;               // kMerge
   std::optional<ComparisonAsker::Work> comparison;  // kCompare
   std::shared_ptr<RowQuestions> under_way;  // kAppend, kMerge: is told the records; may be null
@@ -72,7 +69,7 @@ class ReplicaSession {
     kIdle,         // until the back-off is over
     kConnecting,   // the driver is at it
     kAsking,       // connected; the primary hasn't answered
-    kHandingOver,  // what only this node has
+    kDiscarding,   // what the primary lacks
     kCopying,      // rows that differ, and the log
     kFollowing,    // the log alone
   };
@@ -104,17 +101,13 @@ class ReplicaSession {
   void step(const PrimaryMessage& message, TimeMs now);
   void stored(const StoreOpResult& result, TimeMs now);
   /// What the store had applied when its log ended at `offset`, by a StoreOp of `session` that
-  /// moves_log(), is as durable as this node promises. Of another session than the present one it
+  /// moves_log(), is synced. Of another session than the present one it
   /// says nothing: the log may have gone back since.
   void acknowledged(ReplicationSessionId session, uint64_t offset);
 
   /// After Ready::sync. `is_done` false: the sync has failed.
   void synced(const Ready::Sync& sync, bool is_done);
 
-  /// Whether the node has stored that its shard is strict. A session that has begun keeps its mode.
-  void set_strict(bool strict, TimeMs now);
-  /// Of the present session: its log must be synced before it is acknowledged().
-  bool is_strict() const { return is_strict_; }
   /// What the acknowledgements say from now on.
   void set_promise(const Promise& promise) { promise_ = promise; }
 
@@ -136,8 +129,7 @@ class ReplicaSession {
 
  private:
   void on(const Refused& message, TimeMs now);
-  void on(const HandOver& message, TimeMs now);
-  void on(const HandOverAck& message, TimeMs now);
+  void on(const Discard& message, TimeMs now);
   void on(const Begin& message, TimeMs now);
   void on(const LogData& message, TimeMs now);
   void on(const PrimaryHeartbeat& message, TimeMs now);
@@ -148,14 +140,10 @@ class ReplicaSession {
   void fail(std::string reason, TimeMs now);
   void forget_session();
   void ask(TimeMs now, Ready* ready);
-  void fill_hand_over(TimeMs now);
-  void begin_comparison(uint64_t round, ComparisonAsker::Purpose purpose, RowFlow flow,
-                        StoreMarks theirs, uint64_t offset);
   RowFlow flow_of_copy(const Begin& begin) const;
   bool may_stage() const;
   void begin_staged_copy(const Begin& begin);
   void restart_in_place(TimeMs now);
-  void begin_copy(const Begin& begin);
   StoreOp follow_op();
   std::optional<StoreOp> next_op();
   std::optional<StoreOp> next_log_op();
@@ -182,25 +170,15 @@ class ReplicaSession {
 
   ReplicationSessionId session_ = 0;
   TimeMs ask_at_ = UINT64_MAX;
-  bool wants_strict_ = false;
-  bool is_strict_ = false;
   bool has_missed_base_ = false;  // the next session says so
-  bool lacks_base_ = false;       // this one does. Only one does, because older versions refuse it
+  bool lacks_base_ = false;       // this one does.
   bool copies_in_place_ = false;  // from a staged copy that has given up, until a copy has ended
 
-  // Handing over from the log. By rows: comparison_.
-  std::unique_ptr<LogReader> own_log_;
-  std::optional<StreamSender> hand_over_;
   bool is_discard_due_ = false;  // RowStep::puts_off_discard
 
   // Following.
   std::optional<Begin> begin_;
   bool follow_asked_ = false;
-  /// Of a copy that begins with units (unit_copy.h). Each step of the comparison moves it on.
-  enum class UnitStep : uint8_t { kToAsk, kAsked, kAnswered, kOver };
-  UnitStep unit_step_ = UnitStep::kOver;
-  std::string units_;                  // RowStep::units, until kFollow
-  std::vector<std::string> discards_;  // RowStep::discards, until kFollow
   std::optional<RecordReceiver> log_in_;
   std::optional<ComparisonAsker> comparison_;
   uint64_t pulled_rows_ = 0;

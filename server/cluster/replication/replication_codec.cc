@@ -5,22 +5,18 @@
 #include <utility>
 
 #include "storage/base/coding.h"
-#include "storage/log/log_record.h"
-#include "storage/row/spool_records.h"
 
 namespace syntropy {
 namespace {
 
 enum Type : uint8_t {
   kFollow = 32,
-  kHandOverData,
-  kReplicaAck,
+  kReplicaAck = 34,
   kAsk,
   kReplyAck,
   kRefused = 48,
-  kHandOver,
-  kHandOverAck,
-  kBegin,
+  kDiscard,
+  kBegin = 51,
   kLogData,
   kHeartbeat,
   kCompare,
@@ -33,14 +29,6 @@ enum Type : uint8_t {
   kSlotReady,
   kSlotGrant,
 };
-
-// Of Follow.
-constexpr uint8_t kStrictFlag = 1;
-constexpr uint8_t kLacksBaseFlag = 2;
-
-// StoreMarks::spools follow the flushes as one more log record, which erases this chunk of each spool.
-// No spool has that chunk, and older versions pass over spool records there.
-constexpr uint32_t kNamingChunk = UINT32_MAX;
 
 // --- writing -------------------------------------------------------------------------------------
 
@@ -66,26 +54,17 @@ void put_marks(std::string* out, const StoreMarks& marks) {
   put_fixed64_le(out, marks.clock);
   put_fixed64_le(out, marks.purged);
   marks.foreign.encode(out);
+  put_varint64(out, marks.spools.size());
+  for (const uint64_t id : marks.spools) put_fixed64_le(out, id);
   out->append(marks.flushes);
-  LogRecordBuilder names;
-  for (const SpoolId id : marks.spools)
-    names.add_spool_record(encode_spool_key({kSpoolPrefix, id, kNamingChunk}), {});
-  if (!names.empty()) out->append(*names.take());
 }
 
 uint8_t put(std::string* out, const Follow& message) {
   put_varint64(out, message.position.offset);
   put_point(out, message.position.owed);
   encode_history(message.position.history, out);
-  put_fixed64_le(out, message.purged);
-  const int flags = (message.strict ? kStrictFlag : 0) | (message.lacks_base ? kLacksBaseFlag : 0);
-  if (flags != 0) out->push_back(static_cast<char>(flags));
+  out->push_back(message.lacks_base ? 1 : 0);
   return kFollow;
-}
-
-uint8_t put(std::string* out, const HandOverData& message) {
-  put_piece(out, message.piece);
-  return kHandOverData;
 }
 
 uint8_t put(std::string* out, const ReplicaAck& message) {
@@ -93,11 +72,9 @@ uint8_t put(std::string* out, const ReplicaAck& message) {
   put_varint64(out, message.log_received);
   put_varint64(out, message.applied);
   put_varint64(out, message.acknowledged);
-  if (message.promise.term != 0) {
-    put_varint64(out, message.promise.term);
-    out->push_back(message.promise.recovering ? 1 : 0);
-    if (message.synced != 0) put_varint64(out, message.synced);
-  }
+  put_varint64(out, message.promise.term);
+  out->push_back(message.promise.recovering ? 1 : 0);
+  put_varint64(out, message.synced);
   return kReplicaAck;
 }
 
@@ -106,20 +83,15 @@ uint8_t put(std::string* out, const Refused& message) {
   return kRefused;
 }
 
-uint8_t put(std::string* out, const HandOver& message) {
+uint8_t put(std::string* out, const Discard& message) {
   put_optional(out, message.common);
-  return kHandOver;
-}
-
-uint8_t put(std::string* out, const HandOverAck& message) {
-  put_varint64(out, message.received);
-  return kHandOverAck;
+  encode_history(message.history, out);
+  return kDiscard;
 }
 
 uint8_t put(std::string* out, const Begin& message) {
   out->push_back(message.copy ? 1 : 0);
   put_optional(out, message.common);
-  put_point(out, message.owed);
   put_varint64(out, message.log_offset);
   encode_history(message.history, out);
   put_marks(out, message.marks);
@@ -134,7 +106,7 @@ uint8_t put(std::string* out, const LogData& message) {
 
 uint8_t put(std::string* out, const PrimaryHeartbeat& message) {
   put_varint64(out, message.log_end);
-  if (message.sync_to != 0) put_varint64(out, message.sync_to);
+  put_varint64(out, message.sync_to);
   return kHeartbeat;
 }
 
@@ -170,13 +142,13 @@ uint8_t put(std::string* out, const ReplyAck& message) {
 }
 
 uint8_t put(std::string* out, const SlotOffer& message) {
-  out->push_back(message.hand_over ? 1 : 0);
+  out->push_back(static_cast<char>(message.purpose));
   message.slots.encode(out);
   return kSlotOffer;
 }
 
 uint8_t put(std::string* out, const SlotAccept& message) {
-  put_fixed64_le(out, message.flushed);
+  put_fixed64_le(out, message.floor);
   return kSlotAccept;
 }
 
@@ -198,7 +170,7 @@ uint8_t put(std::string* out, const SlotReady& message) {
 
 uint8_t put(std::string* out, const SlotGrant& message) {
   message.slots.encode(out);
-  if (message.epoch != 0) put_varint64(out, message.epoch);
+  put_varint64(out, message.epoch);
   return kSlotGrant;
 }
 
@@ -273,75 +245,39 @@ bool read_ranges(ByteReader* in, SlotRanges* slots) {
   return true;
 }
 
-// Empty unless all items of the records name spools.
-std::vector<SpoolId> spools_named_by(std::string_view records) {
-  std::vector<SpoolId> ids;
-  LogRecordReader reader(records);
-  LogItem item;
-  Result<bool> more = reader.next(&item);
-  for (; more.ok() && *more; more = reader.next(&item)) {
-    const bool is_erasure = item.kind == LogItem::Kind::kSpoolRecord && item.row_value.empty();
-    const std::optional<SpoolKey> key = is_erasure ? decode_spool_key(item.row_key) : std::nullopt;
-    if (!key || key->prefix != kSpoolPrefix || key->number != kNamingChunk) return {};
-    ids.push_back(key->id);
-  }
-  return more.ok() ? ids : std::vector<SpoolId>();
-}
-
 bool read_marks(ByteReader* in, StoreMarks* marks) {
+  uint64_t spools = 0;
   if (!in->read_fixed64_le(&marks->clock) || !in->read_fixed64_le(&marks->purged) ||
-      !read_ranges(in, &marks->foreign) || !read_rest(in, &marks->flushes)) {
+      !read_ranges(in, &marks->foreign) || !in->read_varint64(&spools)) {
     return false;
   }
-  // The flushes are one record, or none.
-  const Result<size_t> first_record = log_record_size(marks->flushes);
-  for (const size_t flushes : {size_t{0}, first_record.ok() ? *first_record : 0}) {
-    marks->spools = spools_named_by(std::string_view(marks->flushes).substr(flushes));
-    if (marks->spools.empty()) continue;
-    marks->flushes.resize(flushes);
-    break;
+  for (; spools != 0; --spools) {
+    if (!in->read_fixed64_le(&marks->spools.emplace_back())) return false;
   }
-  return true;
-}
-
-// A last field, which is left out when it is 0.
-bool read_unless_zero(ByteReader* in, uint64_t* number) {
-  return in->at_end() || (in->read_varint64(number) && *number != 0);
+  return read_rest(in, &marks->flushes);
 }
 
 bool read(ByteReader* in, Follow* message) {
-  if (!in->read_varint64(&message->position.offset) || !read_point(in, &message->position.owed) ||
-      !read_history(in, &message->position.history) || !in->read_fixed64_le(&message->purged)) {
-    return false;
-  }
-  if (in->at_end()) return true;
-  uint8_t flags = 0;
-  in->read_u8(&flags);
-  message->strict = (flags & kStrictFlag) != 0;
-  message->lacks_base = (flags & kLacksBaseFlag) != 0;
-  return flags != 0 && flags <= (kStrictFlag | kLacksBaseFlag);
+  return in->read_varint64(&message->position.offset) && read_point(in, &message->position.owed) &&
+         read_history(in, &message->position.history) && read_flag(in, &message->lacks_base);
 }
 
-bool read(ByteReader* in, HandOverData* message) { return read_piece(in, &message->piece); }
-
 bool read(ByteReader* in, ReplicaAck* message) {
-  if (!read_flag(in, &message->following) || !in->read_varint64(&message->log_received) ||
-      !in->read_varint64(&message->applied) || !in->read_varint64(&message->acknowledged)) {
-    return false;
-  }
-  Promise& promise = message->promise;
-  return in->at_end() ||
-         (in->read_varint64(&promise.term) && promise.term != 0 && promise.term <= kMaxTerm &&
-          read_flag(in, &promise.recovering) && read_unless_zero(in, &message->synced));
+  return read_flag(in, &message->following) && in->read_varint64(&message->log_received) &&
+         in->read_varint64(&message->applied) && in->read_varint64(&message->acknowledged) &&
+         in->read_varint64(&message->promise.term) && message->promise.term <= kMaxTerm &&
+         read_flag(in, &message->promise.recovering) && in->read_varint64(&message->synced);
 }
 
 bool read(ByteReader* in, Refused* message) { return read_rest(in, &message->reason); }
-bool read(ByteReader* in, HandOver* message) { return read_optional(in, &message->common); }
-bool read(ByteReader* in, HandOverAck* message) { return in->read_varint64(&message->received); }
+
+bool read(ByteReader* in, Discard* message) {
+  return read_optional(in, &message->common) && read_history(in, &message->history);
+}
 
 bool read(ByteReader* in, Begin* message) {
   return read_flag(in, &message->copy) && read_optional(in, &message->common) &&
-         read_point(in, &message->owed) && in->read_varint64(&message->log_offset) &&
+         in->read_varint64(&message->log_offset) &&
          read_history(in, &message->history) && read_marks(in, &message->marks);
 }
 
@@ -350,7 +286,7 @@ bool read(ByteReader* in, LogData* message) {
 }
 
 bool read(ByteReader* in, PrimaryHeartbeat* message) {
-  return in->read_varint64(&message->log_end) && read_unless_zero(in, &message->sync_to);
+  return in->read_varint64(&message->log_end) && in->read_varint64(&message->sync_to);
 }
 
 bool read(ByteReader* in, Compare* message) {
@@ -375,17 +311,20 @@ bool read(ByteReader* in, ReplyAck* message) {
 }
 
 bool read(ByteReader* in, SlotOffer* message) {
-  return read_flag(in, &message->hand_over) && read_ranges(in, &message->slots);
+  constexpr uint8_t kPurposes = 3;
+  uint8_t purpose = 0;
+  if (!in->read_u8(&purpose) || purpose >= kPurposes) return false;
+  message->purpose = static_cast<SlotOffer::Purpose>(purpose);
+  return read_ranges(in, &message->slots);
 }
-bool read(ByteReader* in, SlotAccept* message) { return in->read_fixed64_le(&message->flushed); }
+bool read(ByteReader* in, SlotAccept* message) { return in->read_fixed64_le(&message->floor); }
 bool read(ByteReader* in, SlotRefusal* message) {
   return read_flag(in, &message->later) && read_rest(in, &message->reason);
 }
 bool read(ByteReader* in, SlotConfirm* message) { return in->read_varint64(&message->round); }
 bool read(ByteReader* in, SlotReady* message) { return in->read_varint64(&message->round); }
 bool read(ByteReader* in, SlotGrant* message) {
-  if (!read_ranges(in, &message->slots)) return false;
-  return in->at_end() || (in->read_varint64(&message->epoch) && message->epoch != 0);
+  return read_ranges(in, &message->slots) && in->read_varint64(&message->epoch);
 }
 
 template <class Message, class Variant>
@@ -436,8 +375,6 @@ Result<ReplicaMessage> decode_replica_message(uint8_t type, std::string_view pay
   switch (type) {
     case kFollow:
       return decode_as<Follow, ReplicaMessage>(payload);
-    case kHandOverData:
-      return decode_as<HandOverData, ReplicaMessage>(payload);
     case kReplicaAck:
       return decode_as<ReplicaAck, ReplicaMessage>(payload);
     case kAsk:
@@ -453,10 +390,8 @@ Result<PrimaryMessage> decode_primary_message(uint8_t type, std::string_view pay
   switch (type) {
     case kRefused:
       return decode_as<Refused, PrimaryMessage>(payload);
-    case kHandOver:
-      return decode_as<HandOver, PrimaryMessage>(payload);
-    case kHandOverAck:
-      return decode_as<HandOverAck, PrimaryMessage>(payload);
+    case kDiscard:
+      return decode_as<Discard, PrimaryMessage>(payload);
     case kBegin:
       return decode_as<Begin, PrimaryMessage>(payload);
     case kLogData:

@@ -1,6 +1,7 @@
 #include "server/cluster/replication/replication_driver.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "rpc/publication.h"
 #include "server/cluster/replication/term_lineage.h"
@@ -12,16 +13,9 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kRoleRetryMs = 500;
-constexpr TimeMs kHandOverSilenceMs = 2000;
 constexpr TimeMs kLastWritesMs = 2000;  // less than half of a manual failover's time
 constexpr TimeMs kLingerMs = 1000;  // of a stream whose replica was refused
 constexpr TimeMs kUnservedLogMs = 60'000;
-
-// Only such a replica waits for the hand-over of another one, which may have a slow disk or link.
-bool has_rows_to_give(const Follow& follow, const ReplicationLog& log) {
-  return !follow.strict &&
-         plan_to_follow(log.position(), follow.position).hand_over != FollowPlan::HandOver::kNothing;
-}
 
 }  // namespace
 
@@ -50,41 +44,37 @@ ReplicationDriver::~ReplicationDriver() { keyspace_.listeners().remove(this); }
 
 // From any thread.
 void ReplicationDriver::log_moved() {
-  const bool is_wanted =
-      has_replicas_.load(std::memory_order_relaxed) || syncs_log_.load(std::memory_order_relaxed);
-  if (!is_wanted || !pace_.note_commit()) return;
+  if (!watches_log_.load(std::memory_order_relaxed) || is_pump_due_.exchange(true)) return;
   transport_.post([this] {
+    // First, so that the pump sees each commit that has not posted another one.
+    is_pump_due_.exchange(false);
     pump(transport_.now());
     events_.pumped();
   });
 }
 
-void ReplicationDriver::hasten_shipping() {
-  if (pace_.note_wait(transport_.now())) pump(transport_.now());
-}
-
 // --- roles ---------------------------------------------------------------------------------------
 
-void ReplicationDriver::lead(HlcStamp lost_clock, bool emptied, Term term) {
-  predecessor_ = upstream_.followed_at != 0 && term == 0 ? primary_ : NodeId();
+void ReplicationDriver::lead(HlcStamp lost_clock, Term term, bool is_reset) {
+  assert(term != 0);
   leave_role();
   lineage_term_ = term;
-  syncs_log_ = term != 0;
-  leads_ = true;
+  watches_log_ = true;
   lost_clock_ = lost_clock;
-  empty_first_ = emptied;
+  is_reset_ = is_reset;
   primary_ = NodeId();
   change_role();
 }
 
 void ReplicationDriver::follow(const NodeId& primary, LogApplier::Keep keep) {
   leave_role();
-  leads_ = false;
   primary_ = primary;
   keep_ = keep;
-  empty_first_ = keep == LogApplier::Keep::kNothing;
+  empty_first_ = empty_first_ || keep == LogApplier::Keep::kNothing;
   change_role();
 }
+
+void ReplicationDriver::empty_store() { follow(NodeId(), LogApplier::Keep::kNothing); }
 
 void ReplicationDriver::stop() {
   leave_role();
@@ -103,15 +93,13 @@ void ReplicationDriver::leave_role() {
   }
   replicas_.clear();
   witnesses_.forget_acks();
-  has_replicas_ = false;
-  lineage_term_ = sync_to_ = handed_over_ = 0;
-  syncs_log_ = is_syncing_ = false;
+  lineage_term_ = sync_to_ = 0;
+  watches_log_ = is_syncing_ = false;
   sync_retry_at_ = Transport::kNoAlarm;
   acks_.tracker.fail_all();
   syncs_.tracker.fail_all();
   leadership_ = {};
   set_commit_point({});
-  keyspace_.units().set_floor(0);
   tell_outcomes();
   upstream_.pipe.close();
   upstream_.session.reset();
@@ -121,30 +109,29 @@ void ReplicationDriver::leave_role() {
 void ReplicationDriver::change_role() {
   role_serial_ = ++serial_;
   role_retry_at_ = Transport::kNoAlarm;
-  const LineageId lineage = leads_ ? LineageId::random(random_) : LineageId();
+  const LineageId lineage =
+      leads() ? make_lineage(LineageId::random(random_), lineage_term_, is_reset_) : LineageId();
   work_.change([this, serial = role_serial_, lineage, keep = keep_, empty = empty_first_,
-                lost_clock = lost_clock_, term = lineage_term_] {
-    keyspace_.set_strict_writer(false);
+                lost_clock = lost_clock_] {
     // Nobody writes while rows are discarded.
     Status done;
-    if (!lineage || empty)
-      done = applier_.stop_writing(lineage ? LogApplier::Keep::kNothing : keep);
+    if (!lineage || empty) done = applier_.stop_writing(empty ? LogApplier::Keep::kNothing : keep);
     if (done.ok() && empty) done = discard_rows(keyspace_);
-    const bool is_strict = lineage && term != 0;
-    if (is_strict && log().position().owed) done = Status::unavailable("rows are missing");
-    if (done.ok() && lineage) {
-      const HlcStamp clock = keyspace_.latest_stamp();
-      done = applier_.begin_lineage(make_lineage(lineage, term, applier_.received(), clock),
-                                    lost_clock);
-    }
-    // Nothing is handed over to a strict leader.
-    if (done.ok() && is_strict) (void)keyspace_.all_heard(UINT64_MAX);
-    keyspace_.set_strict_writer(done.ok() && is_strict);
-    if (done.ok() && is_strict) done = keyspace_.engine().sync();
+    if (done.ok() && lineage) done = begin_lineage(lineage, lost_clock);
     transport_.post(
         [this, serial, done, offset = log().offset()] { role_changed(serial, done, offset); });
     if (done.ok()) work_.when_durable([](const Status&) {});
   });
+}
+
+// On the lane of changes.
+Status ReplicationDriver::begin_lineage(const LineageId& lineage, HlcStamp lost_clock) {
+  // A copy may have begun since the election. The rows of a standalone store are owed to no log, and are whole.
+  const std::optional<LogPoint> owed = log().position().owed;
+  if (owed && *owed != LogPoint{} && !is_reset(lineage))
+    return Status::unavailable("rows are missing");
+  const Status begun = applier_.begin_lineage(lineage, lost_clock);
+  return begun.ok() ? keyspace_.engine().sync() : begun;
 }
 
 void ReplicationDriver::role_changed(uint64_t serial, const Status& result, uint64_t offset) {
@@ -154,9 +141,11 @@ void ReplicationDriver::role_changed(uint64_t serial, const Status& result, uint
     role_retry_at_ = transport_.now() + kRoleRetryMs;
     return events_.pumped();
   }
+  empty_first_ = false;
+  if (!leads() && !primary_) return events_.pumped();  // empty_store() begins no role
   settled_ = true;
   inherited_ = synced_ = offset;
-  if (!leads_ && !witness_log_) begin_following();
+  if (!leads() && !witness_log_) begin_following();
   events_.settled();
   pump(transport_.now());
   events_.pumped();
@@ -168,7 +157,6 @@ void ReplicationDriver::begin_following() {
   upstream_.session = std::make_unique<ReplicaSession>(log(), rows_, SlotRanges::all(),
                                                        options_.replica, random_, transport_.now());
   upstream_.session->set_promise(promise_);
-  upstream_.session->set_strict(is_strict_, transport_.now());
 }
 
 void ReplicationDriver::pause_writes(std::function<void(const LogPoint&)> stopped) {
@@ -211,18 +199,6 @@ void ReplicationDriver::release() {
   work_.change([this] { applier_.release(); });
 }
 
-void ReplicationDriver::expect_unheard() {
-  if (lineage_term_ != 0) return;
-  keyspace_.expect_unheard();
-  work_.change([this] { keyspace_.date_unheard(); });
-}
-
-bool ReplicationDriver::proved(const NodeId& node) const {
-  return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
-    return replica.second.node == node && replica.second.session->proof().at != 0;
-  });
-}
-
 // --- streams -------------------------------------------------------------------------------------
 
 bool ReplicationDriver::on_open(StreamId stream, const Remote& remote, uint8_t purpose) {
@@ -255,7 +231,6 @@ ReplicationDriver::Downstream& ReplicationDriver::serve(StreamId stream, const N
   replica.session =
       std::make_unique<PrimarySession>(log(), rows_, options_.primary, transport_.now());
   replica.session->request_sync(sync_to_);
-  has_replicas_ = true;
   return replica;
 }
 
@@ -270,28 +245,11 @@ Status ReplicationDriver::on_frame(StreamId stream, uint8_t type, std::string_vi
     Result<ReplicaMessage> message = decode_replica_message(type, payload);
     if (!message.ok()) return message.status();
     Downstream& replica = at->second;
-    const bool begins = std::holds_alternative<Follow>(*message) &&
-                        replica.session->state() == PrimarySession::State::kWaiting;
-    if (begins && has_rows_to_give(std::get<Follow>(*message), log()) && hands_over(now)) {
-      replica.waiting = std::move(*message);
-    } else {
-      replica.session->step(*message, now);
-      note_ack(stream, replica);
-    }
+    replica.session->step(*message, now);
+    note_ack(stream, replica);
   }
   pump(now);
   return Status();
-}
-
-// A replica gives what the others lack of it, and says what was purged. One after the other: a row that
-// one brings may be such that another knows it to be purged, and after that one has looked, it would
-// stay. One that has fallen silent keeps nobody waiting.
-bool ReplicationDriver::hands_over(TimeMs now) const {
-  return std::any_of(replicas_.begin(), replicas_.end(), [now](const auto& replica) {
-    const PrimarySession& session = *replica.second.session;
-    return session.state() == PrimarySession::State::kTakingOver &&
-           now < session.last_heard() + kHandOverSilenceMs;
-  });
 }
 
 void ReplicationDriver::on_writable(StreamId) { pump(transport_.now()); }
@@ -315,7 +273,6 @@ void ReplicationDriver::erase(StreamId stream) {
   if (replicas_.erase(stream) == 0) return;
   acks_.tracker.remove(stream);
   syncs_.tracker.remove(stream);
-  has_replicas_ = !replicas_.empty();
 }
 
 void ReplicationDriver::drop(const NodeId& node) {
@@ -352,17 +309,9 @@ void ReplicationDriver::tick(TimeMs now) {
 void ReplicationDriver::pump(TimeMs now) {
   if (pumping_ || !settled_) return;
   pumping_ = true;
-  const bool may_rest = !replicas_.empty() && lineage_term_ == 0;
-  const uint64_t log_end = pace_.release(now, may_rest, [this] { return log().offset(); });
   std::vector<StreamId> streams;
   for (const auto& [stream, replica] : replicas_) streams.push_back(stream);
-  for (const StreamId stream : streams) {
-    Downstream& replica = replicas_.at(stream);
-    if (replica.waiting && !hands_over(now)) {
-      replica.session->step(*std::exchange(replica.waiting, std::nullopt), now);
-    }
-    pump(replica, log_end, now);
-  }
+  for (const StreamId stream : streams) pump(replicas_.at(stream), now);
   pump_upstream(now);
   sync_own_log(now);
   mark_witnesses(now);
@@ -371,18 +320,16 @@ void ReplicationDriver::pump(TimeMs now) {
   show();
 }
 
-void ReplicationDriver::pump(Downstream& replica, uint64_t log_end, TimeMs now) {
-  if (replica.session->state() == PrimarySession::State::kTakingOver) handed_over_ = log().offset();
+void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
   const TimeMs stuck = replica.pipe.deadline(UINT64_MAX, options_.primary.timeout_ms);
   if (now >= replica.close_at || now >= stuck) {
     closed_.push_back(replica.pipe.id());
     return replica.pipe.close();
   }
   while (replica.pipe.flush(now, &output_bytes_) && replica.close_at == Transport::kNoAlarm) {
-    PrimarySession::Ready ready = replica.session->take_ready(now, log_end);
+    PrimarySession::Ready ready = replica.session->take_ready(now);
     for (const PrimaryMessage& message : ready.send) replica.pipe.push(message);
     if (!ready.send.empty()) events_.shipping();
-    if (ready.take_over) take_over(replica, std::move(*ready.take_over), ready.sender);
     if (ready.answer) answer(replica, std::move(*ready.answer), ready.answer_changes);
     if (ready.close) {
       replica.close_at = now + kLingerMs;
@@ -426,8 +373,6 @@ std::optional<HlcStamp> ReplicationDriver::oldest_proof() const {
       return replica.second.node == node && replica.second.session->proof().at != 0;
     });
     if (at == replicas_.end()) return std::nullopt;
-    // Rows that were handed over since the proof have older stamps, and the proof doesn't cover them.
-    if (at->second.session->acknowledged() < handed_over_) return std::nullopt;
     proved = std::min(proved, at->second.session->proof().clock);
   }
   return proved;
@@ -448,22 +393,6 @@ void ReplicationDriver::await_all_synced(TimeMs deadline, std::function<void(con
                  [this, sessions, away, done = std::move(done)](bool met, uint64_t) {
                    done(met && sessions == serial_ && oldest_proof() ? Status() : away);
                  });
-}
-
-void ReplicationDriver::take_over(const Downstream& replica, std::string records,
-                                  const RowSender& sender) {
-  work_.change([this, stream = replica.pipe.id(), serial = replica.serial,
-                records = std::move(records), sender] {
-    const Result<LogPoint> taken = applier_.take_over(records, sender);
-    transport_.post([this, stream, serial, taken] {
-      const auto at = replicas_.find(stream);
-      if (at == replicas_.end() || at->second.serial != serial) return;
-      at->second.session->taken_over(taken);
-      pump(transport_.now());
-      events_.pumped();
-    });
-    if (taken.ok()) work_.when_durable([](const Status&) {});
-  });
 }
 
 void ReplicationDriver::answer(const Downstream& replica, ComparisonAnswerer::Work work,
@@ -513,17 +442,15 @@ void ReplicationDriver::pump_upstream(TimeMs now) {
 }
 
 void ReplicationDriver::apply(StoreOp op) {
-  work_.change([this, serial = upstream_.serial, op = std::move(op),
-                is_strict = upstream_.session->is_strict()] {
+  work_.change([this, serial = upstream_.serial, op = std::move(op)] {
     const StoreOpResult applied = apply_store_op(applier_, op);
     const uint64_t offset = log().offset();
     transport_.post([this, serial, applied] { stored(serial, applied); });
     if (!applied.status.ok()) return;
     if (!op.moves_log()) return work_.when_durable([](const Status&) {});
-    auto acknowledge = [this, serial, offset, session = op.session](const Status& durable) {
-      if (durable.ok()) log_is_durable(serial, session, offset);
-    };
-    is_strict ? work_.when_synced(acknowledge) : work_.when_durable(acknowledge);
+    work_.when_synced([this, serial, offset, session = op.session](const Status& synced) {
+      if (synced.ok()) log_is_durable(serial, session, offset);
+    });
   });
 }
 
@@ -539,10 +466,9 @@ void ReplicationDriver::sync_upstream(const ReplicaSession::Ready::Sync& sync) {
 }
 
 void ReplicationDriver::mark_witnesses(TimeMs now) {
-  if (!leads_ || witnesses_.empty()) return;
-  const auto synced = lineage_term_ != 0 ? std::optional(synced_) : std::nullopt;
+  if (!leads() || witnesses_.empty()) return;
   for (auto& [node, mark] :
-       witnesses_.take_marks(log().position(), synced, progress(), leadership_, now)) {
+       witnesses_.take_marks(log().position(), synced_, progress(), leadership_, now)) {
     transport_.send(events_.locate(node), kWitnessMarkType, std::move(mark));
   }
 }
@@ -551,7 +477,7 @@ Status ReplicationDriver::on_witness_message(const NodeId& from, uint8_t type,
                                              std::string_view payload) {
   if (type == kWitnessMarkType) {
     if (!witness_log_ || !settled_ || from != primary_) return {};
-    return witness_log_->on_mark(events_.locate(from), payload, is_strict_, [this] { show(); });
+    return witness_log_->on_mark(events_.locate(from), payload, [this] { show(); });
   }
   Status taken = witnesses_.on_ack(from, payload, transport_.now());
   if (!taken.ok() || !leading()) return taken;
@@ -566,7 +492,7 @@ void ReplicationDriver::sync_own_log(TimeMs now) {
   if (sync_retry_at_ != Transport::kNoAlarm && now < sync_retry_at_) return;
   sync_retry_at_ = Transport::kNoAlarm;
   const uint64_t offset = log().offset();
-  if (lineage_term_ == 0 || offset <= synced_ || std::exchange(is_syncing_, true)) return;
+  if (!leads() || offset <= synced_ || std::exchange(is_syncing_, true)) return;
   work_.when_synced([this, serial = role_serial_, offset](const Status& done) {
     transport_.post([this, serial, offset, done] {
       if (serial != role_serial_) return;
@@ -610,8 +536,7 @@ TimeMs ReplicationDriver::next_deadline() const {
   TimeMs deadline = std::min({role_retry_at_, sync_retry_at_, acks_.tracker.next_deadline(),
                               syncs_.tracker.next_deadline(), known_commit_.next_deadline()});
   if (!settled_) return deadline;
-  deadline = std::min(deadline, pace_.next_deadline());
-  if (leads_) deadline = std::min({deadline, purger_.next_deadline(), witnesses_.next_deadline()});
+  if (leads()) deadline = std::min({deadline, purger_.next_deadline(), witnesses_.next_deadline()});
   for (const auto& [stream, replica] : replicas_) {
     const TimeMs session = replica.close_at != Transport::kNoAlarm
                                ? replica.close_at
@@ -637,24 +562,18 @@ void ReplicationDriver::note_ack(StreamId stream, Downstream& replica) {
 }
 
 void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
-                                  const Leadership& leadership, bool has_outsiders) {
+                                  const Leadership& leadership) {
   self_ = self;
-  const bool is_strict = leadership.mode == Consistency::kStrict;
-  const bool has_changed = promise != promise_ || is_strict != is_strict_;
-  promise_ = promise;
-  is_strict_ = is_strict;
-  if (has_changed && upstream_.session) {
+  if (std::exchange(promise_, promise) != promise && upstream_.session) {
     upstream_.session->set_promise(promise);
-    upstream_.session->set_strict(is_strict, transport_.now());
     pump(transport_.now());
   }
-  if (!leading() || (leadership == leadership_ && has_outsiders == has_outsiders_)) return;
-  has_outsiders_ = has_outsiders;
-  // While a strict leader has no term, its requests wait on. If it is replaced, a member that has passed
+  if (!leading() || leadership == leadership_) return;
+  // While a leader has no term, its requests wait on. If it is replaced, a member that has passed
   // them on learns their outcome from the successor, and an error from here would only hide it.
-  const bool has_no_term = leadership.config.empty();
-  if (has_no_term ? !is_strict : leadership.term != awaited_term_) acks_.tracker.fail_commits();
-  if (!has_no_term) awaited_term_ = leadership.term;
+  const bool has_term = !leadership.config.empty();
+  if (has_term && std::exchange(awaited_term_, leadership.term) != leadership.term)
+    acks_.tracker.fail_commits();
   leadership_ = leadership;
   advance_commit_point();
   tell_outcomes();
@@ -669,34 +588,22 @@ void ReplicationDriver::note_leader_commit(const LogMark& commit, TimeMs now) {
 void ReplicationDriver::expect_config(const ShardConfig& config) {
   const auto is_new = [this](const NodeId& node) { return !leadership_.config.contains(node); };
   if (leadership_.config.empty() || std::ranges::none_of(config.members, is_new)) return;
-  set_shard(self_, promise_, {.mode = leadership_.mode}, /*has_outsiders=*/true);
+  set_shard(self_, promise_, {});
 }
 
 void ReplicationDriver::advance_commit_point() {
   const LogProgress present = progress();
   CommitPoint point = commit_point(self_, leadership_, present);
+  // The primary's own copy counts only once it is synced.
+  if (point.majority) point.majority = std::min(*point.majority, synced_);
+  if (point.all) point.all = std::min(*point.all, synced_);
   // A replica that goes away keeps what it has acknowledged.
-  std::optional<uint64_t> before = acks_.tracker.commit_point().majority;
-  if (before == CommitPoint::kWholeLog) before = log().offset();
-  const auto has_inherited = [this](const NodeId& node) {
-    return node == self_ || node == predecessor_;
-  };
-  if (!before && leadership_.config.has_all(has_inherited)) before = inherited_;
-  if (lineage_term_ != 0) {
-    if (point.majority) point.majority = std::min(*point.majority, synced_);
-    if (point.all) point.all = std::min(*point.all, synced_);
-  }
-  point.majority = std::max(point.majority, before);
+  point.majority = std::max(point.majority, acks_.tracker.commit_point().majority);
   for (const NodeId& node : in_other_zones_) {
     point.zones =
         std::max(point.zones, std::min(point.majority, counted_offset(node, leadership_, present)));
   }
   if (point != acks_.tracker.commit_point()) set_commit_point(point);
-  // A primary that asks for a term, or doesn't know its members yet, may have replicas too.
-  // An outsider may lack any of the log, and may yet be elected by the former members.
-  const uint64_t floor = has_outsiders_ ? 0 : point.all.value_or(0);
-  const bool may_be_merged = lineage_term_ == 0 && floor != CommitPoint::kWholeLog;
-  keyspace_.units().set_floor(may_be_merged ? floor : std::optional<uint64_t>());
 }
 
 void ReplicationDriver::set_commit_point(const CommitPoint& point) {
@@ -713,7 +620,6 @@ void ReplicationDriver::await(const Copies& copies, TimeMs deadline,
   acks_.callbacks.emplace(acks_.tracker.wait(copies.offset, copies.acks, deadline, stall_timeout_ms),
                           [done = std::move(done)](bool met, uint64_t) { done(met); });
   tell_outcomes();
-  hasten_shipping();
 }
 
 void ReplicationDriver::wait(uint64_t offset, size_t needed, TimeMs deadline,
@@ -721,14 +627,12 @@ void ReplicationDriver::wait(uint64_t offset, size_t needed, TimeMs deadline,
   if (!leading()) return done(false, 0);
   acks_.callbacks.emplace(acks_.tracker.wait(offset, needed, deadline), std::move(done));
   tell_outcomes();
-  hasten_shipping();
 }
 
 void ReplicationDriver::wait_for_syncs(uint64_t offset, size_t needed, TimeMs deadline,
                                        std::function<void(bool, uint64_t)> done) {
   if (!leading()) return done(false, 0);
   sync_to_ = std::max(sync_to_, offset);
-  hasten_shipping();
   for (auto& [stream, replica] : replicas_) replica.session->request_sync(offset);
   syncs_.callbacks.emplace(syncs_.tracker.wait(offset, needed, deadline), std::move(done));
   tell_outcomes();
@@ -740,13 +644,6 @@ bool ReplicationDriver::followed_by(const std::vector<NodeId>& nodes) const {
     return std::any_of(replicas_.begin(), replicas_.end(), [&node](const auto& replica) {
       return replica.second.node == node && replica.second.session->following();
     });
-  });
-}
-
-bool ReplicationDriver::replicas_report_syncs() const {
-  return std::ranges::all_of(replicas_, [](const auto& replica) {
-    const PrimarySession& session = *replica.second.session;
-    return !session.following() || session.promise().term != 0;
   });
 }
 

@@ -11,8 +11,8 @@
 // Guarantees: wait() counts the replicas whose acknowledgement has come so far, and await() waits for
 // the commit point (ack_tracker.h, commit_point.h).
 //
-// In a strict shard the lineage names the leader's term (term_lineage.h). The primary and its replicas
-// then sync their logs whatever appendfsync says, and only what is synced counts.
+// The lineage names the leader's term (term_lineage.h). The primary and its replicas sync their logs
+// whatever appendfsync says, and only what is synced counts.
 //
 // Invariants
 //   1. A replica is counted once, by its latest stream.
@@ -35,14 +35,13 @@
 #include "membership/election/election_view.h"
 #include "rpc/transport.h"
 #include "server/cluster/replication/ack_tracker.h"
-#include "server/cluster/replication/hand_over/known_commit.h"
 #include "server/cluster/replication/primary_session.h"
 #include "server/cluster/replication/purger.h"
 #include "server/cluster/replication/replica_session.h"
 #include "server/cluster/replication/replication_status.h"
-#include "server/cluster/replication/shipping_pace.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/stream_pipe.h"
+#include "server/cluster/replication/tail/known_commit.h"
 #include "server/cluster/replication/tree_sessions.h"
 #include "server/cluster/replication/witness.h"
 #include "storage/keyspace/keyspace.h"
@@ -102,17 +101,19 @@ class ReplicationDriver final : private CommitListener {
     purger_.set_options(options.purger);
   }
 
-  /// `lost_clock`: LogApplier::begin_lineage(). `emptied`: without the rows that are there (CLUSTER
-  /// RESET). `term`: ShardGroup::lineage_term().
-  void lead(HlcStamp lost_clock = 0, bool emptied = false, Term term = 0);
-  /// Of the last lead(); 0 after follow().
+  /// `lost_clock`: LogApplier::begin_lineage(). `term`: ShardGroup::lineage_term(), not 0. `is_reset`:
+  /// Leadership::is_reset. Only in a reset does a node lead whose log doesn't account for its rows.
+  void lead(HlcStamp lost_clock, Term term, bool is_reset);
+  /// Of the last lead(); 0 after follow(), stop() or empty_store().
   Term lineage_term() const { return lineage_term_; }
   /// `keep` kNothing: the rows that are there go first.
   void follow(const NodeId& primary, LogApplier::Keep keep);
   /// Ends all sessions; whoever waits is told so. Nothing follows.
   void stop();
-  /// True between the end of lead() and the next follow().
-  bool leading() const { return leads_ && settled_; }
+  /// stop(), and the store loses its log and its rows before the next role begins (CLUSTER RESET).
+  void empty_store();
+  /// True between the end of lead() and the next change of roles.
+  bool leading() const { return leads() && settled_; }
   bool settled() const { return settled_; }
 
   /// A manual failover: no write after the point that `stopped` is told. Ends with resume_writes()
@@ -125,14 +126,6 @@ class ReplicationDriver final : private CommitListener {
   /// release() or a change of roles.
   void hold(uint64_t generation, std::function<void()> held);
   void release();
-  /// Other nodes may have rows that this one hasn't (Keyspace::expect_unheard()), until they are
-  /// proved anew to be equal.
-  void expect_unheard();
-  /// Other shards can't offer their rows of this shard's slots now. They get a whole interval for that
-  /// before the next purge, after which such rows would look purged.
-  void postpone_purge(TimeMs now) { purger_.stop(now); }
-  /// Whether that node was found equal since it is connected. Of a primary.
-  bool proved(const NodeId& node) const;
   /// The nodes that are connected as replicas, and weren't refused.
   std::vector<NodeId> followers() const;
 
@@ -173,10 +166,8 @@ class ReplicationDriver final : private CommitListener {
              bool is_deadline_fixed = false);
   /// The members that haven't acknowledged the log up to `offset` in this term.
   std::vector<NodeId> lacking(uint64_t offset) const;
-  /// What the shard's group has decided and stored. `self` is this node. `has_outsiders`: a node of
-  /// the shard is no member, as after a takeover.
-  void set_shard(const NodeId& self, const Promise& promise, const Leadership& leadership,
-                 bool has_outsiders);
+  /// What the shard's group has decided and stored. `self` is this node.
+  void set_shard(const NodeId& self, const Promise& promise, const Leadership& leadership);
   /// ShardGroup::leader_commit().
   void note_leader_commit(const LogMark& commit, TimeMs now);
   /// The group has decided on this config, and it can't be stored now. If it has a new member, nothing commits
@@ -186,8 +177,6 @@ class ReplicationDriver final : private CommitListener {
   LogProgress progress() const;
   /// Whether each of these nodes follows this one by the log.
   bool followed_by(const std::vector<NodeId>& nodes) const;
-  /// Whether wait_for_syncs() can count each replica that follows. One without a term reports no sync.
-  bool replicas_report_syncs() const;
   /// Any thread.
   uint64_t good_replicas(TimeMs now, uint64_t max_lag_ms) const;
 
@@ -209,7 +198,6 @@ class ReplicationDriver final : private CommitListener {
     std::unique_ptr<PrimarySession> session;
     TimeMs close_at = Transport::kNoAlarm;  // refused: open until it has read why
     bool unserved = false;                  // refused at the door: it comes again and again
-    std::optional<ReplicaMessage> waiting;  // its Follow, while another hands over
     bool counted = false;                   // in the figures of syncs
     uint64_t connected_at_offset = 0;       // where the log ended then
     uint64_t mended_rows = 0;               // of the session, as counted so far
@@ -265,18 +253,18 @@ class ReplicationDriver final : private CommitListener {
   };
 
   ReplicationLog& log() const { return *keyspace_.replication_log(); }
+  bool leads() const { return lineage_term_ != 0; }
   void log_moved() override;
-  void hasten_shipping();
   void leave_role();
   void change_role();
+  Status begin_lineage(const LineageId& lineage, HlcStamp lost_clock);
   void role_changed(uint64_t serial, const Status& result, uint64_t offset);
   void begin_following();
   void close_of(const NodeId& node);
 
   void pump(TimeMs now);
-  void pump(Downstream& replica, uint64_t log_end, TimeMs now);
+  void pump(Downstream& replica, TimeMs now);
   void pump_upstream(TimeMs now);
-  void take_over(const Downstream& replica, std::string records, const RowSender& sender);
   void answer(const Downstream& replica, ComparisonAnswerer::Work work, bool changes);
   void apply(StoreOp op);
   void stored(uint64_t serial, const StoreOpResult& result);
@@ -292,7 +280,6 @@ class ReplicationDriver final : private CommitListener {
   void advance_commit_point();
   void set_commit_point(const CommitPoint& point);
   void tell_outcomes();
-  bool hands_over(TimeMs now) const;
   std::optional<HlcStamp> oldest_proof() const;
   void prove_deaths(TimeMs now);
   void show();
@@ -306,17 +293,16 @@ class ReplicationDriver final : private CommitListener {
   LogApplier applier_;
   TreeSessions rows_;
   Purger purger_;
-  ShippingPace pace_;
   KnownCommit known_commit_{keyspace_, work_};
-  std::atomic<bool> has_replicas_{false};
-  std::atomic<bool> syncs_log_{false};  // lineage_term_ isn't 0
+  std::atomic<bool> watches_log_{false};  // leads()
+  std::atomic<bool> is_pump_due_{false};  // a commit has posted one
 
-  bool leads_ = false;
   bool settled_ = false;
-  NodeId primary_;
+  NodeId primary_;  // none: this node leads, or has no role
   LogApplier::Keep keep_ = LogApplier::Keep::kLog;
-  bool empty_first_ = false;
+  bool empty_first_ = false;  // until a change of roles has done it
   HlcStamp lost_clock_ = 0;
+  bool is_reset_ = false;
   Term lineage_term_ = 0;
   uint64_t serial_ = 0;  // of roles and sessions
   uint64_t role_serial_ = 0;
@@ -331,18 +317,12 @@ class ReplicationDriver final : private CommitListener {
 
   NodeId self_;
   Promise promise_;
-  bool is_strict_ = false;  // as stored
   Leadership leadership_;
   Term awaited_term_ = 0;  // the last in which the log has committed
-  bool has_outsiders_ = false;
   WitnessFeed witnesses_;
   std::optional<WitnessLog> witness_log_;  // set if this node is a witness
   std::vector<NodeId> in_other_zones_;
-  /// The primary that this node has replaced, and where its log ended then. Both nodes have that much.
-  NodeId predecessor_;
-  uint64_t inherited_ = 0;
-  uint64_t handed_over_ = 0;  // the log has all that replicas have handed over up to this offset
-  // With a lineage_term_.
+  uint64_t inherited_ = 0;  // where the log ended when the role began
   uint64_t synced_ = 0;
   bool is_syncing_ = false;
   TimeMs sync_retry_at_ = Transport::kNoAlarm;  // after a sync has failed

@@ -23,17 +23,17 @@ std::vector<NodeId> ReplicationDriver::followers() const {
   return nodes;
 }
 
-// In a strict shard a replica counts only once its log names this term, as it does from the start of
+// A replica counts only once its log names this term, as it does from the start of
 // the lineage on. Otherwise it could still elect a node that lacks what it has acknowledged.
 bool ReplicationDriver::counts(const Downstream& replica) const {
   const PrimarySession& session = *replica.session;
   return session.following() && session.state() != PrimarySession::State::kClosed &&
-         (lineage_term_ == 0 || session.acknowledged() >= inherited_);
+         session.acknowledged() >= inherited_;
 }
 
 LogProgress ReplicationDriver::progress() const {
   LogProgress progress{leading(), leadership_.config.stamp, log().offset(), {}, lineage_term_};
-  if (lineage_term_ != 0) progress.committed = acks_.tracker.commit_point().majority.value_or(0);
+  progress.committed = acks_.tracker.commit_point().majority.value_or(0);
   for (const auto& [stream, replica] : replicas_) {
     const PrimarySession& session = *replica.session;
     if (!counts(replica)) continue;
@@ -91,7 +91,7 @@ void ReplicationDriver::show() {
   }
   shown_.link_followed = upstream_.followed_at;
   if (witness_log_) shown_.link_heard = shown_.link_followed = witness_log_->stored_at();
-  shown_.term = leads_ ? leadership_.term : promise_.term;
+  shown_.term = leads() ? leadership_.term : promise_.term;
   // Until a change of the members has ended, the shard needs a majority of the former ones too.
   const ShardConfig& config = leadership_.config;
   shown_.members = (config.is_joint() ? config.former : config.members).size();
@@ -101,7 +101,7 @@ void ReplicationDriver::show() {
   shown_.mended_rows = mended_rows_;
   shown_.missed_patches = missed_patches_;
   shown_.purged_rows = purger_.purged_rows();
-  shown_.held_bytes = leads_ ? purger_.held_bytes() : 0;
+  shown_.held_bytes = leads() ? purger_.held_bytes() : 0;
   shown_.input_bytes = input_bytes_;
   shown_.output_bytes = output_bytes_;
 }
@@ -133,7 +133,7 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
     case ReplicaSession::State::kAsking:
       status.primary.state = Link::State::kConnecting;
       break;
-    case ReplicaSession::State::kHandingOver:
+    case ReplicaSession::State::kDiscarding:
     case ReplicaSession::State::kCopying:
       status.primary.state = Link::State::kSyncing;
       break;

@@ -11,12 +11,12 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "server/cluster/replication/message.h"
-#include "storage/base/format_level.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "storage/log/lineage.h"
@@ -47,9 +47,8 @@ class RowAnswers {
  public:
   virtual ~RowAnswers() = default;
 
-  /// Makes the rows those of now. `flushes`: a log record (storage/log/log_record.h) of the other
-  /// side's flush stamps, or nothing, to be taken over first. kUnavailable: not ready, ask again.
-  virtual Status freeze(std::string_view flushes) = 0;
+  /// Makes the rows those of now. kUnavailable: not ready, ask again.
+  virtual Status freeze() = 0;
 
   // --- after freeze()
   /// What the rows are as of: together with the log from its offset on they are all there is.
@@ -69,22 +68,28 @@ enum class RowFlow : uint8_t {
   kPush,  // gives it what is here
   kBoth,
   kList,  // only finds them
-  // Of a replica in a strict shard.
+  // Of a replica with a tail, or without any of the log.
   kDiscard,           // removes its own row, and takes nothing
   kPullAfterDiscard,  // kPull, but it first removes all rows if the other side lacks one of its flushes
   kPullAfresh,        // kPull, but it first removes all rows, and forgets its log
 };
 
-/// When a strict replica removes the rows of the end of its log, which its primary lacks.
+/// When a replica removes the rows of the end of its log, which its primary lacks.
 enum class DiscardTime : uint8_t {
   kNow,
   kWithCopy,  // in the commit of a staged copy, unless the replica owes rows by then
 };
 
+/// What a replica needs to discard its tail (tail/tail_exchange.h).
+struct DiscardPlan {
+  History history;                 // the primary's; not empty
+  std::optional<uint64_t> common;  // as in FollowPlan
+  DiscardTime time = DiscardTime::kNow;
+};
+
 /// What a staged copy (copy/staged_copy.h) is to do.
 struct StagedCopyPlan {
   History history;      // the primary's
-  uint64_t common = 0;  // up to where both logs are the same
   uint64_t offset = 0;  // of the primary's frozen rows
   /// kReplaced if the replica has rows that the primary's log doesn't account for.
   LogApplier::OwnRow own = LogApplier::OwnRow::kMerged;
@@ -93,21 +98,15 @@ struct StagedCopyPlan {
 
 struct RowStep {
   std::vector<std::string> requests;  // to be answered by the other side, in this order
-  /// Of this side: for RowAnswers::freeze(). In the first step.
-  std::string flushes;
   /// For RowAnswers::purge(), in a push; or nothing.
   std::string purges;
-  /// In the last step of a hand-over: the keys of the rows that the primary has set aside.
-  std::vector<std::string> discards;
-  /// In the second step of unit_questions(): a log record for LogApplier::follow(), or nothing.
-  std::string units;
   bool done = false;
   /// Rows that have come are not stored yet, so that the requests can leave first. The next step must
   /// follow at once, without replies.
   bool has_unstored_rows = false;
   /// None of the other side's log may be stored before the next step.
   bool holds_log = false;
-  /// In the last step of discard_questions(): the rows that differ are still there (DiscardTime::kWithCopy).
+  /// In the last step of discard_questions(): the rows that differ are still there, for the copy to remove.
   bool puts_off_discard = false;
   /// A staged copy has given up, and has changed no row. No step follows.
   bool needs_copy_in_place = false;
@@ -137,41 +136,21 @@ class RowSessions {
  public:
   virtual ~RowSessions() = default;
   /// `sender` describes the other side, whose rows are taken over.
-  virtual std::shared_ptr<RowAnswers> answers(const RowSender& sender) = 0;
+  virtual std::shared_ptr<RowAnswers> answers(RowSender sender) = 0;
   virtual std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) = 0;
-  /// The questions of a hand-over, if the log has transactions from `offset` on; else null.
-  virtual std::shared_ptr<RowQuestions> bundle_questions(uint64_t /*offset*/, const SlotRanges&) {
-    return nullptr;
-  }
-  /// The questions of RowFlow::kDiscard, which first set committed writes aside (hand_over/rollback_exchange.h).
-  /// The other side has this log up to `common`.
-  virtual std::shared_ptr<RowQuestions> discard_questions(uint64_t /*common*/, DiscardTime,
+  /// The questions of RowFlow::kDiscard, which first set aside the writes that may have been acknowledged.
+  virtual std::shared_ptr<RowQuestions> discard_questions(const DiscardPlan& /*plan*/,
                                                           const SlotRanges& slots) {
     return questions(RowFlow::kDiscard, slots);
   }
   /// The questions of a staged copy of all slots.
   virtual std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) = 0;
-  /// The questions of a copy that begins with the transactions from `offset` on (unit_copy.h). Null if
-  /// the primary may not know them.
-  virtual std::shared_ptr<RowQuestions> unit_questions(
-      uint64_t /*offset*/, const SlotRanges&, const std::vector<std::string>& /*discards*/) {
-    return nullptr;
-  }
-  /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it
-  /// may never have had.
-  virtual HlcStamp purged_for_sure() const = 0;
-  /// StoreMarks::spools, as of now.
-  virtual std::vector<uint64_t> spools() const { return {}; }
   /// Whether a pending spool has yet to write rows of these slots.
   virtual bool has_pending_spool(const SlotRanges&) const { return false; }
   /// No further spool becomes pending while the result lives (SpoolTable::Pause).
   virtual std::shared_ptr<void> pause_spools() { return nullptr; }
   /// Keyspace::latest_stamp().
   virtual HlcStamp latest_stamp() const = 0;
-  /// Whether all nodes of the shard read that level.
-  virtual bool allows(FormatLevel level) const = 0;
-  /// The slots of other shards, as StoreMarks::foreign.
-  virtual SlotRanges foreign() const = 0;
 };
 
 }  // namespace syntropy

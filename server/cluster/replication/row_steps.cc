@@ -1,5 +1,7 @@
 #include "server/cluster/replication/row_steps.h"
 
+#include <map>
+
 #include "storage/log/log_record.h"
 
 namespace syntropy {
@@ -26,6 +28,20 @@ Result<std::string> flushes_of(const RowCoverage& coverage) {
   }
   if (record.empty()) return std::string();
   return record.take();
+}
+
+Result<bool> has_later_flush(std::string_view flushes, std::string_view others) {
+  std::map<uint16_t, HlcStamp> known;
+  LogItem item;
+  LogRecordReader other_items(others);
+  Result<bool> more = other_items.next(&item);
+  for (; more.ok() && *more; more = other_items.next(&item)) known[item.db] = item.stamp;
+  if (!more.ok()) return more;
+  LogRecordReader items(flushes);
+  for (more = items.next(&item); more.ok() && *more; more = items.next(&item)) {
+    if (item.stamp > known[item.db]) return true;
+  }
+  return more;
 }
 
 }  // namespace syntropy

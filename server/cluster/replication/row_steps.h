@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "merkle/reconciler.h"
 #include "server/cluster/replication/row_sessions.h"
@@ -19,5 +20,8 @@ Result<RowStep> step_of(Reconciler& reconciler);
 /// A log record of the flush stamps, as StoreMarks::flushes; empty when there are none. Errors as
 /// LogRecordBuilder::take().
 Result<std::string> flushes_of(const RowCoverage& coverage);
+
+/// Whether `flushes` have one that `others` lack. Both are as flushes_of() gives them. kCorruption: they aren't.
+Result<bool> has_later_flush(std::string_view flushes, std::string_view others);
 
 }  // namespace syntropy

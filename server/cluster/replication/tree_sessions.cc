@@ -8,21 +8,20 @@
 
 #include "merkle/reconciler.h"
 #include "merkle/responder.h"
-#include "server/cluster/replication/hand_over/bundle_exchange.h"
 #include "server/cluster/replication/copy/spool_copy.h"
 #include "server/cluster/replication/copy/staged_copy.h"
-#include "server/cluster/replication/copy/unit_copy.h"
-#include "server/cluster/replication/hand_over/rollback_exchange.h"
 #include "server/cluster/replication/row_steps.h"
+#include "server/cluster/replication/tail/tail_exchange.h"
+#include "server/cluster/replication/tail/tail_keeper.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/log_record.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/row.h"
 #include "storage/upkeep/discard.h"
-#include "storage/merge/site_rows.h"
 
 namespace syntropy {
 namespace {
@@ -42,34 +41,15 @@ bool is_as_old_as(std::string_view row_value, HlcStamp stamp) {
   return newest.ok() && *newest <= stamp;
 }
 
-// `theirs`: as flushes_of() gives it.
-Result<bool> has_later_flush(const RowCoverage& coverage, std::string_view theirs) {
-  auto stamps = coverage.flush_stamps;
-  LogRecordReader reader(theirs);
-  LogItem item;
-  Result<bool> more = reader.next(&item);
-  for (; more.ok() && *more; more = reader.next(&item)) {
-    if (item.db < stamps.size() && stamps[item.db] <= item.stamp) stamps[item.db] = 0;
-  }
-  if (!more.ok()) return more.status();
-  return std::ranges::any_of(stamps, [](HlcStamp stamp) { return stamp != 0; });
-}
-
 }  // namespace
 
 // --- the side that is asked ----------------------------------------------------------------------
 
 class TreeSessions::Answers final : public RowAnswers {
  public:
-  Answers(TreeSessions& sessions, const RowSender& sender) : sessions_(sessions), sender_(sender) {}
+  Answers(TreeSessions& sessions, RowSender sender) : sessions_(sessions), sender_(sender) {}
 
-  Status freeze(std::string_view flushes) override {
-    // A flush of another shard was none of the rows here.
-    if (!flushes.empty() && sender_.slot_owner != RowSender::SlotOwner::kUnknown) {
-      const Status taken =
-          sessions_.applier_.take_over(flushes, {.own_slots = sender_.own_slots}).status();
-      if (!taken.ok()) return taken;
-    }
+  Status freeze() override {
     // A replica that takes this one's place has to outrun its clock, also after hours without a write.
     if (sessions_.keyspace_.replication_log()->writer()) sessions_.keyspace_.refresh_clock();
     // What becomes this shard's own meanwhile is foreign no longer, and nothing of it has gone.
@@ -77,7 +57,7 @@ class TreeSessions::Answers final : public RowAnswers {
     Result<RowTrees::Frozen> frozen = sessions_.freeze(SlotRanges::all(), [this] {
       position_ = sessions_.keyspace_.replication_log()->position();
       marks_.purged = sessions_.keyspace_.purged_up_to();
-      marks_.spools = sessions_.spools();
+      marks_.spools = sessions_.keyspace_.spools().ids();
     });
     if (!frozen.ok()) return frozen.status();
     Result<std::string> own_flushes = flushes_of(frozen->rows.coverage);
@@ -94,10 +74,7 @@ class TreeSessions::Answers final : public RowAnswers {
   const LogPosition& position() const override { return position_; }
   const StoreMarks& marks() const override { return marks_; }
   std::string answer(std::string_view request) override {
-    if (is_bundle_request(request)) return bundles_.answer(request);
-    if (is_rollback_request(request)) return answer_rollback(sessions_.keyspace_, request);
-    if (is_unit_request(request))
-      return answer_units(sessions_.keyspace_.engine(), *rows_->frozen().rows.snapshot, request);
+    if (is_tail_request(request)) return keep_tail(sessions_.keyspace_, request);
     if (is_spool_request(request))
       return answer_spools(sessions_.keyspace_.engine(), *rows_->frozen().rows.snapshot, request);
     std::string reply = responder_->answer(request);
@@ -106,7 +83,7 @@ class TreeSessions::Answers final : public RowAnswers {
   }
   uint64_t rows_read() const override { return rows_->rows_read(); }
   Status purge(std::string_view purges) override {
-    return sessions_.applier_.take_over(purges, sender_).status();
+    return sessions_.applier_.take_over(purges, sender_);
   }
 
  private:
@@ -117,28 +94,22 @@ class TreeSessions::Answers final : public RowAnswers {
       rows = rows.subspan(kRowsPerCommit);
     }
     LogRecordBuilder builder;
-    for (const ReconcileRow& row : rows) {
-      if (!bundles_.is_set_aside(row.key)) builder.add_row(row.key, row.value);
-    }
+    for (const ReconcileRow& row : rows) builder.add_row(row.key, row.value);
     if (builder.empty()) return {};
     Result<std::string> record = builder.take();
     if (!record.ok()) return record.status();
-    const Status taken = sessions_.applier_.take_over(*record, sender_).status();
-    // A node of another shard may discard its rows when its copy begins.
-    const bool is_last_copy = sender_.slot_owner == RowSender::SlotOwner::kUnknown;
-    return taken.ok() && is_last_copy ? sessions_.keyspace_.engine().sync() : taken;
+    return sessions_.applier_.take_over(*record, sender_);
   }
 
   TreeSessions& sessions_;
   const RowSender sender_;
-  BundleAnswers bundles_{sessions_.applier_, sender_};
   LogPosition position_;
   StoreMarks marks_;
   std::optional<FrozenTreeRows> rows_;
   std::optional<Responder> responder_;
 };
 
-std::shared_ptr<RowAnswers> TreeSessions::answers(const RowSender& sender) {
+std::shared_ptr<RowAnswers> TreeSessions::answers(RowSender sender) {
   return std::make_shared<Answers>(*this, sender);
 }
 
@@ -167,18 +138,16 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       const Status taken = take(theirs, source);
       if (!taken.ok()) return taken;
     } else if (options_.push) {
-      told_ = sessions_.purged_for_sure();
+      // A node whose log doesn't account for its rows may never have had what it lacks.
+      const LogPosition position = sessions_.keyspace_.replication_log()->position();
+      if (!position.history.empty() && !position.owed) told_ = sessions_.keyspace_.purged_up_to();
     }
     Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
     if (!frozen.ok()) return frozen.status();
-    Result<std::string> flushes = flushes_of(frozen->rows.coverage);
-    if (!flushes.ok()) return flushes.status();
     rows_.emplace(sessions_.keyspace_, sessions_.trees_, std::move(*frozen),
                   [this](std::span<const ReconcileRow> rows) { return keep(rows); });
     reconciler_.emplace(&*rows_, options_, static_cast<DifferenceListener*>(this));
-    Result<RowStep> step = next(source, /*may_defer=*/false);
-    if (step.ok()) step->flushes = std::move(*flushes);
-    return step;
+    return next(source, /*may_defer=*/false);
   }
 
   Result<RowStep> go_on(const std::vector<std::string>& replies, const LogPoint& source) override {
@@ -218,7 +187,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (options_.pull && kind == DifferenceKind::kMissingThere && purged_ != 0) {
       lacking_.emplace_back(row_key);
     }
-    if (listener_ && kind != DifferenceKind::kMissingHere) listener_(row_key);
+    if (listener_) listener_(row_key, kind != DifferenceKind::kMissingHere);
     if (flow_ == RowFlow::kDiscard && kind != DifferenceKind::kMissingHere) {
       discarded_.emplace_back(row_key);
     }
@@ -252,12 +221,14 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       case RowFlow::kDiscard:
         return sessions_.applier_.begin_discard();
       case RowFlow::kPull:
-        // Without a common log it may come from another shard, whose flushes don't count here.
+        // A copy that goes on after a break may have brought a flush that the primary has lost since.
         if (!keyspace.replication_log()->position().history.empty()) break;
         [[fallthrough]];
       case RowFlow::kPullAfterDiscard: {
         // What a flush has killed may be gone from the disk, so the flush can't be undone.
-        const Result<bool> is_flushed = has_later_flush(keyspace.coverage(), theirs.flushes);
+        const Result<std::string> flushes = flushes_of(keyspace.coverage());
+        if (!flushes.ok()) return flushes.status();
+        const Result<bool> is_flushed = has_later_flush(*flushes, theirs.flushes);
         if (!is_flushed.ok()) return is_flushed.status();
         if (*is_flushed) return discard_rows(keyspace);
         // The discarded writes may have raised the watermark above rows that this node has yet to get.
@@ -375,29 +346,13 @@ std::shared_ptr<RowQuestions> TreeSessions::staged_questions(const StagedCopyPla
   return std::make_shared<StagedCopyQuestions>(keyspace_, trees_, applier_, plan);
 }
 
-std::shared_ptr<RowQuestions> TreeSessions::bundle_questions(uint64_t offset,
-                                                             const SlotRanges& slots) {
-  if (keyspace_.units().end() <= offset) return nullptr;
-  return std::make_shared<BundleQuestions>(
-      keyspace_, offset, [this, slots](RowListing::Listener listener) {
-        const RowFlow flow = listener ? RowFlow::kList : RowFlow::kPush;
-        return std::make_shared<Questions>(*this, flow, slots, std::move(listener));
-      });
-}
-
-std::shared_ptr<RowQuestions> TreeSessions::discard_questions(uint64_t common, DiscardTime time,
+std::shared_ptr<RowQuestions> TreeSessions::discard_questions(const DiscardPlan& plan,
                                                               const SlotRanges& slots) {
-  return std::make_shared<RollbackQuestions>(
-      keyspace_, applier_, common, time, [this, slots](RowListing::Listener listener) {
+  return std::make_shared<TailQuestions>(
+      keyspace_, applier_, plan, [this, slots](RowListing::Listener listener) {
         const RowFlow flow = listener ? RowFlow::kList : RowFlow::kDiscard;
         return std::make_shared<Questions>(*this, flow, slots, std::move(listener));
       });
-}
-
-std::shared_ptr<RowQuestions> TreeSessions::unit_questions(
-    uint64_t offset, const SlotRanges& slots, const std::vector<std::string>& discards) {
-  if (discards.empty() && !keyspace_.formats().allows(FormatLevel::kTerms)) return nullptr;
-  return std::make_shared<UnitCopyQuestions>(offset, discards, questions(RowFlow::kPull, slots));
 }
 
 Result<RowTrees::Frozen> TreeSessions::freeze(const SlotRanges& slots,
@@ -431,8 +386,6 @@ SlotRanges TreeSessions::foreign() const {
   return foreign_;
 }
 
-std::vector<uint64_t> TreeSessions::spools() const { return keyspace_.spools().ids(); }
-
 bool TreeSessions::has_pending_spool(const SlotRanges& slots) const {
   const auto is_in_slots = [&](const std::string& key) { return slots.contains(slot_of(key)); };
   return std::ranges::any_of(keyspace_.spools().pending_keys(), is_in_slots);
@@ -440,11 +393,6 @@ bool TreeSessions::has_pending_spool(const SlotRanges& slots) const {
 
 std::shared_ptr<void> TreeSessions::pause_spools() {
   return std::make_shared<SpoolTable::Pause>(keyspace_.spools());
-}
-
-HlcStamp TreeSessions::purged_for_sure() const {
-  const LogPosition position = keyspace_.replication_log()->position();
-  return position.history.empty() || position.owed ? 0 : keyspace_.purged_up_to();
 }
 
 }  // namespace syntropy

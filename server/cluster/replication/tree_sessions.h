@@ -28,22 +28,16 @@ class TreeSessions final : public RowSessions {
 
   /// Any thread. StoreMarks::foreign, from now on.
   void set_foreign(SlotRanges slots);
-  SlotRanges foreign() const override;
+  SlotRanges foreign() const;
 
-  std::shared_ptr<RowAnswers> answers(const RowSender& sender) override;
+  std::shared_ptr<RowAnswers> answers(RowSender sender) override;
   std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override;
-  std::shared_ptr<RowQuestions> bundle_questions(uint64_t offset, const SlotRanges& slots) override;
-  std::shared_ptr<RowQuestions> discard_questions(uint64_t common, DiscardTime time,
+  std::shared_ptr<RowQuestions> discard_questions(const DiscardPlan& plan,
                                                   const SlotRanges& slots) override;
   std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) override;
-  std::shared_ptr<RowQuestions> unit_questions(uint64_t offset, const SlotRanges& slots,
-                                               const std::vector<std::string>& discards) override;
-  HlcStamp purged_for_sure() const override;
-  std::vector<uint64_t> spools() const override;
   bool has_pending_spool(const SlotRanges& slots) const override;
   std::shared_ptr<void> pause_spools() override;
   HlcStamp latest_stamp() const override { return keyspace_.latest_stamp(); }
-  bool allows(FormatLevel level) const override { return keyspace_.formats().allows(level); }
   /// RowTrees::occupied_slots(), of the rows that sessions see. Any thread.
   Result<SlotRanges> occupied_slots() const;
 

@@ -4,7 +4,7 @@
 
 #include "storage/keyspace/tick.h"
 #include "storage/merge/row_merger.h"
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/site_rows.h"
 
 namespace syntropy {
 

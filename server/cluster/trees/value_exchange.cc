@@ -4,7 +4,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/slot.h"
-#include "storage/row/unit.h"
+#include "storage/base/text_coding.h"
 
 namespace syntropy {
 namespace {

@@ -1,4 +1,4 @@
-// CLUSTER LISTSETASIDE, GETSETASIDE and DROPSETASIDE: what this shard could not merge after a failover
+// CLUSTER LISTSETASIDE, GETSETASIDE and DROPSETASIDE: the writes that this shard has set aside
 // (storage/merge/set_aside.h).
 #include <optional>
 #include <string>

@@ -1,5 +1,5 @@
-// A strict set whose disks lose synced writes, hang, or are slow.
-#include "server/cluster/replication/hand_over/known_commit.h"
+// A set whose disks lose synced writes, hang, or are slow.
+#include "server/cluster/replication/tail/known_commit.h"
 #include "server/cluster/replication/term_lineage.h"
 #include "tests/server/cluster/quorum_scene.h"
 
@@ -20,7 +20,6 @@ class FaultyDisk : public QuorumScene {
  protected:
   // Node 0 becomes the primary, and node 1 is its first choice.
   void form_set(SimNode::Frontend* frontend = nullptr, uint8_t members = 3) {
-    settings_.strict = true;
     settings_.places[0].priority = 1;
     settings_.places[1].priority = 2;
     settings_.declare({"shop", 1, members - 1U}, members);
@@ -225,7 +224,7 @@ TEST_F(FaultyDisk, APrimaryKeepsItsTermWhileTwoSalvagedMembersCopy) {
 TEST(LostData, WaitsForNoReplicaOfAnEarlierTerm) {
   SeededRandom random(1);
   const auto of_term = [&](Term term) {
-    return make_lineage(LineageId::random(random), term, 0, 0);
+    return make_lineage(LineageId::random(random), term, /*is_reset=*/false);
   };
   const auto goes_on = [&](Term term_of_replica) {
     LostData lost(1, 0);

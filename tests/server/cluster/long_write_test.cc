@@ -25,6 +25,7 @@ class LongWriteTest : public ClusterScene {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
     settings_.sync = SyncPolicy::kEverySecond;
     form(3, 4);
+    run(5000);  // until the shard has its witness
   }
 
   /// Writes all members, or removes all but the first.
@@ -134,13 +135,18 @@ TEST_F(LongWriteTest, OldPrimaryThatFinishesLateUndoesNoLaterWrite) {
   expect_members_everywhere(kMembers - 1);
 }
 
-TEST_F(LongWriteTest, OldPrimaryHandsOverAllOfASpoolThatTheNewOneLacks) {
+TEST_F(LongWriteTest, OldPrimarySetsAsideAllOfASpoolThatItHasAnsweredEarly) {
   cut_off(primary().index());
   spool();
+  ASSERT_TRUE(primary().write(primary().generation(), &Tick::note_early_reply).ok());
   await_promotion();
   ASSERT_EQ(pending(replica()), 0U);
   heal(primary().index());
-  expect_members_everywhere(kMembers);
+  ASSERT_TRUE(run_until([&] { return primary().membership().primary() && at_rest(); }, kLongMs));
+  expect_members_everywhere(0);
+  size_t rows = 0;
+  for (const SetAsideEntry& entry : replica().set_aside()) rows += entry.rows.size();
+  EXPECT_EQ(rows, kMembers + 1) << "with the head";
 }
 
 TEST_F(LongWriteTest, CopiedReplicaFinishesItWithoutTheOldPrimary) {
@@ -174,66 +180,6 @@ TEST_F(LongWriteTest, OldPrimaryLeavesASpoolToTheNewOneThatHoldsIt) {
   EXPECT_EQ(pending(primary()), 1U);
   finish(replica());
   expect_members_everywhere(kMembers);
-}
-
-// An older version drops its spools at the end of a copy. The two logs are equal then, so only the spool
-// itself says that the old primary has more.
-TEST_F(LongWriteTest, OldPrimaryHandsOverASpoolThatTheNewOneHasDropped) {
-  spool();
-  await_replica();
-  LogChange unlogged;
-  unlogged.kind = LogChange::Kind::kNone;
-  ASSERT_TRUE(SpoolApplier(replica().keyspace(), unlogged).drop_all().ok());
-  ASSERT_TRUE(primary().engine().sync().ok());
-  primary().kill();
-  await_promotion();
-  primary().start();
-  expect_members_everywhere(kMembers);
-}
-
-TEST_F(LongWriteTest, ReplicaHandsOverAllOfASpoolThatItsPrimaryHasLost) {
-  ASSERT_TRUE(primary().engine().sync().ok());
-  spool();
-  await_replica();
-  primary().lose_power();
-  primary().start();
-  ASSERT_EQ(pending(primary()), 0U);
-  run(5000);
-  ASSERT_TRUE(primary().log().writer());
-  expect_members_everywhere(kMembers);
-}
-
-TEST_F(LongWriteTest, ReplicaWhoseFirstCopyBreaksOffWithASpoolHasNoTransactionSetAside) {
-  const std::string written = keys_in({{100, 199}}, 1).front();
-  const auto transact = [&](Tick& tick) {
-    tick.put(0, written, RowKind::kString, "v", 0);
-    Unit unit;
-    unit.note_key({0, written}, /*is_written=*/true);
-    tick.add_unit(unit);
-  };
-  ASSERT_TRUE(primary().write(primary().generation(), transact).ok());
-  spool();
-  await_replica();
-  cut_off(replica().index());
-  LogRecordBuilder copied;
-  const auto copy = [&](std::string_view key, std::string_view value) {
-    copied.add_unit_record(key, value);
-    return Status();
-  };
-  ASSERT_TRUE(UnitTable::walk(replica().engine(), nullptr, 0, copy).ok());
-  const LogPoint source{primary().log().position().lineage(), primary().log().offset()};
-  // As after the first steps of a copy: no history, the primary's transactions, and its spool.
-  const PrimarySpools keeps_spool{/*is_strict=*/true, {}};
-  ASSERT_TRUE(
-      LogApplier(replica().keyspace()).follow({}, 0, source, {}, *copied.take(), keeps_spool).ok());
-  replica().kill();
-  ASSERT_TRUE(put(primary(), written).ok());
-  heal(replica().index());
-  replica().start();
-  ASSERT_TRUE(run_until([&] { return pending(replica()) == 0; }, kLongMs));
-  finish(primary());
-  expect_members_everywhere(kMembers);
-  EXPECT_TRUE(primary().set_aside().empty());
 }
 
 TEST_F(LongWriteTest, NothingIsPurgedOnAProofFromBeforeItsLastRows) {
@@ -289,21 +235,6 @@ TEST_F(LongWriteTest, RemovalHoldsWhenItsSlotMovesToAFlushedShard) {
   finish(primary());
   ASSERT_TRUE(run_until([&] { return node(1).serves(0); }, kLongMs));
   EXPECT_EQ(members_at(node(1), key_).size(), 1U);
-}
-
-TEST_F(LongWriteTest, NoSpoolIsMadeWhileAMemberIsOld) {
-  replica().kill();
-  replica().install(FormatLevel::kAllTypes);
-  replica().start();
-  run(3000);
-  EXPECT_FALSE(primary().keyspace().can_spool());
-  replica().kill();
-  replica().install(kNewestFormatLevel);
-  replica().start();
-  run(3000);
-  spool();
-  await_replica();
-  EXPECT_EQ(replica().keyspace().formats().held(), FormatLevel::kSpools);
 }
 
 }  // namespace

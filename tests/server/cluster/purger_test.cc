@@ -162,26 +162,6 @@ TEST_F(PurgerTest, RowsOfSlotsThatAreBeingMovedStay) {
   EXPECT_FALSE(has("own"));
 }
 
-TEST_F(PurgerTest, AllIsHeardOnlyOnceTheWatermarkIsInTheLog) {
-  store_.keyspace->expect_unheard();
-  store_.keyspace->date_unheard();
-  ASSERT_NE(store_.keyspace->unheard_up_to(), 0u);
-  ASSERT_TRUE(store_.put("k", "v").ok());
-  purger_->prove(clock(), now_);
-  purger_->tick(now_);
-  work_once();
-  work_once();  // hands the purge to the lane of changes
-  EXPECT_NE(store_.keyspace->unheard_up_to(), 0u);
-  store_.engine.fail_next_write(Status::io_error("the disk fails"));
-  work();
-  EXPECT_NE(store_.keyspace->unheard_up_to(), 0u) << "who comes back isn't told by a watermark";
-  ASSERT_TRUE(store_.engine.recover().ok());
-  purger_->prove(clock(), now_);
-  pass(now_ + 100);
-  EXPECT_EQ(store_.keyspace->unheard_up_to(), 0u);
-  EXPECT_GT(store_.keyspace->purged_up_to(), 0u);
-}
-
 TEST_F(PurgerTest, PassStopsWhenTheProofIsGone) {
   purger_->set_options({.interval_ms = kInterval, .rows_per_step = 1, .pause_ms = kPause});
   for (int i = 0; i < 20; ++i) die("k" + std::to_string(i));

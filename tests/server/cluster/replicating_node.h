@@ -59,8 +59,8 @@ class ReplicatingNode final : private TransportHandler {
   TestWork& work() { return work_; }
   ReplicationDriver& driver() { return *driver_; }
 
-  void lead() {
-    driver_->lead();
+  void lead(Term term = 1, bool is_reset = false) {
+    driver_->lead(/*lost_clock=*/0, term, is_reset);
     rearm();
   }
   void follow(const Peer& primary) {

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "storage/base/random.h"
-#include "storage/log/log_record.h"
 
 namespace syntropy {
 namespace {
@@ -18,14 +17,13 @@ LineageId lineage(uint64_t seed) {
 }
 
 std::vector<ReplicaMessage> replica_messages() {
-  Follow follow{7, {}, 12345};
+  Follow follow{7, {}, /*lacks_base=*/true};
   follow.position.history = {{lineage(1), 0}, {lineage(2), 500}};
   follow.position.offset = 700;
   follow.position.owed = LogPoint{lineage(3), 1'000'000};
-  return {Follow{1, {}, 0},
+  return {Follow{1, {}},
           follow,
-          HandOverData{2, {300, "rows", true}},
-          ReplicaAck{3, UINT64_MAX, true, 4, 3},
+          ReplicaAck{3, UINT64_MAX, true, 4, 3, {9, false}, 2},
           ReplicaAck{3, 1, false, 0, 0},
           Ask{4, 2, {0, "what", false}},
           ReplyAck{4, 300, 7}};
@@ -36,16 +34,14 @@ std::vector<PrimaryMessage> primary_messages() {
   begin.session = 9;
   begin.history = {{lineage(4), 12}};
   begin.common = 12;
-  begin.owed = LogPoint{lineage(4), 20};
   begin.copy = true;
   begin.log_offset = 15;
-  begin.marks = {"flushes", UINT64_MAX, 5, SlotRanges{{3, 7}, {9, 9}}};
+  begin.marks = {"flushes", UINT64_MAX, 5, SlotRanges{{3, 7}, {9, 9}}, {3, UINT64_MAX}};
   Begin bare;
   bare.session = 10;
   return {Refused{0, "not now"},
-          HandOver{1, std::nullopt},
-          HandOver{1, 300},
-          HandOverAck{2, 77},
+          Discard{1, {}, std::nullopt},
+          Discard{1, begin.history, 300},
           begin,
           bare,
           LogData{3, {5, "x", false}, 600},
@@ -78,7 +74,7 @@ TEST(ReplicationCodec, WhatIsWrittenIsReadBack) {
 TEST(ReplicationCodec, MessagesAboutSlotsAreReadBackAndNothingElseIs) {
   const SlotRanges slots = {{0, 5}, {9, 16383}};
   const std::vector<SlotMessage> messages = {
-      SlotOffer{1, true, slots},       SlotOffer{2, false, {}}, SlotAccept{3, UINT64_MAX},
+      SlotOffer{1, SlotOffer::Purpose{2}, slots},       SlotOffer{2, {}, {}}, SlotAccept{3, UINT64_MAX},
       SlotRefusal{4, true, "not now"}, SlotConfirm{5, 300},     SlotReady{6, 300},
       SlotGrant{7, SlotRanges::all()}};
   for (const SlotMessage& message : messages) {
@@ -102,21 +98,6 @@ TEST(ReplicationCodec, MessagesAboutSlotsAreReadBackAndNothingElseIs) {
   EXPECT_FALSE(decode_slot_message(70, {}).ok());
 }
 
-TEST(ReplicationCodec, SpoolsAreNamedInARecordBehindTheFlushes) {
-  LogRecordBuilder flush;
-  flush.add_flush(1, 2);
-  for (const std::string& flushes : {std::string(), *flush.take()}) {
-    Begin begin;
-    begin.session = 1;
-    begin.marks = {flushes, 7, 5, {}, {3, UINT64_MAX}};
-    const ReplicationFrame frame = encode_frame(PrimaryMessage(begin));
-    const Result<PrimaryMessage> read = decode_primary_message(frame.type, frame.payload);
-    ASSERT_TRUE(read.ok());
-    EXPECT_EQ(std::get<Begin>(*read).marks.flushes, flushes);
-    EXPECT_EQ(std::get<Begin>(*read).marks.spools, begin.marks.spools);
-  }
-}
-
 TEST(ReplicationCodec, FieldsKeepTheirValues) {
   const ReplicationFrame frame = encode_frame(replica_messages()[1]);
   const Result<ReplicaMessage> read = decode_replica_message(frame.type, frame.payload);
@@ -124,7 +105,7 @@ TEST(ReplicationCodec, FieldsKeepTheirValues) {
   const auto& follow = std::get<Follow>(*read);
   EXPECT_EQ(follow.session, 7u);
   EXPECT_EQ(follow.position.offset, 700u);
-  EXPECT_EQ(follow.purged, 12345u);
+  EXPECT_TRUE(follow.lacks_base);
   ASSERT_TRUE(follow.position.owed);
   EXPECT_EQ(follow.position.owed->offset, 1'000'000u);
   ASSERT_EQ(follow.position.history.size(), 2u);
@@ -134,26 +115,12 @@ TEST(ReplicationCodec, FieldsKeepTheirValues) {
 TEST(ReplicationCodec, AHeartbeatIsTheCheckVector) {
   const ReplicationFrame frame = encode_frame(PrimaryMessage(PrimaryHeartbeat{1, 300}));
   EXPECT_EQ(frame.type, 53);
-  EXPECT_EQ(frame.payload, std::string("\x01\0\0\0\0\0\0\0\xAC\x02", 10));
-}
-
-TEST(ReplicationCodec, TheFlagsOfFollowKeepTheirValues) {
-  for (const bool strict : {false, true}) {
-    for (const bool lacks_base : {false, true}) {
-      const ReplicationFrame frame = encode_frame(ReplicaMessage(Follow{1, {}, 0, strict, lacks_base}));
-      const Follow follow = std::get<Follow>(*decode_replica_message(frame.type, frame.payload));
-      EXPECT_EQ(follow.strict, strict);
-      EXPECT_EQ(follow.lacks_base, lacks_base);
-    }
-  }
+  EXPECT_EQ(frame.payload, std::string("\x01\0\0\0\0\0\0\0\xAC\x02\0", 11));
 }
 
 TEST(ReplicationCodec, WhatIsCutOrTooLongIsRefused) {
   for (const ReplicaMessage& message : replica_messages()) {
-    // The bytes of these are the rest.
-    if (std::holds_alternative<HandOverData>(message) || std::holds_alternative<Ask>(message)) {
-      continue;
-    }
+    if (std::holds_alternative<Ask>(message)) continue;  // its bytes are the rest
     const ReplicationFrame frame = encode_frame(message);
     for (size_t size = 0; size < frame.payload.size(); ++size) {
       const auto cut = decode_replica_message(frame.type, frame.payload.substr(0, size));

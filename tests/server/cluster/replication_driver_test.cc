@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -34,10 +35,15 @@ class ReplicationDriverTest : public ::testing::Test {
                                    network_.now() + 1000));
   }
   void run(TimeMs ms) { network_.run_until(network_.now() + ms); }
+  bool is_proved(const ReplicatingNode& node) {
+    return std::ranges::any_of(primary_.driver().status(network_.now()).replicas,
+                               [&](const auto& replica) {
+                                 return replica.id == node.id() && replica.equal_ms != UINT64_MAX;
+                               });
+  }
   /// True once the primary has found it equal.
   bool proved(const ReplicatingNode& node) {
-    return network_.run_until([&] { return primary_.driver().proved(node.id()); },
-                              network_.now() + 1000);
+    return network_.run_until([&] { return is_proved(node); }, network_.now() + 1000);
   }
   void die(const std::string& key) {
     ASSERT_TRUE(primary_.store().put(key, "v").ok());
@@ -95,7 +101,7 @@ TEST_F(ReplicationDriverTest, WaitIsMetByAsManyReplicasAsItNeeds) {
   EXPECT_FALSE(primary_.held_by(3, 200));
 }
 
-TEST_F(ReplicationDriverTest, LogThatIsHeldBackLeavesWithoutAFurtherWrite) {
+TEST_F(ReplicationDriverTest, EachWriteLeavesWithoutAnAcknowledgementOfTheLastOne) {
   lead();
   join(replica_);
   run(10);
@@ -108,29 +114,49 @@ TEST_F(ReplicationDriverTest, LogThatIsHeldBackLeavesWithoutAFurtherWrite) {
   EXPECT_TRUE(replica_.has_row("a") && replica_.has_row("b"));
 }
 
-TEST(ShippingPace, GathersTheWritesOfAMillisecondUnlessSomebodyWaits) {
-  ShippingPace pace;
-  uint64_t end = 10;
-  const auto release = [&](TimeMs now) { return pace.release(now, true, [&] { return end; }); };
-  ASSERT_TRUE(pace.note_commit());
-  EXPECT_EQ(release(100), 10U);
-  end = 20;
-  EXPECT_FALSE(pace.note_commit());
-  EXPECT_EQ(release(100), 10U);
-  ASSERT_EQ(pace.next_deadline(), 101U);
-  EXPECT_EQ(release(101), 20U);
-  EXPECT_EQ(release(102), 20U);
-  EXPECT_EQ(pace.next_deadline(), UINT64_MAX) << "nothing was written";
+TEST_F(ReplicationDriverTest, AShardOfOneCommitsWhatItHasSynced) {
+  lead();
+  Leadership alone{.term = 1};
+  alone.config.members = {primary_.id()};
+  primary_.driver().set_shard(primary_.id(), {1, false}, alone);
+  primary_.work().hold_syncs();
+  ASSERT_TRUE(primary_.store().put("k", "v").ok());
+  std::optional<bool> met;
+  primary_.driver().await({WriteAcks::kMajority, 1, primary_.store().log().offset()}, UINT64_MAX,
+                          [&met](bool is_met) { met = is_met; });
+  run(100);
+  EXPECT_FALSE(met.has_value());
+  primary_.work().release_syncs();
+  run(10);
+  EXPECT_EQ(met, true);
+}
 
-  end = 30;
-  ASSERT_TRUE(pace.note_commit());
-  EXPECT_EQ(release(102), 30U);
-  end = 40;
-  ASSERT_TRUE(pace.note_wait(102));
-  EXPECT_EQ(release(102), 40U);
-  end = 50;
-  ASSERT_TRUE(pace.note_commit());
-  EXPECT_EQ(release(102), 50U);
+TEST_F(ReplicationDriverTest, ANodeThatOwesRowsLeadsOnlyInAReset) {
+  lead();
+  join(replica_);
+  ASSERT_TRUE(replica_.store().applier->begin_discard().ok());
+  replica_.lead(2);
+  run(100);
+  EXPECT_FALSE(replica_.driver().leading());
+  replica_.lead(3, /*is_reset=*/true);
+  run(100);
+  EXPECT_TRUE(replica_.driver().leading());
+}
+
+TEST_F(ReplicationDriverTest, AnEmptiedReplicaLeadsWithoutRows) {
+  lead();
+  join(replica_);
+  ASSERT_TRUE(primary_.store().put("k", "v").ok());
+  ASSERT_TRUE(primary_.held_by(1, 200));
+  replica_.driver().empty_store();
+  run(10);
+  EXPECT_FALSE(replica_.has_row("k") || replica_.driver().settled());
+  replica_.lead();
+  run(10);
+  ASSERT_TRUE(replica_.store().put("own", "v").ok());
+  replica_.lead(2);
+  run(10);
+  EXPECT_TRUE(replica_.driver().leading() && replica_.has_row("own"));
 }
 
 TEST_F(ReplicationDriverTest, WhoWaitsIsToldNoWhenTheRoleEnds) {
@@ -324,43 +350,15 @@ TEST_F(ReplicationDriverTest, NewReignIsProvedAnew) {
   primary_.set_others(std::vector{replica_.id()});
   join(replica_);
   ASSERT_TRUE(proved(replica_));
-  EXPECT_FALSE(primary_.driver().proved(third_.id()));
+  EXPECT_FALSE(is_proved(third_));
   network_.cut(replica_.host(), primary_.host());
   primary_.lead();
   run(50);
-  EXPECT_FALSE(primary_.driver().proved(replica_.id()));
+  EXPECT_FALSE(is_proved(replica_));
   EXPECT_FALSE(primary_.held_by(1, 50)) << "what it acknowledged was of another lineage";
   die("k");
   run(1000);
   EXPECT_TRUE(primary_.has_row("k"));
-}
-
-// One was forgotten, and has what was deleted since; the other knows that it was purged.
-TEST_F(ReplicationDriverTest, WhatWasPurgedDoesNotComeBackToAnEmptyPrimaryThatTwoFindAtOnce) {
-  lead();
-  join(replica_);
-  join(third_);
-  ASSERT_TRUE(primary_.store().put("k", "v").ok());
-  run(100);
-  ASSERT_TRUE(third_.has_row("k"));
-  cut(primary_, third_);
-  primary_.set_others(std::vector{replica_.id()});
-  ASSERT_TRUE(primary_.store().erase("k").ok());
-  run(2000);
-  ASSERT_FALSE(replica_.has_row("k"));
-
-  ReplicatingNode empty(network_, 4);
-  empty.lead();
-  run(10);
-  replica_.follow(empty.peer());
-  third_.follow(empty.peer());
-  ASSERT_TRUE(network_.run_until(
-      [&] {
-        return empty.driver().followed_by({replica_.id(), third_.id()});
-      },
-      network_.now() + 10'000));
-  run(1000);
-  for (ReplicatingNode* node : {&empty, &replica_, &third_}) EXPECT_FALSE(node->has_row("k"));
 }
 
 }  // namespace

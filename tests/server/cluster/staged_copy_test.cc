@@ -1,4 +1,4 @@
-// A strict replica that compares its rows stays electable, so the shard survives the loss of its primary.
+// A replica that compares its rows stays electable, so the shard survives the loss of its primary.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -19,7 +19,6 @@ class StagedCopy : public QuorumScene {
 
   // Node 0 becomes the primary, and commits `key_`.
   void SetUp() override {
-    settings_.strict = true;
     settings_.part_limits.elements = 12;
     settings_.staged_bytes = 8 * 1024;
     form(1, 3);

@@ -151,20 +151,6 @@ TEST_F(CollectionNodes, ACounterThatNoLongerExpiresStays) {
   EXPECT_EQ(shown(b_), "n=5 other=1");
 }
 
-TEST_F(CollectionNodes, AnExpiryThatWasUnheardTakesNothingThatWasWrittenSince) {
-  // Otherwise LateWrites sees to that.
-  b_.keyspace().formats().set_limit(FormatLevel::kAllTypes, "an older node");
-  b_.merge(a_.run([](Tick& tick) { set(tick, "old", "1"); }));
-  const uint64_t now_ms = a_.clock().wall_ms();
-  const Change unheard =
-      a_.run([&](Tick& tick) { ASSERT_TRUE(tick.set_expiry(kDb, kKey, now_ms + 1000)); });
-  pass(3'600'000);
-  b_.run([](Tick& tick) { RowMerger(tick).advance_past_last_writer(); });
-  b_.run([](Tick& tick) { set(tick, "new", "2"); });
-  b_.merge(unheard);
-  EXPECT_EQ(shown(b_), "new=2 old=1");
-}
-
 TEST_F(CollectionNodes, ANewHashHasNotTheExpiryOfTheOldOne) {
   const uint64_t now_ms = a_.clock().wall_ms();
   a_.run([&](Tick& tick) {

@@ -250,12 +250,5 @@ TEST_F(ReplicatedHash, ChangeThatIsRolledBackLeavesNoPendingBytes) {
   });
 }
 
-TEST_F(ReplicatedHash, IsSpreadSoonerWhileTheLogHasWholeRows) {
-  const int fields = static_cast<int>(PartLimits().replicated_elements) + 1;
-  EXPECT_EQ(write(fields, 1).rows.size(), 1U);
-  primary_.keyspace().formats().set_limit(FormatLevel::kPatches, "an older node");
-  EXPECT_GT(write(1).rows.size(), 1U);
-}
-
 }  // namespace
 }  // namespace syntropy

@@ -342,55 +342,6 @@ TEST(ANewWriter, GoesByTheStampThatCameMostQuickly) {
   EXPECT_GT(hlc_ms(versions.stamp_above(0)), theirs_ms + 500);
 }
 
-TEST(ANewWriter, ThatOwesRowsKeepsItsUnitsAndWhereTheyRan) {
-  testing::MergingNode node(1000);
-  node.keyspace().units().set_floor(0);
-  Unit unit;
-  unit.note_key({0, "k"}, /*is_written=*/true);
-  node.run([&](Tick& tick) {
-    tick.put(0, "k", RowKind::kString, "v", 0);
-    tick.add_unit(unit);
-  });
-  const LogPosition former = node.keyspace().replication_log()->position();
-  const LogPoint copied{former.lineage(), former.offset + 500};
-  std::string encoded;
-  encode_unit(unit, &encoded);
-  const UnitTable::Record beyond = node.keyspace().units().make_record(copied.offset, encoded);
-  LogRecordBuilder record;
-  record.add_unit_record(beyond.key, beyond.value);
-  LogApplier applier(node.keyspace());
-  ASSERT_TRUE(applier.stop_writing().ok());
-  ASSERT_TRUE(applier.merge(*record.take(), {copied.lineage, copied.offset + 100}).ok());
-
-  SeededRandom random(1);
-  ASSERT_TRUE(applier.begin_lineage(LineageId::random(random)).ok());
-  const auto units = UnitTable::read(node.engine(), 0);
-  ASSERT_TRUE(units.ok());
-  ASSERT_EQ(units->size(), 2u);
-  EXPECT_EQ(units->front().unit.first_origin, (LogPoint{former.lineage(), 0}));
-  EXPECT_EQ(units->back().unit.first_origin, copied);
-}
-
-TEST(ANewWriter, PurgesAsToldWhatItHasHandedOverBefore) {
-  testing::MergingNode node(1000);
-  node.run([](Tick& tick) { tick.put(0, "old", RowKind::kString, "v", 0); });
-  LogApplier applier(node.keyspace());
-  LogRecordBuilder record;
-  record.add_flush(1, 1);
-  ASSERT_TRUE(applier.stop_writing().ok());
-  ASSERT_TRUE(applier.append(node.keyspace().replication_log()->offset(), *record.take()).ok());
-  SeededRandom random(1);
-  ASSERT_TRUE(applier.begin_lineage(LineageId::random(random)).ok());
-  node.run([](Tick& tick) {
-    tick.put(0, "new", RowKind::kString, "v", 0);
-    for (const std::string_view key : {"old", "new"}) {
-      EXPECT_EQ(*RowPurger(tick).purge_row(row_key(0, key), tick.latest_stamp(),
-                                           RowPurger::LiveRow::kRemoveForeign),
-                key == "old");
-    }
-  });
-}
-
 TEST(MergeFromOwner, ReplacesWhatAFastClockHasBuriedHereAndNoDeletion) {
   testing::MergingNode node(1000);
   const HlcStamp now = hlc_stamp(node.clock().wall_ms(), 0);

@@ -10,9 +10,6 @@
 namespace syntropy {
 namespace {
 
-// A node that has left another shard.
-constexpr RowSender kNewcomer{.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown};
-
 using testing::encoded;
 using testing::row_key_of;
 using testing::stamp_of;
@@ -43,7 +40,7 @@ TEST_F(PurgeReplicas, CounterThatBeginsAfterAPurgeWinsOverOldRows) {
   ASSERT_TRUE(purge(death, {{row_key_of("n"), death}}).ok());
   ASSERT_TRUE(writer_.run([](Tick& tick) { ASSERT_TRUE(tick.increment(0, "n", 5).ok()); }).ok());
   const std::string counter = *writer_.row("n");
-  ASSERT_TRUE(writer_.applier().take_over(record_of("n", old)).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("n", old), RowSender::kPeer).ok());
   EXPECT_EQ(writer_.row("n"), counter);
 }
 
@@ -231,27 +228,23 @@ TEST_F(PurgeReplicas, RestampedRowsAreAsTheyWereAndAboveTheFloor) {
 // A row of another shard is taken however old it is, and goes when its owner says so; rows of this
 // shard's own slots that come back are dropped if they were purged here.
 TEST_F(PurgeReplicas, WhatComesFromAnotherShardIsJudgedByWhoseTheSlotsAre) {
-  const RowSender former_owner{.same_shard = false};
-  const RowSender owner{.same_shard = false, .slot_owner = RowSender::SlotOwner::kSender};
   writer_.put("k", "v");
   const std::string old = *writer_.row("k");
   writer_.erase("k");
   const HlcStamp death = stamp_of(*writer_.row("k"));
   ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), former_owner).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kPeer).ok());
   EXPECT_FALSE(writer_.row("k"));
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), owner).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kSlotOwner).ok());
   EXPECT_EQ(writer_.get("k"), "v");
   LogRecordBuilder told;
   told.add_purge_watermark(death + 100);
   told.add_purge(death + 100, row_key_of("k"));
   const std::string purges = *told.take();
-  ASSERT_TRUE(writer_.applier().take_over(purges, former_owner).ok());
-  EXPECT_EQ(writer_.get("k"), "v") << "what another shard has purged says nothing here";
+  ASSERT_TRUE(writer_.applier().take_over(purges, RowSender::kPeer).ok());
+  EXPECT_EQ(writer_.get("k"), "v") << "what a replica has purged says nothing here";
   EXPECT_EQ(writer_.keyspace().purged_up_to(), death);
-  writer_.open();  // as another writer
-  writer_.lead('b');
-  ASSERT_TRUE(writer_.applier().take_over(purges, owner).ok());
+  ASSERT_TRUE(writer_.applier().take_over(purges, RowSender::kSlotOwner).ok());
   EXPECT_FALSE(writer_.row("k")) << "it owns the slots";
   EXPECT_EQ(writer_.keyspace().purged_up_to(), death) << "but not these";
 }
@@ -265,7 +258,7 @@ TEST_F(PurgeReplicas, TakesOverNoRowThatWasPurged) {
   const HlcStamp death = stamp_of(*writer_.row("k"));
   ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
   const uint64_t offset = writer_.log().offset();
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old)).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kPeer).ok());
   EXPECT_EQ(writer_.row("k"), std::nullopt);
   EXPECT_EQ(writer_.log().offset(), offset);
 }
@@ -276,50 +269,21 @@ TEST_F(PurgeReplicas, TakesOverNoRowThatIsAsOldAsTheWatermark) {
   ASSERT_TRUE(
       writer_.applier().remove(std::vector{PurgedRow{row_key_of("k"), stamp_of(row)}}).ok());
   ASSERT_TRUE(purge(stamp_of(row), {}).ok());
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", row)).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", row), RowSender::kPeer).ok());
   EXPECT_EQ(writer_.row("k"), std::nullopt);
-}
-
-// Its disk is older than the other's, and it has written since.
-TEST_F(PurgeReplicas, WhatAnotherHasPurgedGoesUnlessItWasWrittenHere) {
-  const std::string five = encoded({RowKind::kString, {writer_.newest(), 7}, 0, "5"});
-  for (const std::string key : {"theirs", "counted"}) {
-    ASSERT_TRUE(writer_.applier().take_over(record_of(key, five)).ok());
-  }
-  writer_.put("ours", "v");
-  ASSERT_TRUE(
-      writer_.run([](Tick& tick) { ASSERT_TRUE(tick.increment(0, "counted", 1).ok()); }).ok());
-  LogRecordBuilder purges;
-  for (const std::string key : {"theirs", "counted", "ours"}) {
-    purges.add_purge(writer_.newest(), row_key_of(key));
-  }
-  ASSERT_TRUE(writer_.applier().take_over(*purges.take(), {.purged_further = true}).ok());
-  EXPECT_FALSE(writer_.row("theirs"));
-  EXPECT_EQ(writer_.get("ours"), "v");
-  EXPECT_TRUE(writer_.get("counted")) << "an increment is ours";
-}
-
-TEST_F(PurgeReplicas, TakesOverWhateverComesFromAnotherShard) {
-  writer_.put("k", "v");
-  const std::string old = *writer_.row("k");
-  writer_.erase("k");
-  const HlcStamp death = stamp_of(*writer_.row("k"));
-  ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), kNewcomer).ok());
-  EXPECT_EQ(writer_.get("k"), "v");
 }
 
 TEST_F(PurgeReplicas, TakesOverWhatIsNewerThanTheWatermark) {
   ASSERT_TRUE(purge(kill("k"), {}).ok());
   const HlcStamp watermark = writer_.keyspace().purged_up_to();
   const std::string newer = encoded({RowKind::kString, {watermark + 1, 7}, 0, "v"});
-  ASSERT_TRUE(writer_.applier().take_over(record_of("absent", newer)).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("absent", newer), RowSender::kPeer).ok());
   EXPECT_EQ(writer_.get("absent"), "v");
   // A counter by its newest increment, for its version is that of its base.
   std::string payload;
   encode_counter({0, {}, {{7, watermark + 2, 5}}}, &payload);
   const std::string counter = encoded({RowKind::kCounter, {1, 0}, 0, payload});
-  ASSERT_TRUE(writer_.applier().take_over(record_of("n", counter)).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("n", counter), RowSender::kPeer).ok());
   EXPECT_TRUE(writer_.get("n"));
 }
 
@@ -332,26 +296,15 @@ TEST_F(PurgeReplicas, TakesOverOldRowsWhereItHasOneDeadOrAlive) {
     ++row.version.writer;
     row.kind = RowKind::kString;
     row.payload = "theirs";
-    ASSERT_TRUE(writer_.applier().take_over(record_of(key, encoded(row))).ok());
+    ASSERT_TRUE(writer_.applier().take_over(record_of(key, encoded(row)), RowSender::kPeer).ok());
     EXPECT_EQ(writer_.get(key), "theirs");
   }
 }
 
-TEST_F(PurgeReplicas, TakesOverThePurgesOfItsShardAlone) {
-  const HlcStamp death = kill("k");
-  LogRecordBuilder builder;
-  builder.add_purge_watermark(death);
-  builder.add_purge(death, row_key_of("k"));
-  const std::string record = *builder.take();
-  ASSERT_TRUE(writer_.applier().take_over(record, kNewcomer).ok());
-  EXPECT_EQ(writer_.keyspace().purged_up_to(), 0u);
-  EXPECT_TRUE(writer_.row("k"));
-  ASSERT_TRUE(writer_.applier().take_over(record).ok());
-  EXPECT_EQ(writer_.keyspace().purged_up_to(), death);
+TEST_F(PurgeReplicas, TakesNothingOverFromANodeThatItIgnores) {
+  const std::string row = encoded({RowKind::kString, {writer_.newest() + 1, 7}, 0, "v"});
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", row), RowSender::kIgnored).ok());
   EXPECT_FALSE(writer_.row("k"));
-  follower_.pull(writer_);
-  EXPECT_EQ(follower_.keyspace().purged_up_to(), death);
-  EXPECT_EQ(follower_.rows(), writer_.rows());
 }
 
 TEST_F(PurgeReplicas, FollowerDropsWhatThePrimaryHasPurged) {

@@ -260,7 +260,7 @@ TEST_F(PurgeRows, CompactionTakesFlushedRowsOnceTheStampIsDurable) {
   // Nobody can bring them back, also after the loss of power.
   writer_.lose_power();
   writer_.lead('b');
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old)).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kPeer).ok());
   EXPECT_EQ(writer_.row("k"), std::nullopt);
   writer_.check();
 }
@@ -323,7 +323,7 @@ TEST_F(PurgeRows, StoreThatForgetsItsRowsLetsCompactionTakeNoneOfTheNextOnes) {
     }
     ASSERT_TRUE(discard_rows(writer_.keyspace()).ok());
     EXPECT_FALSE(*writer_.keyspace().settle_purge());
-    ASSERT_TRUE(writer_.applier().take_over(record_of("k", old)).ok());
+    ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kPeer).ok());
     ASSERT_TRUE(writer_.engine().compact({}, {}).ok());
     EXPECT_EQ(writer_.get("k"), "v");
   }

@@ -1,10 +1,10 @@
-// Streams on two sides of a partition.
+// Streams at two linked sites that write apart.
 #include <gmock/gmock.h>
 
 #include <set>
 
-#include "storage/merge/log_applier.h"
 #include "storage/merge/row_purger.h"
+#include "storage/row/sites/site_list.h"
 #include "storage/types/streams/stream.h"
 #include "storage/types/streams/stream_import.h"
 #include "tests/storage/merge/merging_node.h"
@@ -19,7 +19,15 @@ using ::testing::IsEmpty;
 // Entries are named by their only value.
 class StreamSide : public MergingNode {
  public:
-  using MergingNode::MergingNode;
+  explicit StreamSide(WriterId writer, bool is_linked = true) : MergingNode(writer, {}, is_linked) {
+    if (is_linked) note_link();
+  }
+
+  /// A standalone store becomes a site, and keeps its rows.
+  void link() {
+    join_cluster();
+    note_link();
+  }
 
   void with_tick(const std::function<void(Tick&)>& body) {
     clock().advance_ms(1);
@@ -67,27 +75,38 @@ class StreamSide : public MergingNode {
     });
     return values;
   }
+
+ private:
+  // In memory only, so that the sides have no rows but those of the stream.
+  void note_link() {
+    SiteState& site = keyspace().shared().site;
+    const SiteList list{.self = 1,
+                        .sites = {{.id = 1, .name = "site", .standing = SiteStanding::kActive}}};
+    const SiteMarks marks{SlotStamps(SiteMarks::kLoaded), SlotStamps()};
+    site.note_row(site_list_row_key(), row(RowKind::kString, {1, 1}, encode_site_list(list)));
+    site.note_row(site_marks_row_key(), row(RowKind::kString, {1, 1}, encode_site_marks(marks)));
+  }
 };
 
 // Where the two sides have their stream from.
 enum class StreamOrigin {
-  kCluster,
+  kLinked,
   kOneRow,   // one side made it as a standalone store, and the other one has copied that row
   kTwoRows,  // each side made its own as a standalone store
 };
 
 struct StreamSides {
-  explicit StreamSides(StreamOrigin origin = StreamOrigin::kCluster)
-      : a(100, {}, origin == StreamOrigin::kCluster), b(200, {}, origin != StreamOrigin::kTwoRows) {
+  explicit StreamSides(StreamOrigin origin = StreamOrigin::kLinked)
+      : a(100, origin == StreamOrigin::kLinked), b(200, origin != StreamOrigin::kTwoRows) {
     const auto make_group = [](Stream& stream) { stream.set_group("g", {}, 0); };
     a.with(make_group);
     if (origin == StreamOrigin::kTwoRows) b.with(make_group);
-    if (origin == StreamOrigin::kCluster) heal();
+    if (origin == StreamOrigin::kLinked) heal();
   }
 
   // Of kOneRow.
   void copy_the_row() {
-    a.join_cluster();
+    a.link();
     b.run([&](Tick& tick) {
       for (const auto& [key, row] : a.rows()) ASSERT_TRUE(*RowMerger(tick).merge_copied(key, row));
     });
@@ -95,8 +114,8 @@ struct StreamSides {
   }
   // Of kTwoRows.
   void link_the_rows() {
-    a.join_cluster();
-    b.join_cluster();
+    a.link();
+    b.link();
     EXPECT_TRUE(a.is_one_row() && b.is_one_row());
   }
 
@@ -132,17 +151,6 @@ TEST_F(StreamMerge, AnEntryThatComesBehindTheGroupIsDeliveredFirst) {
 
 TEST_F(StreamMerge, SoIsOneThatTheGroupHasPassedElsewhere) {
   b.add(1, "late");
-  a.add(2, "read");
-  a.read();
-  b.merge({a.rows(), {}});
-  EXPECT_THAT(b.read(), ElementsAre("late"));
-}
-
-TEST_F(StreamMerge, AWatermarkThatThisWriterNeverProvedSettlesNoneOfItsEntries) {
-  b.keyspace().date_unheard();
-  b.clock().advance_ms(60'000);
-  b.add(1, "late");
-  ASSERT_TRUE(LogApplier(a.keyspace()).purge(b.keyspace().freeze({}).clock, {}).ok());
   a.add(2, "read");
   a.read();
   b.merge({a.rows(), {}});
@@ -246,7 +254,7 @@ TEST(StreamInOneRow, AnEntryThatComesAheadOfItsHeadIsLateThoughAClientWritesFirs
   StreamSides sides(StreamOrigin::kOneRow);
   sides.a.add(5, "read");
   sides.a.read();
-  sides.a.join_cluster();
+  sides.a.link();
   sides.b.add(1, "late");
   Rows parts = sides.b.rows();
   parts.erase(row_key(0, "s"));
@@ -258,10 +266,10 @@ TEST(StreamInOneRow, AnEntryThatComesAheadOfItsHeadIsLateThoughAClientWritesFirs
 TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
   for (const bool has_log : {false, true}) {
     for (const bool expires : {false, true}) {
-      StreamSide side(1, {}, /*replicated=*/false);
+      StreamSide side(1, /*is_linked=*/false);
       side.add(1, "entry");
       side.with_tick([&](Tick& tick) { tick.set_expiry(0, "s", side.clock().wall_ms() + 100); });
-      if (has_log) side.join_cluster();
+      if (has_log) side.link();
       ASSERT_TRUE(side.is_one_row());
       side.keyspace().shared().interest.in_fills = 1;
       if (expires) side.clock().advance_ms(60'000);
@@ -274,24 +282,20 @@ TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
 }
 
 TEST(StreamInOneRow, ItsPartsStayThoughANodeThatHasOnlyTheRowLacksThem) {
-  for (const StreamOrigin origin : {StreamOrigin::kOneRow, StreamOrigin::kTwoRows}) {
-    StreamSides sides(origin);
-    sides.a.add(1, "entry");
-    sides.a.join_cluster();
-    sides.b.join_cluster();
-    if (origin == StreamOrigin::kOneRow)
-      sides.b.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
-    const Rows one_row = sides.a.rows();
-    const HlcStamp purged = decode_row(one_row.begin()->second)->version.stamp + 1;
-    sides.b.clock().advance_ms(1000);
-    sides.b.merge({one_row, {}});
-    const Rows spread = sides.b.rows();
-    ASSERT_GT(spread.size(), 1U);
-    sides.b.run([&](Tick& tick) {
-      for (const auto& [key, row] : spread)
-        EXPECT_FALSE(*RowPurger(tick).purge_row(key, purged, RowPurger::LiveRow::kRemoveForeign));
-    });
-  }
+  StreamSides sides(StreamOrigin::kTwoRows);
+  sides.a.add(1, "entry");
+  sides.link_the_rows();
+  const Rows one_row = sides.a.rows();
+  const HlcStamp purged = decode_row(one_row.begin()->second)->version.stamp + 1;
+  sides.b.clock().advance_ms(1000);
+  sides.b.merge({one_row, {}});
+  const Rows spread = sides.b.rows();
+  ASSERT_GT(spread.size(), 1U);
+  sides.b.run([&](Tick& tick) {
+    for (const auto& [key, row] : spread)
+      EXPECT_FALSE(
+          *RowPurger(tick).purge_row(key, purged, RowPurger::LiveRow::kRemoveUnlessSpread));
+  });
 }
 
 TEST(StreamInOneRow, ANodeThatHasNothingOfItStoresTheRowAsItIs) {
@@ -321,7 +325,7 @@ TEST(StreamInOneRow, AnOverwriteOnItsWayWinsThoughTheStreamIsMergedLater) {
   for (const bool is_changed_first : {false, true}) {
     StreamSides sides(StreamOrigin::kOneRow);
     sides.a.add(1, "entry");
-    sides.a.join_cluster();
+    sides.a.link();
     const Rows one_row = sides.a.rows();
     if (is_changed_first) sides.a.add(2, "spreads it");
     const Rows changed = sides.a.rows();
@@ -335,36 +339,15 @@ TEST(StreamInOneRow, AnOverwriteOnItsWayWinsThoughTheStreamIsMergedLater) {
 }
 
 TEST(StreamInOneRow, TheClockFollowsASpreadingThatTheMergeRepeats) {
-  StreamSides sides(StreamOrigin::kOneRow);
+  StreamSides sides(StreamOrigin::kTwoRows);
   sides.a.add(1, "entry");
-  sides.a.join_cluster();
-  sides.b.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
+  sides.link_the_rows();
   sides.b.clock().advance_ms(60'000);
   sides.b.merge({sides.a.rows(), {}});
   const std::string key = row_key(0, "s");
   const std::string head = sides.b.rows().at(key);
   sides.a.merge({{{key, head}}, {}});
   EXPECT_GE(sides.a.keyspace().shared().versions.highest(), decode_row(head)->version.stamp);
-}
-
-TEST(StreamInOneRow, AnOlderNodeGetsNoSuchRow) {
-  StreamSides sides(StreamOrigin::kOneRow);
-  sides.a.add(1, "entry");
-  sides.a.join_cluster();
-  EXPECT_EQ(sides.a.keyspace().formats().held(), FormatLevel::kPatches);
-
-  sides.b.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
-  {
-    Tick tick(sides.b.keyspace());
-    tick.begin_command(sides.b.clock().wall_ms(), ReadTier::kDisk);
-    tick.begin_write();
-    const std::string key = row_key(0, "s");
-    EXPECT_FALSE(RowMerger(tick).merge_copied(key, sides.a.rows().at(key)).ok());
-  }
-  sides.b.merge({sides.a.rows(), {}});
-  EXPECT_FALSE(sides.b.is_one_row());
-  EXPECT_LE(sides.b.keyspace().formats().held(), FormatLevel::kSites);
-  EXPECT_THAT(sides.b.read(), ElementsAre("entry"));
 }
 
 // Rows seep through in any order while both sides go on. Standalone stores write the first steps alone.
@@ -376,8 +359,8 @@ void run_stream_history(uint64_t seed, StreamOrigin origin) {
   std::set<std::string> acknowledged;
   // The other store can't learn that these were read: a standalone one keeps no acknowledgements.
   std::set<std::string> read_alone;
-  const int alone = origin == StreamOrigin::kCluster ? 0 : 20;
-  const int steps = origin == StreamOrigin::kCluster || seed % 2 == 0 ? 60 : alone + 4;
+  const int alone = origin == StreamOrigin::kLinked ? 0 : 20;
+  const int steps = origin == StreamOrigin::kLinked || seed % 2 == 0 ? 60 : alone + 4;
   for (int step = 0; step < steps; ++step) {
     if (step == alone && origin == StreamOrigin::kOneRow) sides.copy_the_row();
     if (step == alone && origin == StreamOrigin::kTwoRows) {
@@ -412,7 +395,7 @@ void run_stream_history(uint64_t seed, StreamOrigin origin) {
 TEST(StreamHistories, EveryEntryReachesTheGroupAndAcknowledgedOnesStaySo) {
   for (uint64_t seed = 1; seed <= soak_rounds(500) && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    run_stream_history(seed, StreamOrigin::kCluster);
+    run_stream_history(seed, StreamOrigin::kLinked);
   }
 }
 

@@ -10,8 +10,7 @@
 //
 // So a replica that arrives at an offset has the spools that its primary had there.
 //
-// The messages stand beside those of merkle/reconcile_message.h. A version that doesn't read them
-// names no spools, so it gets none.
+// The messages stand beside those of merkle/reconcile_message.h.
 //
 //   request := 83 after:rest            the key of the last record so far, or nothing
 //   reply   := 83 00 record?            a log record (storage/log/log_record.h); none: there are no more

@@ -101,8 +101,6 @@ Result<RowStep> StagedCopyQuestions::begin(const StoreMarks& theirs, const LogPo
   if (!flushes.ok()) return flushes.status();
   // Any number of rows differ after a flush. A copy in place takes the flush first, and compares the rest.
   if (*flushes != theirs.flushes) return give_up_staging();
-  // Only a move back to the common point cuts off the transactions that the node has logged since.
-  if (keyspace_.units().end() > plan_.common) return give_up_staging();
   theirs_ = theirs;
   return after_step(collecting_->begin(theirs, source));
 }

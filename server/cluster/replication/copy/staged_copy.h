@@ -1,4 +1,4 @@
-// A staged copy: a strict replica collects all that differs in memory, and stores it in one commit.
+// A staged copy: a replica collects all that differs in memory, and stores it in one commit.
 //
 // A copy *in place* stores rows as they come, so the replica owes rows and can't be elected until the end.
 // After a restart of the primary, all replicas may copy at once. If the primary were lost then, no member
@@ -8,8 +8,8 @@
 //   2. One commit stores them, removes the rows that the primary lacks, and moves the log.
 //
 // The replica with all committed writes differs from its primary only in uncommitted ones, which are few.
-// The copy gives up if more than StagedCopyPlan::max_bytes differ, if only one side has a flush, or if the
-// replica has logged transactions that the primary lacks. The replica then copies in place.
+// The copy gives up if more than StagedCopyPlan::max_bytes differ, or if only one side has a flush.
+// The replica then copies in place.
 //
 // Invariant: no row, spool or position changes before the last step.
 //

@@ -4,7 +4,6 @@ syntropy_test(
           comparison_test.cc
           follow_plan_test.cc
           foreign_rows_test.cc
-          hand_over_test.cc
           patch_test.cc
           proof_test.cc
           session_test.cc
@@ -13,8 +12,8 @@ syntropy_test(
           shard_simulation_test.cc
           slot_move_test.cc
           stream_test.cc
-          unheard_rows_test.cc
+          tail_test.cc
     equal_rows_test.cc
   LINK memory_engine syntropy_moves syntropy_types)
 syntropy_lump_apart(follow_plan_test.cc)
-syntropy_lump_apart(hand_over_test.cc proof_test.cc session_test.cc shard_checks.cc)
+syntropy_lump_apart(proof_test.cc session_test.cc shard_checks.cc)

@@ -19,8 +19,8 @@ TEST(Copy, AsksForMoreRowsBeforeItStoresThoseThatHaveCome) {
   ASSERT_TRUE(primary.applier->begin_lineage(id('a')).ok());
   for (int i = 0; i < 30; ++i)
     ASSERT_TRUE(primary.put("k" + std::to_string(i), std::string(100'000, 'v')).ok());
-  const auto answers = primary.sessions->answers({});
-  ASSERT_TRUE(answers->freeze({}).ok());
+  const auto answers = primary.sessions->answers(RowSender::kIgnored);
+  ASSERT_TRUE(answers->freeze().ok());
   const auto questions = replica.sessions->questions(RowFlow::kPull, SlotRanges::all());
   const LogPoint source{id('a'), primary.log().offset()};
 
@@ -209,11 +209,11 @@ TEST_F(Purge, ReplicaThatWasAwayForLongerThanTheWatermarkDropsWhatWasPurged) {
   pass(6000);
   expect_equal();
   EXPECT_EQ(replica_.keyspace->purged_up_to(), watermark_);
-  EXPECT_EQ(handed_over_, 0);
+  EXPECT_EQ(tail_asks_, 0);
 }
 
 // It was primary behind a cut, and knows rows by now that the others have purged.
-TEST_F(Purge, OldPrimaryBringsBackNothingThatWasPurgedAndKeepsWhatIsNew) {
+TEST_F(Purge, OldPrimaryBringsBackNothingThatWasPurged) {
   cut();
   ASSERT_TRUE(replica_.applier->begin_lineage(id('b')).ok());
   purge_some();
@@ -225,55 +225,9 @@ TEST_F(Purge, OldPrimaryBringsBackNothingThatWasPurgedAndKeepsWhatIsNew) {
   new_replica();
   pass(6000);
   expect_equal();
-  EXPECT_GT(handed_over_, 0);
-  EXPECT_EQ(primary_.rows().size(), 45u + 2u);  // "busy" and "new"
-}
-
-// The primary has come back with an older disk, and the replica knows what was purged since.
-TEST_F(Purge, OlderPrimaryHearsOfPurgesFromItsReplicaAndLosesNoRow) {
-  const testing::Pairs old_rows = primary_.rows();
-  purge_some();
-  ASSERT_TRUE(primary_.put("k7", "newer").ok());
-  settle();
-  expect_equal();
-  // The replica's log goes on where the primary's was lost, beyond what its backlog holds.
-  cut();
-  ASSERT_TRUE(replica_.applier->begin_lineage(id('b')).ok());
-  for (int i = 0; i < 60; ++i) ASSERT_TRUE(replica_.put("busy", std::string(150, 'x')).ok());
-  ASSERT_TRUE(replica_.applier->stop_writing().ok());
-  Store older(300);  // a writer anew, as after each start that was not clean
-  ASSERT_TRUE(older.applier->begin_lineage(id('a')).ok());
-  for (const auto& [key, value] : old_rows) {
-    LogRecordBuilder builder;
-    builder.add_row(key, value);
-    ASSERT_TRUE(older.applier->take_over(*builder.take()).ok());
-  }
-  ASSERT_EQ(older.rows().size(), 50u);
-  older_ = &older;
-  new_replica();
-  pass(6000);
-  EXPECT_EQ(replica_session_->state(), ReplicaSession::State::kFollowing);
-  EXPECT_EQ(older.rows(), replica_.rows());
-  EXPECT_EQ(older.rows().size(), 46u);
-  EXPECT_EQ(older.keyspace->purged_up_to(), watermark_);
-  primary_session_.reset();
-}
-
-TEST_F(Purge, NodeOfAnotherShardHandsOverRowsHoweverOldTheyAre) {
-  ASSERT_TRUE(replica_.applier->stop_writing(LogApplier::Keep::kNothing).ok());
-  ASSERT_TRUE(discard_rows(*replica_.keyspace).ok());
-  ASSERT_TRUE(replica_.applier->begin_lineage(id('c')).ok());
-  ASSERT_TRUE(replica_.put("theirs", "1").ok());
-  cut();
-  purge_some();
-  primary_.clock.advance_ms(10'000);
-  const HlcStamp later = hlc_stamp(primary_.clock.wall_ms(), 0);
-  ASSERT_TRUE(primary_.applier->purge(later, {}).ok());
-  ASSERT_TRUE(replica_.applier->stop_writing(LogApplier::Keep::kRows).ok());
-  new_replica();
-  pass(6000);
-  expect_equal();
-  EXPECT_EQ(primary_.rows().size(), 45u + 1u);
+  EXPECT_GT(tail_asks_, 0);
+  EXPECT_EQ(primary_.rows().size(), 45u + 2u);  // "busy" and the entry that was set aside
+  EXPECT_EQ(primary_.keyspace->key_count(0), 45u + 1u);
 }
 
 TEST_F(Purge, WhatWasPurgedDuringACopyIsPurgedInTheEnd) {

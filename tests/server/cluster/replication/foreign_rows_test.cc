@@ -22,8 +22,8 @@ class ForeignRowsTest : public ::testing::Test {
   // Runs to its end; how many rows differed through a fault.
   uint64_t compare(RowFlow flow) {
     EXPECT_TRUE(replica_.applier->stop_writing(LogApplier::Keep::kLog).ok());
-    const std::shared_ptr<RowAnswers> answers = primary_.sessions->answers(RowSender());
-    EXPECT_TRUE(answers->freeze({}).ok());
+    const std::shared_ptr<RowAnswers> answers = primary_.sessions->answers(RowSender::kPeer);
+    EXPECT_TRUE(answers->freeze().ok());
     const LogPoint source{id('a'), answers->position().offset};
     const std::shared_ptr<RowQuestions> questions =
         replica_.sessions->questions(flow, SlotRanges::all());

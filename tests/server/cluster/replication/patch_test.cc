@@ -1,7 +1,6 @@
 // Patches in the log: who gets them, who gets whole rows, and what a replica does that lacks a base.
 #include <string>
 
-#include "storage/engine/logged/value_patch.h"
 #include "storage/log/patch_base.h"
 #include "storage/types/hash.h"
 #include "tests/server/cluster/replication/session_pair.h"
@@ -122,14 +121,14 @@ TEST_F(Patches, ACopyThatBreaksOffLetsThemBeginAgain) {
   EXPECT_LT(change(primary_), 60U);
 }
 
-TEST_F(Patches, AReplicaThatHasHandedOverIsSentNone) {
+TEST_F(Patches, AReplicaThatHasDiscardedItsTailIsSentNone) {
   write_on_both_sides([&] { ASSERT_TRUE(replica_.put("long", "short").ok()); });
   change(primary_);
   expect_equal_without_a_miss();
   EXPECT_GT(copied_, 0);
 }
 
-TEST_F(Patches, NoneAreHandedOver) {
+TEST_F(Patches, ATailWithPatchesIsDiscarded) {
   write_on_both_sides([&] { EXPECT_LT(change(replica_), 60U); });
   ASSERT_TRUE(primary_.put("long", "short").ok());
   expect_equal_without_a_miss();
@@ -152,56 +151,6 @@ TEST_F(Patches, AReplicaKnowsOfThoseInItsBacklog) {
   ASSERT_TRUE(replica_.applier->begin_lineage(id('b')).ok());
   EXPECT_TRUE(replica_.log().has_patch_from(before));
   EXPECT_FALSE(replica_.log().has_patch_from(replica_.log().offset()));
-}
-
-TEST_F(Patches, AnOlderVersionIsSentNone) {
-  disconnect();
-  change(primary_);
-  primary_.keyspace->formats().set_limit(FormatLevel::kPatches, "an older node");
-  expect_equal_without_a_miss();
-  EXPECT_GT(copied_, 0) << "the backlog has a patch";
-  EXPECT_GT(change(primary_), kValueBytes);
-}
-
-// The newest packing among the replies of a comparison.
-ReplyPacking packing_of(std::string_view replies) {
-  char highest = 0;
-  for (; !replies.empty(); replies.remove_prefix(*log_record_size(replies)))
-    highest = std::max(highest, replies[kLogRecordHeaderBytes + 1]);
-  return static_cast<ReplyPacking>(highest);
-}
-
-TEST_F(Patches, ACopyChangesToLz4WhenTheReplicasLevelBecomesKnown) {
-  FormatGate& formats = primary_.keyspace->formats();
-  formats.set_limit(FormatLevel::kSites, "a node that has just been met");
-  disconnect();
-  outrun_backlog();
-  std::string replies;
-  loses_ = [&](const PrimaryMessage& message) {
-    if (std::holds_alternative<Begin>(message)) formats.set_limit(FormatLevel::kPatches, "");
-    if (const auto* reply = std::get_if<Reply>(&message)) replies += reply->piece.bytes;
-    return false;
-  };
-  expect_equal_without_a_miss();
-  EXPECT_EQ(packing_of(replies), ReplyPacking::kLz4);
-  loses_ = nullptr;
-}
-
-TEST_F(Patches, AnOlderVersionGetsRepliesInLzf) {
-  for (const FormatLevel level : {FormatLevel::kSites, FormatLevel::kPatches}) {
-    primary_.keyspace->formats().set_limit(level, "an older node");
-    disconnect();
-    outrun_backlog();
-    std::string replies;
-    loses_ = [&](const PrimaryMessage& message) {
-      if (const auto* reply = std::get_if<Reply>(&message)) replies += reply->piece.bytes;
-      return false;
-    };
-    expect_equal_without_a_miss();
-    EXPECT_EQ(packing_of(replies),
-              level == FormatLevel::kSites ? ReplyPacking::kLzf : ReplyPacking::kLz4);
-    loses_ = nullptr;
-  }
 }
 
 TEST_F(Patches, AFlushedRowIsNoBase) {
@@ -255,24 +204,6 @@ TEST_F(Patches, IllFormedOnesAreRefused) {
   }
 }
 
-// A primary of level 6 sends ranges of a collection's bytes.
-TEST_F(Patches, RangesOfACollectionFromAnOlderPrimaryAreApplied) {
-  put_field(primary_, "long", value_);
-  settle();
-  std::string key;
-  encode_row_key(0, "hash", {}, &key);
-  const RowRef base = *replica_.keyspace->committed_row(key);
-  put_field(primary_, "short", "v");
-  const RowRef row = *primary_.keyspace->committed_row(key);
-  std::string patch(row->value_bytes(), '\0');
-  patch.resize(
-      write_patch(base->value(), row->value(), PatchSearch::kThorough, patch.data())->bytes);
-  LogRecordBuilder builder;
-  builder.add_range_patch(key, patch, base->digest().low);
-  ASSERT_TRUE(replica_.applier->append(replica_.log().offset(), *builder.take()).ok());
-  EXPECT_EQ(replica_.rows(), primary_.rows());
-}
-
 TEST_F(Patches, ElementsOfAnotherVersionOfTheRowChangeNothing) {
   put_field(primary_, "long", value_);
   put_field(primary_, "short", "1");
@@ -290,13 +221,13 @@ TEST_F(Patches, APrimaryTakesNoneOver) {
   const uint64_t before = primary_.log().offset();
   change(primary_);
   const std::string record = *primary_.log().read(before, SIZE_MAX);
-  EXPECT_TRUE(primary_.applier->take_over(record).status().is(StatusCode::kCorruption));
+  EXPECT_TRUE(primary_.applier->take_over(record, RowSender::kPeer).is(StatusCode::kCorruption));
 
   put_field(primary_, "long", value_);
   const uint64_t before_field = primary_.log().offset();
   put_field(primary_, "short", "v");
   const std::string of_field = *primary_.log().read(before_field, SIZE_MAX);
-  EXPECT_TRUE(primary_.applier->take_over(of_field).status().is(StatusCode::kCorruption));
+  EXPECT_TRUE(primary_.applier->take_over(of_field, RowSender::kPeer).is(StatusCode::kCorruption));
 }
 
 }  // namespace

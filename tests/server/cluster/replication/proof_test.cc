@@ -35,8 +35,8 @@ class ProofTest : public testing::SessionTest {
     const LogPoint source{id('a'), 1};
     const std::shared_ptr<RowQuestions> questions =
         replica_.sessions->questions(flow, SlotRanges::all());
-    const std::shared_ptr<RowAnswers> answers = primary_.sessions->answers(RowSender());
-    EXPECT_TRUE(answers->freeze({}).ok());
+    const std::shared_ptr<RowAnswers> answers = primary_.sessions->answers(RowSender::kPeer);
+    EXPECT_TRUE(answers->freeze().ok());
     int steps = 0;
     if (before) before(steps);
     Result<RowStep> step = questions->begin(answers->marks(), source);
@@ -127,8 +127,7 @@ TEST_F(ProofTest, ACopyDropsNoRowThatTheLogHasBroughtAgain) {
   moved_back.add_row(row_key("k7"), row);
   meanwhile_ = [&] {
     if (moved_back.empty()) return;
-    const RowSender owner{.same_shard = false, .slot_owner = RowSender::SlotOwner::kSender};
-    EXPECT_TRUE(primary_.applier->take_over(*moved_back.take(), owner).ok());
+    EXPECT_TRUE(primary_.applier->take_over(*moved_back.take(), RowSender::kSlotOwner).ok());
   };
   copied_ = 0;
   for (int i = 0; i < 300 && replica_session_->state() != ReplicaSession::State::kFollowing; ++i)
@@ -215,20 +214,22 @@ TEST_F(ProofTest, AReplicaThatClaimsMoreThanItHasAppliedIsNotBelieved) {
   EXPECT_EQ(primary_session_->acknowledged(), applied);
 }
 
-// What it lacks beyond the watermark it may never have had.
-TEST_F(ProofTest, ANodeKnowsWhatWasPurgedOnlyIfItsLogHasAllItsRows) {
+// A node that owes rows may never have had what it lacks.
+TEST_F(ProofTest, APushTellsWhatWasPurgedOnlyIfTheLogHasAllRows) {
   fill(3);
+  ASSERT_TRUE(primary_.applier->purge(newest(), {}).ok());
   settle();
-  const HlcStamp watermark = newest();
-  ASSERT_TRUE(primary_.applier->purge(watermark, {}).ok());
-  settle();
-  EXPECT_EQ(replica_.sessions->purged_for_sure(), watermark);
-  const Result<std::string> records = primary_.log().read(0, SIZE_MAX);
-  ASSERT_TRUE(records.ok());
-  ASSERT_TRUE(replica_.applier->merge(*records, {id('x'), 9}).ok());
-  EXPECT_EQ(replica_.sessions->purged_for_sure(), 0u) << "it owes rows";
-  ASSERT_TRUE(primary_.applier->stop_writing(LogApplier::Keep::kNothing).ok());
-  EXPECT_EQ(primary_.sessions->purged_for_sure(), 0u) << "it has no log";
+  const auto tells_purges = [&] {
+    const auto questions = replica_.sessions->questions(RowFlow::kPush, SlotRanges::all());
+    const auto answers = primary_.sessions->answers(RowSender::kIgnored);
+    EXPECT_TRUE(answers->freeze().ok());
+    RowStep step = *questions->begin({}, {});
+    while (!step.done) step = *questions->go_on({answers->answer(step.requests.at(0))}, {});
+    return !step.purges.empty();
+  };
+  EXPECT_TRUE(tells_purges());
+  ASSERT_TRUE(replica_.applier->merge(*primary_.log().read(0, SIZE_MAX), {id('x'), 9}).ok());
+  EXPECT_FALSE(tells_purges());
 }
 
 }  // namespace

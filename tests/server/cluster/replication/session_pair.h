@@ -100,15 +100,14 @@ class SessionTest : public ::testing::Test {
     if (ready.connect) {
       ++connections_;
       primary_session_ =
-          std::make_unique<PrimarySession>(primary().log(), *primary().sessions, options_, now_);
+          std::make_unique<PrimarySession>(primary_.log(), *primary_.sessions, options_, now_);
       replica_session_->connected(now_);
     }
     for (const ReplicaMessage& message : ready.send) {
       if (const auto* ack = std::get_if<ReplicaAck>(&message)) last_ack_ = *ack;
       acks_ += std::holds_alternative<ReplicaAck>(message);
-      handed_over_ += std::holds_alternative<HandOverData>(message);
       if (const auto* ask = std::get_if<Ask>(&message))
-        handed_over_ += ask->round == kHandOverRound;
+        tail_asks_ += ask->round == kDiscardRound;
       if (lose_ > 0) {
         --lose_;
       } else if (primary_session_) {
@@ -140,9 +139,6 @@ class SessionTest : public ::testing::Test {
         replica_session_->step(message, now_);
       }
     }
-    if (ready.take_over) {
-      primary_session_->taken_over(primary().applier->take_over(*ready.take_over, ready.sender));
-    }
     if (ready.answer) {
       const Result<std::string> reply = answer_work(*ready.answer);
       if (meanwhile_) meanwhile_();
@@ -152,10 +148,9 @@ class SessionTest : public ::testing::Test {
       primary_session_.reset();
       replica_session_->disconnected(now_);
     }
-    return ready.close || !ready.send.empty() || ready.take_over || ready.answer;
+    return ready.close || !ready.send.empty() || ready.answer;
   }
 
-  Store& primary() { return older_ != nullptr ? *older_ : primary_; }
 
   void pass(TimeMs ms) {
     for (TimeMs end = now_ + ms; now_ < end; now_ += 10) settle();
@@ -176,7 +171,6 @@ class SessionTest : public ::testing::Test {
   int acks_ = 0;
   Store primary_{100};
   Store replica_{200};
-  Store* older_ = nullptr;  // in the primary's place
   std::unique_ptr<PrimarySession> primary_session_;
   std::unique_ptr<ReplicaSession> replica_session_;
   int lose_ = 0;                                      // so many messages
@@ -186,7 +180,7 @@ class SessionTest : public ::testing::Test {
   int connections_ = 0;
   int copied_ = 0;          // pieces of replies in a copy
   size_t reply_bytes_ = 0;  // of all comparisons
-  int handed_over_ = 0;
+  int tail_asks_ = 0;       // pieces of requests in which the replica discards a tail
   std::string refusal_;
   ReplicaAck last_ack_;
 };

@@ -17,7 +17,7 @@ TEST_F(Session, NewReplicaCopiesAndThenFollows) {
   settle();
   expect_equal();
   EXPECT_GT(copied_, 0);
-  EXPECT_EQ(handed_over_, 0);
+  EXPECT_EQ(tail_asks_, 0);
   ASSERT_TRUE(primary_.put("more", "v").ok());
   settle();
   expect_equal();
@@ -96,7 +96,7 @@ TEST_F(Session, ReplicaContinuesByOffsetWhenTheBacklogReachesBack) {
   EXPECT_EQ(connections_, 11);
 }
 
-TEST_F(Session, OldPrimaryHandsOverItsLogAndContinues) {
+TEST_F(Session, OldPrimaryDiscardsWhatItWroteAloneAndCopies) {
   ASSERT_TRUE(primary_.put("common", "1").ok());
   settle();
   copied_ = 0;
@@ -109,22 +109,22 @@ TEST_F(Session, OldPrimaryHandsOverItsLogAndContinues) {
   primary_session_.reset();
   settle();
   expect_equal();
-  EXPECT_EQ(replica_.rows().size(), 3u);
-  EXPECT_EQ(copied_, 0);
-  EXPECT_GT(handed_over_, 0);
+  EXPECT_EQ(replica_.keyspace->key_count(0), 2u);
+  EXPECT_GT(copied_, 0);
+  EXPECT_GT(tail_asks_, 0);
 }
 
-TEST_F(Session, StrangerHandsOverAllItsRowsAndCopies) {
+TEST_F(Session, NodeWithAnUnrelatedLogDiscardsAllItsRowsAndCopies) {
   for (int i = 0; i < 40; ++i) ASSERT_TRUE(primary_.put("p" + std::to_string(i), "v").ok());
   ASSERT_TRUE(replica_.applier->begin_lineage(id('b')).ok());
   for (int i = 0; i < 40; ++i) ASSERT_TRUE(replica_.put("r" + std::to_string(i), "v").ok());
   ASSERT_TRUE(replica_.applier->stop_writing().ok());
   settle();
   expect_equal();
-  EXPECT_EQ(replica_.rows().size(), 80u);
+  EXPECT_EQ(replica_.keyspace->key_count(0), 40u);
 }
 
-TEST_F(Session, CopyThatBrokeOffBeginsAnewAndHandsNothingBack) {
+TEST_F(Session, CopyThatBrokeOffBeginsAnewAndDiscardsNothing) {
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(primary_.put("k" + std::to_string(i), "v").ok());
   while (replica_.rows().size() < 20) {
     turn_replica();
@@ -135,7 +135,7 @@ TEST_F(Session, CopyThatBrokeOffBeginsAnewAndHandsNothingBack) {
   replica_session_->disconnected(now_);
   pass(500);
   expect_equal();
-  EXPECT_EQ(handed_over_, 0);
+  EXPECT_EQ(tail_asks_, 0);
 }
 
 TEST_F(Session, EveryMessageMayBeLost) {

@@ -1,15 +1,15 @@
 // What must hold in a shard, at every moment and in the end.
 #include <algorithm>
 
+#include "storage/merge/set_aside.h"
 #include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/row/merge.h"
 #include "tests/server/cluster/replication/shard_simulation.h"
 
 namespace syntropy::testing {
 namespace {
-
-constexpr uint16_t kPlainDb = 0;
 
 std::map<std::string, std::string> records(Engine& engine, std::string lower, std::string upper) {
   std::map<std::string, std::string> found;
@@ -25,6 +25,22 @@ std::map<std::string, std::string> rows_of(Engine& engine) {
 
 std::map<std::string, std::string> flushes_of(Engine& engine) {
   return records(engine, flush_records_begin(), flush_records_begin() + "\xff\xff\xff");
+}
+
+// The rows as they would be if all that is set aside were merged into them.
+std::map<std::string, std::string> rows_with_set_aside(Engine& engine) {
+  std::map<std::string, std::string> rows = rows_of(engine);
+  for (const auto& [entry_key, entry_row] : rows_of(engine)) {
+    if (!is_set_aside_row(entry_key)) continue;
+    const Result<SetAsideEntry> entry = decode_set_aside(decode_row(entry_row)->payload);
+    for (const auto& [row_key, row] : entry->rows) {
+      std::string& present = rows.try_emplace(row_key, row).first->second;
+      std::string merged;
+      merge(*decode_row(present), *decode_row(row), &merged);
+      present = std::move(merged);
+    }
+  }
+  return rows;
 }
 
 }  // namespace
@@ -112,10 +128,9 @@ void ShardSimulation::check_end() {
   check_writes(primary);
 }
 
-// Every acknowledged write is there, unless a later version of its row is.
+// Every acknowledged write is there or set aside, unless a later version of its row is.
 void ShardSimulation::check_writes(Node& node) {
-  const auto rows = rows_of(node.engine);
-  const auto flushes = flushes_of(node.engine);
+  const auto rows = rows_with_set_aside(node.engine);
   std::map<std::string, int64_t> least;
   std::map<std::string, int64_t> most;
   for (const Write& write : writes_) {
@@ -126,9 +141,7 @@ void ShardSimulation::check_writes(Node& node) {
       ++most[write.row_key];
       continue;
     }
-    if (!required) continue;
-    const auto flush = flushes.find(flush_record_key(kPlainDb));
-    if (flush != flushes.end() && write.version.stamp <= *decode_u64(flush->second)) continue;
+    if (!required || write.version.stamp <= last_flush_) continue;
     const auto row = rows.find(write.row_key);
     if (row == rows.end() || decode_row(row->second)->version < write.version) {
       return fail("an acknowledged write is lost");

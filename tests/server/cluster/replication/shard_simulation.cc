@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 
+#include "membership/shard/lineage_mark.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_records.h"
 
@@ -66,8 +67,8 @@ class ShardSimulation::StaleSessions::Answers final : public RowAnswers {
  public:
   Answers(StaleSessions& sessions, std::shared_ptr<RowAnswers> fresh)
       : sessions_(sessions), fresh_(std::move(fresh)) {}
-  Status freeze(std::string_view flushes) override {
-    const Status frozen = fresh_->freeze(flushes);
+  Status freeze() override {
+    const Status frozen = fresh_->freeze();
     if (!frozen.ok()) return frozen;
     stale_ = std::exchange(sessions_.last_, fresh_);
     return {};
@@ -86,7 +87,7 @@ class ShardSimulation::StaleSessions::Answers final : public RowAnswers {
   std::shared_ptr<RowAnswers> stale_;
 };
 
-std::shared_ptr<RowAnswers> ShardSimulation::StaleSessions::answers(const RowSender& sender) {
+std::shared_ptr<RowAnswers> ShardSimulation::StaleSessions::answers(RowSender sender) {
   return std::make_shared<Answers>(*this, fresh_.answers(sender));
 }
 
@@ -219,7 +220,7 @@ void ShardSimulation::become(Node& node) {
   Status moved;
   if (node.primary == node.index) {
     const bool same = options_.fault == ShardFault::kSameLineageAfterRestart && node.last_lineage;
-    if (!same) node.last_lineage = LineageId::random(random_);
+    if (!same) node.last_lineage = make_lineage(LineageId::random(random_), node.epoch, /*is_reset=*/true);
     moved = node.applier->begin_lineage(node.last_lineage);
   } else {
     moved = node.applier->stop_writing();
@@ -342,8 +343,8 @@ void ShardSimulation::pump_follower(Node& node, size_t follower, PrimarySide& si
     if (const auto* begin = std::get_if<Begin>(&message)) {
       figures_.copies += begin->copy;
       figures_.continuations += !begin->copy;
-      figures_.hand_overs += begin->owed.has_value();
     }
+    figures_.discards += std::holds_alternative<Discard>(message);
     transmit(node, follower, side.connection, std::move(message));
   }
   if (side.session->following()) {
@@ -356,15 +357,6 @@ void ShardSimulation::pump_follower(Node& node, size_t follower, PrimarySide& si
     side.answering = std::move(ready.answer);
     answer(node, follower, side);
   }
-  if (!ready.take_over) return;
-  on_node(node, random_.below(8),
-          [this, &node, follower, connection = side.connection, rows = std::move(*ready.take_over),
-           sender = ready.sender] {
-            const auto at = node.followers.find(follower);
-            if (at == node.followers.end() || at->second.connection != connection) return;
-            at->second.session->taken_over(node.applier->take_over(rows, sender));
-            committed(node);
-          });
 }
 
 void ShardSimulation::answer(Node& node, size_t follower, PrimarySide& side) {
@@ -501,6 +493,7 @@ void ShardSimulation::write_some(Node& node, std::vector<Write>* writes) {
   for (const auto& [row_key, increment] : touched) writes->push_back({row_key, {}, increment});
   const Status committed = tick.commit();
   if (!committed.ok()) return fail("a primary can't write: " + std::string(committed.message()));
+  last_flush_ = std::max(last_flush_, node.keyspace->coverage().flush_stamps.at(kPlainDb));
   for (Write& write : *writes) {
     std::string value;
     if (!node.engine.get(write.row_key, ReadTier::kDisk, &value).ok()) return fail("a row is gone");

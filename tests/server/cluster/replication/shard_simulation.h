@@ -4,7 +4,8 @@
 // had not synced; replicas are promoted, not always the best, while the old primary goes on taking
 // writes behind a cut, and returns.
 //
-// Who is primary is decided by the simulation; nodes hear of it when a link lets them.
+// Who is primary is decided by the simulation; nodes hear of it when a link lets them. So every lineage is
+// a reset, and what an old primary has written alone must be set aside.
 //
 // Everything is drawn from one seed: the same seed gives the same run.
 #pragma once
@@ -56,7 +57,7 @@ class ShardSimulation {
     uint64_t copies = 0;
     uint64_t checks = 0;  // that found both sides equal
     uint64_t continuations = 0;
-    uint64_t hand_overs = 0;
+    uint64_t discards = 0;
   };
 
   explicit ShardSimulation(const Options& options);
@@ -71,17 +72,14 @@ class ShardSimulation {
   class StaleSessions final : public RowSessions {
    public:
     explicit StaleSessions(RowSessions& fresh) : fresh_(fresh) {}
-    std::shared_ptr<RowAnswers> answers(const RowSender& sender) override;
+    std::shared_ptr<RowAnswers> answers(RowSender sender) override;
     std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override {
       return fresh_.questions(flow, slots);
     }
     std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) override {
       return fresh_.staged_questions(plan);
     }
-    HlcStamp purged_for_sure() const override { return fresh_.purged_for_sure(); }
     HlcStamp latest_stamp() const override { return fresh_.latest_stamp(); }
-    bool allows(FormatLevel level) const override { return fresh_.allows(level); }
-    SlotRanges foreign() const override { return fresh_.foreign(); }
 
    private:
     class Answers;
@@ -204,6 +202,7 @@ class ShardSimulation {
   TimeMs last_power_cut_ = 0;
   uint64_t last_connection_ = 0;
   uint64_t last_key_ = 0;
+  HlcStamp last_flush_ = 0;  // the greatest stamp of a flush at any node
   std::deque<Write> writes_;
   std::map<LineageId, CanonicalLog> canonical_;
   std::string violation_;

@@ -30,22 +30,22 @@ TEST(ShardSimulation, NothingAcknowledgedIsLostAndAllReplicasEndEqual) {
     sum.crashes += figures.crashes;
     sum.copies += figures.copies;
     sum.continuations += figures.continuations;
-    sum.hand_overs += figures.hand_overs;
+    sum.discards += figures.discards;
     sum.checks += figures.checks;
   }
   std::printf(
       "%llu writes, %llu required, %llu promotions, %llu crashes, %llu copies, "
-      "%llu continuations, %llu hand-overs, %llu checks\n",
+      "%llu continuations, %llu discards, %llu checks\n",
       static_cast<unsigned long long>(sum.writes),
       static_cast<unsigned long long>(sum.acknowledged),
       static_cast<unsigned long long>(sum.promotions), static_cast<unsigned long long>(sum.crashes),
       static_cast<unsigned long long>(sum.copies),
       static_cast<unsigned long long>(sum.continuations),
-      static_cast<unsigned long long>(sum.hand_overs), static_cast<unsigned long long>(sum.checks));
+      static_cast<unsigned long long>(sum.discards), static_cast<unsigned long long>(sum.checks));
   // All ways to begin were taken.
   EXPECT_GT(sum.copies, 0u);
   EXPECT_GT(sum.continuations, 0u);
-  EXPECT_GT(sum.hand_overs, 0u);
+  EXPECT_GT(sum.discards, 0u);
   EXPECT_GT(sum.checks, 0u);
 }
 

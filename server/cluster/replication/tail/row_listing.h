@@ -18,8 +18,8 @@ namespace syntropy {
 
 class RowListing {
  public:
-  /// Is told each row key that differs, and has a row here. It may be told a key twice.
-  using Listener = std::function<void(std::string_view row_key)>;
+  /// Is told each row key that differs, and whether it has a row here. It may be told a key twice.
+  using Listener = std::function<void(std::string_view row_key, bool is_here)>;
   /// Makes the questions of a listing or, without a listener, those of the last phase.
   using MakeQuestions = std::function<std::shared_ptr<RowQuestions>(Listener)>;
 

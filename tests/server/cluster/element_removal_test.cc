@@ -1,4 +1,4 @@
-// A strict shard removes an element without a tombstone, and the element never comes back.
+// A shard removes an element without a tombstone, and the element never comes back.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -16,7 +16,7 @@
 namespace syntropy::testing {
 namespace {
 
-class StrictRemoval : public CopyScene {
+class ElementRemoval : public CopyScene {
  protected:
   static constexpr int kSpread = 20;  // so many members are parts
 
@@ -24,7 +24,6 @@ class StrictRemoval : public CopyScene {
   void SetUp() override {
     settings_.part_limits.elements = 12;
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 4;
-    settings_.strict = true;
     form(1, 3);
     ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
     run(5000);  // until each replica's first check has ended
@@ -99,7 +98,7 @@ class StrictRemoval : public CopyScene {
   }
 };
 
-TEST_P(StrictRemoval, AShortQueueStaysOneRow) {
+TEST_P(ElementRemoval, AShortQueueStaysOneRow) {
   add(0, 10);
   for (int job = 0; job < 1000; ++job) {
     add(job + 10, job + 11);
@@ -112,7 +111,7 @@ TEST_P(StrictRemoval, AShortQueueStaysOneRow) {
   EXPECT_EQ(stored_parts(0), 0U);
 }
 
-TEST_P(StrictRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
+TEST_P(ElementRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
   add(0, kSpread);
   remove(0, 5);
   remove_by_spool(5, 15);
@@ -124,13 +123,13 @@ TEST_P(StrictRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
   for (size_t i = 0; i < 3; ++i) EXPECT_EQ(stored_parts(i), 0U) << i;
 }
 
-TEST_P(StrictRemoval, AReplicaThatComparesDropsTheParts) {
+TEST_P(ElementRemoval, AReplicaThatComparesDropsTheParts) {
   add(0, kSpread);
   miss([&] { remove(0, 5); });
   expect_members(5, kSpread);
 }
 
-TEST_P(StrictRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading) {
+TEST_P(ElementRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading) {
   add(0, 10);
   miss([&] {
     remove(0, 5);
@@ -139,7 +138,7 @@ TEST_P(StrictRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading)
   expect_members(5, 2 * kSpread);
 }
 
-TEST_P(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
+TEST_P(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
   add(0, 10);
   miss([&] {
     add(10, kSpread);
@@ -148,7 +147,7 @@ TEST_P(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
   expect_members(5, kSpread);
 }
 
-TEST_P(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
+TEST_P(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
   add(0, 10);
   miss([&] {
     add(10, kSpread);
@@ -157,7 +156,7 @@ TEST_P(StrictRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
   expect_members(5, kSpread);
 }
 
-TEST_P(StrictRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
+TEST_P(ElementRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
   add(0, kSpread);
   miss([] {});
   const auto copies = [&] { return link_of(2) == ReplicationStatus::Link::State::kSyncing; };
@@ -167,7 +166,7 @@ TEST_P(StrictRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
   expect_members(5, kSpread);
 }
 
-TEST_P(StrictRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
+TEST_P(ElementRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
   add(0, kSpread);
   expect_members(0, kSpread);
   cut_off(0);
@@ -182,7 +181,7 @@ TEST_P(StrictRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
 }
 
 // WATCH goes by that stamp when a failover has brought it to another node.
-TEST_P(StrictRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
+TEST_P(ElementRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
   const HlcStamp watched_since = node(0).keyspace().latest_stamp();
   run(1);
   add(0, kSpread);
@@ -194,19 +193,7 @@ TEST_P(StrictRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
   }
 }
 
-TEST_P(StrictRemoval, AShardThatBeginsToMergeKeepsTombstonesAgain) {
-  add(0, kSpread);
-  remove(0, 5);
-  settings_.strict = false;
-  for (const auto& one : nodes_) one->configure();
-  const auto merges = [&] { return node(0).keyspace().shared().merges() && admits(node(0)); };
-  ASSERT_TRUE(run_until(merges, kFailoverMs));
-  remove(5, 10);
-  EXPECT_EQ(stored_parts(0), size_t{kSpread} - 5);
-  expect_members(10, kSpread);
-}
-
-INSTANTIATE_TEST_SUITE_P(, StrictRemoval, ::testing::Bool(), CopyScene::name_of);
+INSTANTIATE_TEST_SUITE_P(, ElementRemoval, ::testing::Bool(), CopyScene::name_of);
 
 }  // namespace
 }  // namespace syntropy::testing

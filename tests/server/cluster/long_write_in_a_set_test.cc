@@ -1,4 +1,4 @@
-// In a strict set, a long write (storage/keyspace/spool/) stays whole over a failover, and holds up no
+// In a set, a long write (storage/keyspace/spool/) stays whole over a failover, and holds up no
 // other write. In these scenes only the test applies spools.
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "server/cluster/replication/hand_over/known_commit.h"
+#include "server/cluster/replication/tail/known_commit.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/types/element_writer.h"
 #include "storage/types/hash.h"
@@ -17,7 +17,7 @@
 namespace syntropy::testing {
 namespace {
 
-class StrictLongWrite : public CopyScene {
+class LongWriteInASet : public CopyScene {
  protected:
   static constexpr size_t kMembers = 40;
   static constexpr size_t kLongRecordBytes = size_t{1} << 20;
@@ -25,7 +25,6 @@ class StrictLongWrite : public CopyScene {
   // Node 0 becomes the primary.
   void SetUp() override {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
-    settings_.strict = true;
     settings_.places[0].priority = 1;
     settings_.declare({"shop", 1, 2}, 3);
     for (size_t i = 0; i < 3; ++i) {
@@ -144,7 +143,7 @@ class StrictLongWrite : public CopyScene {
 
 // --- a copy brings the spools ----------------------------------------------------------------------
 
-TEST_P(StrictLongWrite, CopiedMemberFinishesItAfterAHandOver) {
+TEST_P(LongWriteInASet, CopiedMemberFinishesItAfterAHandOver) {
   spool();
   step(0);
   restart_empty(1);
@@ -153,7 +152,7 @@ TEST_P(StrictLongWrite, CopiedMemberFinishesItAfterAHandOver) {
   expect_members(1, kMembers);
 }
 
-TEST_P(StrictLongWrite, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
+TEST_P(LongWriteInASet, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
   spool();
   finish(0);
   node(1).kill();
@@ -170,7 +169,7 @@ TEST_P(StrictLongWrite, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
   expect_members(1, 1);
 }
 
-TEST_P(StrictLongWrite, CopyBringsTheChunksOfAnOpenSpool) {
+TEST_P(LongWriteInASet, CopyBringsTheChunksOfAnOpenSpool) {
   spool(/*removes=*/false, [&] {
     restart_empty(1);
     await_sync(1);
@@ -179,7 +178,7 @@ TEST_P(StrictLongWrite, CopyBringsTheChunksOfAnOpenSpool) {
   expect_members(1, kMembers);
 }
 
-TEST_P(StrictLongWrite, CopyBringsManyPagesWhileThePrimaryErasesThem) {
+TEST_P(LongWriteInASet, CopyBringsManyPagesWhileThePrimaryErasesThem) {
   padding_.assign(20'000, 'x');
   node(1).kill();
   node(2).kill();
@@ -203,7 +202,7 @@ TEST_P(StrictLongWrite, CopyBringsManyPagesWhileThePrimaryErasesThem) {
   EXPECT_TRUE(spool_records(1) == spool_records(0));
 }
 
-TEST_P(StrictLongWrite, CopyEndsASpoolThatThePrimaryHasFinished) {
+TEST_P(LongWriteInASet, CopyEndsASpoolThatThePrimaryHasFinished) {
   spool();
   await_sync(1);
   node(1).kill();
@@ -214,7 +213,7 @@ TEST_P(StrictLongWrite, CopyEndsASpoolThatThePrimaryHasFinished) {
   EXPECT_TRUE(spool_records(1).empty());
 }
 
-TEST_P(StrictLongWrite, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
+TEST_P(LongWriteInASet, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
   restart_empty(1);
   for (int steps = 0; !is_in_sync(1, 0); ++steps) {
     ASSERT_LT(steps, 2000);
@@ -229,7 +228,7 @@ TEST_P(StrictLongWrite, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
 
 // --- a failover ------------------------------------------------------------------------------------
 
-TEST_P(StrictLongWrite, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
+TEST_P(LongWriteInASet, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
   spool(/*removes=*/false, [&] {
     await_sync(2);
     node(2).kill();
@@ -241,7 +240,7 @@ TEST_P(StrictLongWrite, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
   expect_members(2, kMembers);
 }
 
-TEST_P(StrictLongWrite, MembersLeaveItToTheNextPrimary) {
+TEST_P(LongWriteInASet, MembersLeaveItToTheNextPrimary) {
   spool();
   hand_over(0, 1);
   await_sync(0, 1);
@@ -253,7 +252,7 @@ TEST_P(StrictLongWrite, MembersLeaveItToTheNextPrimary) {
   expect_members(1, kMembers);
 }
 
-TEST_P(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) {
+TEST_P(LongWriteInASet, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) {
   spool();
   await_sync(1);
   await_sync(2);
@@ -267,7 +266,7 @@ TEST_P(StrictLongWrite, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) 
   expect_members(0, kMembers);
 }
 
-TEST_P(StrictLongWrite, StepsWaitForTheSlowestReplicaUntilItStalls) {
+TEST_P(LongWriteInASet, StepsWaitForTheSlowestReplicaUntilItStalls) {
   spool();
   await_sync(2);
   run(100);
@@ -280,7 +279,7 @@ TEST_P(StrictLongWrite, StepsWaitForTheSlowestReplicaUntilItStalls) {
   EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 1000));
 }
 
-TEST_P(StrictLongWrite, ReplicaThatHasMissedAPatchIsNotElected) {
+TEST_P(LongWriteInASet, ReplicaThatHasMissedAPatchIsNotElected) {
   const auto set_field = [&](std::string_view field, std::string_view value) {
     const std::string_view pair[] = {field, value};
     return node(0).write(node(0).generation(),
@@ -298,17 +297,17 @@ TEST_P(StrictLongWrite, ReplicaThatHasMissedAPatchIsNotElected) {
 
 // --- a long record ---------------------------------------------------------------------------------
 
-TEST_P(StrictLongWrite, RequestWaitsWhileReplicasReceiveALongRecord) {
+TEST_P(LongWriteInASet, RequestWaitsWhileReplicasReceiveALongRecord) {
   for (const size_t index : {1, 2}) network_.set_link(node(0).host(), node(index).host(), 30, 40);
   expect_late_commit();
 }
 
-TEST_P(StrictLongWrite, RequestWaitsWhileReplicasStoreALongRecord) {
+TEST_P(LongWriteInASet, RequestWaitsWhileReplicasStoreALongRecord) {
   for (const size_t index : {1, 2}) node(index).work().set_sync_delay(3000);
   expect_late_commit();
 }
 
-TEST_P(StrictLongWrite, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites) {
+TEST_P(LongWriteInASet, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites) {
   for (const size_t index : {1, 2}) node(index).work().set_sync_delay(kFailoverMs);
   const auto result = write_record(1);
   for (TimeMs waited = 0; waited < 2 * SimNode::kWriteAcksTimeoutMs; waited += 50) {
@@ -319,7 +318,7 @@ TEST_P(StrictLongWrite, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites)
   EXPECT_FALSE((*result)->ok());
 }
 
-TEST_P(StrictLongWrite, ARolledBackWriteIsSetAsideFromItsSpool) {
+TEST_P(LongWriteInASet, ARolledBackWriteIsSetAsideFromItsSpool) {
   SimNode* const heir = roll_back([&] { spool(); });
   ASSERT_NE(heir, nullptr);
   ASSERT_TRUE(run_until([&] { return heir->keyspace().set_aside().entries != 0; }, kFailoverMs));
@@ -329,7 +328,7 @@ TEST_P(StrictLongWrite, ARolledBackWriteIsSetAsideFromItsSpool) {
   expect_members(heir->index(), 0);
 }
 
-TEST_P(StrictLongWrite, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
+TEST_P(LongWriteInASet, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
   spool();
   await_sync(1);
   await_sync(2);
@@ -342,7 +341,7 @@ TEST_P(StrictLongWrite, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
   expect_members(heir->index(), kMembers);
 }
 
-INSTANTIATE_TEST_SUITE_P(, StrictLongWrite, ::testing::Bool(), CopyScene::name_of);
+INSTANTIATE_TEST_SUITE_P(, LongWriteInASet, ::testing::Bool(), CopyScene::name_of);
 
 }  // namespace
 }  // namespace syntropy::testing
