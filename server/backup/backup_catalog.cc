@@ -4,10 +4,12 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cassert>
 #include <charconv>
 #include <ctime>
 
 #include "storage/log/backup_item.h"
+#include "storage/migrate/backup_formats.h"
 
 namespace syntropy {
 namespace {
@@ -111,7 +113,8 @@ int64_t parse_date_ms(const char* text) {
 }  // namespace
 
 std::string encode_manifest(const Backup& backup) {
-  std::string out(1, static_cast<char>(backup.format));
+  assert(backup.format == kBackupFormat);
+  std::string out(1, static_cast<char>(kBackupFormat));
   for (const auto field : kManifestNumbers) put_fixed64_le(&out, backup.*field);
   for (const BackupShard& shard : backup.shards) {
     put_sized_bytes(&out, shard.address);
@@ -124,7 +127,7 @@ std::string encode_manifest(const Backup& backup) {
 Result<Backup> decode_manifest(std::string_view bytes) {
   ByteReader in(bytes);
   Backup backup;
-  if (in.read_u8(&backup.format) && (backup.format == 0 || backup.format > kNewestBackupFormat))
+  if (in.read_u8(&backup.format) && (backup.format == 0 || backup.format > kBackupFormat))
     return Status::invalid_argument(
         fmt::format("format {} needs a newer version of syntropy", backup.format));
   for (const auto field : kManifestNumbers) in.read_fixed64_le(&(backup.*field));
@@ -141,10 +144,11 @@ Result<Backup> decode_manifest(std::string_view bytes) {
 }
 
 std::string encode_coverage(const Backup& backup) {
+  assert(!backup_coverage_lacks_point(backup.format));
   std::string out;
   put_fixed64_le(&out, backup.changes_bytes);
   put_fixed64_le(&out, backup.archived_ms);
-  if (backup.format >= kResumableBackupFormat) put_log_point(backup.point.value(), &out);
+  put_log_point(backup.point.value_or(LogPoint()), &out);
   for (const ArchiveEvent& event : backup.events) {
     out.push_back(static_cast<char>(event.kind));
     put_varint64(&out, event.number);
@@ -158,8 +162,9 @@ bool decode_coverage(std::string_view bytes, Backup* backup) {
   ByteReader in(bytes);
   in.read_fixed64_le(&backup->changes_bytes);
   in.read_fixed64_le(&backup->archived_ms);
-  if (backup->format >= kResumableBackupFormat && !read_log_point(&in, &backup->point.emplace()))
-    return false;
+  LogPoint point;
+  if (!backup_coverage_lacks_point(backup->format) && !read_log_point(&in, &point)) return false;
+  if (point.lineage) backup->point = point;
   while (in.ok() && !in.at_end()) {
     ArchiveEvent event;
     uint8_t kind = 0;

@@ -19,23 +19,6 @@
 
 namespace syntropy {
 
-/// The format of a backup whose files, except its manifest, have its id in their names. Its contents are
-/// as in kPatchingBackupFormat.
-inline constexpr uint8_t kUniqueNamesBackupFormat = 3;
-/// The format of a backup with such names, whose contents are as in kElementBackupFormat.
-inline constexpr uint8_t kUniqueNamesElementBackupFormat = 5;
-/// The formats of a backup that a node has taken: its archive has a log point, and may have several parts.
-/// Otherwise they are as kElementBackupFormat and kUniqueNamesElementBackupFormat.
-inline constexpr uint8_t kResumableBackupFormat = 6;
-inline constexpr uint8_t kUniqueNamesResumableBackupFormat = 7;
-static_assert(kNewestBackupFormat == kUniqueNamesResumableBackupFormat);
-
-/// Whether the files of a backup in that format have its id in their names.
-constexpr bool has_unique_names(uint8_t format) {
-  return format == kUniqueNamesBackupFormat || format == kUniqueNamesElementBackupFormat ||
-         format == kUniqueNamesResumableBackupFormat;
-}
-
 struct BackupShard {
   std::string address;  // of its primary
   SlotRanges slots;
@@ -57,7 +40,8 @@ struct ArchiveCoverage {
   uint64_t archived_ms = 0;    // all changes up to then are archived; 0: none are
   uint64_t changes_bytes = 0;  // of the newest part
   std::vector<ArchiveEvent> events = {};
-  std::optional<LogPoint> point = {};  // behind those bytes; only from kResumableBackupFormat on
+  /// In the replication log, behind those bytes. Unset: no other writer can go on with the archive.
+  std::optional<LogPoint> point = {};
 };
 
 /// A writer that goes on with an archive has files of its own, so that the former writer can't harm them.
@@ -85,7 +69,7 @@ struct Backup : ArchiveCoverage {
   Status archive_cut;
   bool has_changes_file = false;
   bool has_users_file = false;
-  uint8_t format = 1;  // up to kNewestBackupFormat
+  uint8_t format = kBackupFormat;  // lower if an earlier version has written the backup
 
   /// How much counts of the part with that index. The first one has the index 0.
   uint64_t part_bytes(size_t index) const {

@@ -15,6 +15,7 @@
 #include "storage/base/random.h"
 #include "storage/base/text.h"
 #include "storage/log/backup_item.h"
+#include "storage/migrate/backup_formats.h"
 
 namespace syntropy {
 namespace {
@@ -39,7 +40,8 @@ std::string prefix_of_number(uint64_t number) {
 // What the names of the backup's files begin with, except that of its manifest.
 std::string prefix_of_backup(const Backup& backup) {
   const std::string prefix = prefix_of_number(backup.number);
-  return has_unique_names(backup.format) ? fmt::format("{}{:016x}.", prefix, backup.id) : prefix;
+  return backup_names_lack_id(backup.format) ? prefix
+                                             : fmt::format("{}{:016x}.", prefix, backup.id);
 }
 
 // Whether a backup has a file of that name beside its manifest. A user's own files are none.
@@ -271,7 +273,7 @@ Result<Backup> BackupFolder::read_backup(uint64_t number) const {
 }
 
 void BackupFolder::read_parts(Backup* backup) const {
-  while (backup->format >= kResumableBackupFormat) {
+  while (true) {
     const BlockFile record = part_file(*backup, backup->parts.size() + 1);
     if (store_->read(record.name).status().is(StatusCode::kNotFound)) return;
     const Result<std::string> bytes = read_block_file(record);
@@ -345,13 +347,10 @@ Result<Backup> BackupFolder::begin(uint64_t min_number) {
   Backup backup;
   backup.number = std::max(next_number(), min_number);
   backup.id = new_file_id();
-  if (store_->has_expiring_lock()) {
-    // The files of this number may be those of a writer that has stalled, and will yet add its manifest.
-    backup.format = kUniqueNamesBackupFormat;
-  } else if (Status removed = remove(backup.number); !removed.ok()) {
-    return removed;
-  }
-  return backup;
+  // The files of this number may be those of a writer that has stalled, and will yet add its manifest.
+  if (store_->has_expiring_lock()) return backup;
+  const Status removed = remove(backup.number);
+  return removed.ok() ? Result<Backup>(std::move(backup)) : removed;
 }
 
 Status BackupFolder::discard(const Backup& backup) {
@@ -386,7 +385,7 @@ Status BackupFolder::set_coverage(uint64_t number, const ArchiveCoverage& covera
 
 Result<BlockWriter> BackupFolder::add_part(uint64_t number) {
   Backup backup = catalog_.at(number);
-  assert(backup.format >= kResumableBackupFormat);
+  assert(backup.point.has_value());
   const ArchivePart part{new_file_id(), std::exchange(backup.changes_bytes, 0)};
   backup.parts.push_back(part);
   std::string record;

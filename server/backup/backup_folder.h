@@ -4,8 +4,8 @@
 //   1. A backup exists once its manifest does. Its rows are durable before that, and never change.
 //   2. Its coverage file names only durable changes.
 //   3. All backups of a folder are encrypted with one key, or none is.
-//   4. Where the lock can expire, two writers share no name but that of a manifest, which only one of them
-//      can add. A writer removes another's files only if no manifest can name them any more.
+//   4. Two writers share no name but that of a manifest, which only one of them can add.
+//      A writer removes another's files only if no manifest can name them any more.
 //   5. The same holds for the parts of an archive: a part exists once its record does, and no later write
 //      to an earlier part counts.
 //
@@ -87,8 +87,8 @@ class BackupFolder {
 
   // For the writer. All errors are kIoError.
 
-  /// The next backup, with its number, a new id, and the lowest format that this folder allows. First removes
-  /// what failed attempts have left, as far as that is safe. The number is at least `min_number`.
+  /// The next backup, with its number and a new id. First removes what failed attempts have left, as far as
+  /// that is safe. The number is at least `min_number`.
   Result<Backup> begin(uint64_t min_number = 1);
   /// BackupStore::confirm_lock().
   Status confirm_lock() const { return store_->confirm_lock(); }

@@ -21,12 +21,6 @@ constexpr uint64_t kLongestRetryMs = 1000;
 constexpr uint64_t kRetryAfterLongHoldMs = 10'000;  // each such attempt holds writes for a second
 constexpr uint64_t kKeepAliveMs = 100;
 
-uint8_t archive_format(bool has_unique_names, bool is_resumable) {
-  if (is_resumable)
-    return has_unique_names ? kUniqueNamesResumableBackupFormat : kResumableBackupFormat;
-  return has_unique_names ? kUniqueNamesElementBackupFormat : kElementBackupFormat;
-}
-
 class BackupRun {
  public:
   BackupRun(const BackupOptions& options, BackupFolder& folder, BackupSource& source,
@@ -203,8 +197,6 @@ class BackupRun {
     backup.shards = frozen->shards;
     std::unique_ptr<Archiver> next;
     if (options_.archives) {
-      backup.format =
-          archive_format(has_unique_names(backup.format), frozen->changes->point().has_value());
       Result<BlockWriter> changes = BlockWriter::create(folder_.changes_file(backup));
       if (!changes.ok()) return changes.status();
       next = std::make_unique<Archiver>(folder_, backup, std::move(*changes), *frozen);

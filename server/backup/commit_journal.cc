@@ -30,8 +30,7 @@ uint64_t log_offset(const Keyspace& keyspace, uint64_t without_log) {
 CommitJournal::CommitJournal(const ServerContext& server, std::string folder)
     : server_(server),
       own_lineage_(random_lineage()),
-      files_(std::move(folder), log_offset(server.keyspace, 0)),
-      recorder_(kElementBackupFormat, {}) {}
+      files_(std::move(folder), log_offset(server.keyspace, 0)) {}
 
 LogPosition CommitJournal::position() const {
   if (const ReplicationLog* const log = server_.keyspace.replication_log()) return log->position();
@@ -167,7 +166,7 @@ Result<CommitJournal::Cursor> CommitJournal::cursor_at(const LogPoint& point) {
   return cursor;
 }
 
-Result<CommitJournal::Chunk> CommitJournal::read(Cursor* cursor, const Bounds& bounds) {
+Result<CommitJournal::Chunk> CommitJournal::read(Cursor* cursor, uint64_t committed) {
   std::unique_lock lock(mutex_);
   advance_clock();
   if (cursor->generation != generation_) return Status::unavailable(why_anew_);
@@ -194,7 +193,7 @@ Result<CommitJournal::Chunk> CommitJournal::read(Cursor* cursor, const Bounds& b
     const uint64_t time_ms = std::max(entry->time_ms, cursor->floor_ms);
     if (entry->end > offset) {
       chunk.complete_ms = time_ms - 1;
-      chunk.has_more = entry->end <= bounds.offset || entry->time_ms <= bounds.time_ms;
+      chunk.has_more = entry->end <= committed;
       if (!chunk.has_more) break;
       if (!entry->items.empty()) put_backup_item(&chunk.items, {BackupItem::Kind::kTime, time_ms});
       chunk.items += entry->items;

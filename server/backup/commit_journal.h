@@ -39,11 +39,6 @@ class CommitJournal final : public CommitListener {
     std::optional<uint64_t> file = {};  // JournalFiles::File::begin; unset: it must be looked up
     uint64_t position = 0;              // in that file
   };
-  /// A commit may be read if it is within either bound.
-  struct Bounds {
-    uint64_t offset = 0;
-    uint64_t time_ms = 0;  // Unix time
-  };
   struct Chunk {
     std::string items = {};
     uint64_t complete_ms = 0;  // all commits up to this Unix time were read; 0: not known
@@ -58,8 +53,9 @@ class CommitJournal final : public CommitListener {
   Cursor cursor_at_end();
   /// kUnavailable says why the journal doesn't go on from that point.
   Result<Cursor> cursor_at(const LogPoint& point);
-  /// The next commits, about 8 MiB at most. The error says why the cursor is of no more use.
-  Result<Chunk> read(Cursor* cursor, const Bounds& bounds);
+  /// The next commits that end at or before the offset `committed`, about 8 MiB at most.
+  /// The error says why the cursor is of no more use.
+  Result<Chunk> read(Cursor* cursor, uint64_t committed);
   /// The archive has all commits up to that offset.
   void discard_up_to(uint64_t offset);
   uint64_t bytes() const;

@@ -244,7 +244,7 @@ Status NodeArchiver::check_folder(const BackupLocation& location) {
 }
 
 Status NodeArchiver::archive() {
-  const Status served = BackupSession::served_slots(server_, BackupSession::Mode::kRecord).status();
+  const Status served = BackupSession::served_slots(server_, BackupSession::Mode::kRows).status();
   if (!served.ok()) return served;
   const auto config = server_.config.current();
   ArchiveBoard& board = server_.health->archive();

@@ -19,8 +19,6 @@
 namespace syntropy {
 namespace {
 
-constexpr uint64_t kMaxUnreplicatedMs = 5000;
-
 class OwnRows final : public FrozenShard {
  public:
   OwnRows(ServerContext& server, NodeCalls& calls) : session_(server, nullptr), calls_(calls) {}
@@ -55,7 +53,7 @@ class JournalChanges final : public ChangeSource {
   std::vector<Commits> poll(Round /*round*/, ArchiveEvents& events) override {
     is_behind_ = false;
     if (!trouble_.empty() || !is_archiving_primary(server_)) return {};
-    Result<CommitJournal::Chunk> chunk = journal_.read(cursor_.get(), bounds());
+    Result<CommitJournal::Chunk> chunk = journal_.read(cursor_.get(), committed());
     if (!chunk.ok()) {
       trouble_ = chunk.status().message();
       return {};
@@ -79,12 +77,9 @@ class JournalChanges final : public ChangeSource {
   std::string trouble() const override { return trouble_; }
 
  private:
-  CommitJournal::Bounds bounds() const {
-    const Cluster* const cluster = server_.cluster;
-    if (cluster == nullptr) return {UINT64_MAX};
-    const bool is_strict = cluster->gate().routing()->quorum.is_strict();
-    return {cluster->replication().committed,
-            is_strict ? 0 : server_.clock.wall_ms() - kMaxUnreplicatedMs};
+  // The archive takes nothing that a failover could still discard.
+  uint64_t committed() const {
+    return server_.cluster == nullptr ? UINT64_MAX : server_.cluster->replication().committed;
   }
 
   const ServerContext& server_;

@@ -4,7 +4,6 @@
 #include <deque>
 #include <map>
 
-#include "storage/keyspace/format_gate.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -15,12 +14,6 @@ std::string first_key_of_slot(uint32_t slot) {
   std::string key;
   put_fixed16_be(&key, static_cast<uint16_t>(slot));
   return key;
-}
-
-// A damaged row is left to the verification.
-bool needs_newer_format(const BackupItem& row) {
-  return check_backup_row(row.key, row.value).ok() && !row.value.empty() &&
-         format_level_of_row(row.key, row.value) > FormatLevel::kAllTypes;
 }
 
 // Offers the hashes of the parent's rows, page by page. The node sends only the other rows.
@@ -41,9 +34,6 @@ class RowCopier {
       return Status::invalid_argument("a node has sent an unexpected page of rows");
     backup_.keys += page->keys;
     backup_.digest += page->digest;
-    // A tool that reads only format 1 must say that it is too old, and not that the backup is damaged.
-    if (backup_.format < kPatchingBackupFormat && std::ranges::any_of(*rows, needs_newer_format))
-      backup_.format = kPatchingBackupFormat;
     *from = page->next;
     return file_.append(differences(*rows, page->found, page->next));
   }

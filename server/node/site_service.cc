@@ -50,7 +50,7 @@ std::shared_ptr<SegmentFiles> site_log_files(const Config& config) {
   return segment_files_in(dir);
 }
 
-// A strict shard may still discard what has no majority.
+// A failover may still discard what has no majority.
 Status await_copies(SiteHome& home) {
   const auto held = std::make_shared<std::promise<Status>>();
   home.await_copies([held](const Status& status) { held->set_value(status); });
@@ -300,7 +300,7 @@ Status SiteService::check_linkable() const {
   if (!cluster_home_->slots().led.contains(uint16_t{0}))
     return Status::unavailable(
         "send this to the primary that serves slot 0, as 'syntropy site' does");
-  return cluster_home_->check_linkable();
+  return {};
 }
 
 // Also gives the list the address of this node.
@@ -436,7 +436,7 @@ Status SiteService::ask_to_be_retired() {
   const uint64_t until_us = server_.clock.monotonic_us() + kLeaveMs * 1000;
   while (!server_.keyspace.site().list()->own().is_retired()) {
     if (server_.clock.monotonic_us() >= until_us)
-      return Status::unavailable("no peer has retired this site; an older version can't");
+      return Status::unavailable("no peer has retired this site in time: try again");
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   return {};

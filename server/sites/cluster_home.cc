@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "storage/row/unit.h"
+#include "storage/base/text_coding.h"
 
 namespace syntropy {
 namespace {
@@ -73,17 +73,6 @@ SlotRanges ClusterHome::loaded_elsewhere() const {
   return loaded;
 }
 
-Status ClusterHome::check_linkable() const {
-  const std::shared_ptr<const Routing> routing = cluster_.gate().routing();
-  for (const Routing::Node& node : routing->nodes) {
-    if (node.formats >= FormatLevel::kSites) continue;
-    return Status::unavailable("the node " + node.endpoint(std::nullopt) +
-                               " runs a version without sites: upgrade it first");
-  }
-  if (routing->migrating.empty() && routing->importing.empty()) return {};
-  return Status::unavailable("a slot is open for MIGRATE: finish its move first");
-}
-
 // False: the store isn't linked.
 bool ClusterHome::refresh_list() {
   const std::shared_ptr<const SiteList> list = keyspace_.site().list();
@@ -148,10 +137,8 @@ Result<std::vector<std::string>> ClusterHome::receive(const NodeId& from, std::s
 }
 
 bool ClusterHome::may_discard(uint64_t offset) const {
-  const std::shared_ptr<const Routing> routing = cluster_.gate().routing();
-  const Quorum& quorum = routing->quorum;
-  return quorum.mode != Consistency::kMerge &&
-         !cluster_.gate().has_committed(WriteAcks::kMajority, quorum.term, offset);
+  const Term term = cluster_.gate().routing()->quorum.term;
+  return !cluster_.gate().has_committed(WriteAcks::kMajority, term, offset);
 }
 
 void ClusterHome::await_commit(uint64_t offset, const Done& done) {
@@ -161,11 +148,11 @@ void ClusterHome::await_commit(uint64_t offset, const Done& done) {
 }
 
 void ClusterHome::await_copies(const Done& done) {
-  const std::shared_ptr<const Routing> routing = cluster_.gate().routing();
-  const WriteAcks acks = routing->quorum.level_for(write_acks_);
-  if (acks == WriteAcks::kOne) return done(Status());
-  cluster_.await({acks, routing->quorum.term, keyspace_.replication_log()->offset()},
-                 kShardTimeoutMs, done);
+  // Early replies are for clients. A change of the group, or a peer's row, must outlast a failover.
+  const WriteAcks wanted = write_acks_;
+  const WriteAcks acks = wanted == WriteAcks::kOne ? WriteAcks::kMajority : wanted;
+  const Term term = cluster_.gate().routing()->quorum.term;
+  cluster_.await({acks, term, keyspace_.replication_log()->offset()}, kShardTimeoutMs, done);
 }
 
 void ClusterHome::await_shard_synced(const Done& done) {

@@ -37,8 +37,6 @@ class ClusterHome final : public SiteHome {
   void set_write_acks(WriteAcks acks) { write_acks_ = acks; }
   /// BroadcastListeners::receive_sites.
   Result<std::vector<std::string>> receive(const NodeId& from, std::string_view bytes);
-  /// kUnavailable, with the reason: a node of the cluster reads no rows of sites, or a slot is open.
-  Status check_linkable() const;
 
   bool is_alone() const override { return false; }
   LedSlots slots() const override;
@@ -62,7 +60,7 @@ class ClusterHome final : public SiteHome {
   Cluster& cluster_;
   Keyspace& keyspace_;
   const ListListener listener_;
-  std::atomic<WriteAcks> write_acks_{WriteAcks::kOne};
+  std::atomic<WriteAcks> write_acks_{WriteAcks::kMajority};
 
   mutable std::mutex mutex_;                        // guards all below
   mutable std::shared_ptr<const Routing> routing_;  // that `slots_` are of

@@ -53,8 +53,6 @@ struct PeerState {
   WriteProgress progress;
   /// Raise it to ask the peer for all that it has now. LinkReceiver::polled() reaches it when that is here.
   uint64_t poll = 0;
-  /// What its shards and their edges read, when all slots were last linked in this reign.
-  FormatLevel group_level = FormatLevel::kSites;
   uint64_t date_ms = 0;  // the latest Unix time in a message of an admitted link
 
   // Since the start.
@@ -90,7 +88,6 @@ struct LinkContext {
   /// Called on the loop after the result of a job was taken.
   std::function<void()> pump;
   LinkEvents events = {};
-  LinkTraits traits = {};  // of this shard
 
   Keyspace& keyspace() const { return store.keyspace(); }
   ReplicationLog& log() const { return *keyspace().replication_log(); }

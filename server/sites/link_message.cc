@@ -6,7 +6,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "storage/row/unit.h"
+#include "storage/base/text_coding.h"
 
 namespace syntropy {
 namespace {
@@ -38,8 +38,9 @@ auto fields(Is<LinkRows> auto& m) {
 auto fields(Is<LinkMark> auto& m) { return std::tie(m.round, m.mark); }
 auto fields(Is<LinkAck> auto& m) { return std::tie(m.round, m.merged, m.held, m.offset); }
 auto fields(Is<LinkRestart> auto& m) { return std::tie(m.round); }
-auto fields(Is<LinkTraits> auto& m) { return std::tie(m.edge_level, m.has_histories, m.evicts); }
-auto fields(Is<LinkPing> auto& m) { return std::tie(m.wall_ms, m.poll, m.level, m.traits); }
+auto fields(Is<LinkPing> auto& m) {
+  return std::tie(m.wall_ms, m.poll, m.level, m.edge_level, m.has_histories, m.evicts);
+}
 auto fields(Is<LinkPublish> auto& m) { return std::tie(m.channel, m.message, m.to_shard); }
 auto fields(Is<LinkUses> auto& m) { return std::tie(m.hashes); }
 auto fields(Is<LinkLost> auto& m) { return std::tie(m.rows); }
@@ -85,12 +86,14 @@ class FieldReader {
   bool read(uint64_t& number) { return reader_.read_varint64(&number); }
   bool read(bool& flag) { return read_small(flag, true); }
   bool read(RefusalKind& kind) { return read_small(kind, RefusalKind::kOutdated); }
-  bool read(FormatLevel& level) {
-    return reader_.at_end() || read_small(level, FormatLevel{UINT32_MAX});
-  }
-  bool read(LinkTraits& traits) {
-    return reader_.at_end() ||
-           (read(traits.edge_level) && read(traits.has_histories) && read(traits.evicts));
+  bool read(FormatLevel& level) { return read_small(level, FormatLevel{UINT32_MAX}); }
+  // The heartbeat of a peer that is too old is shorter. It must reach SiteLink, which says what to do.
+  bool read(LinkPing& ping) {
+    ping.level = FormatLevel{0};
+    if (!read(ping.wall_ms) || !read(ping.poll)) return false;
+    if (!reader_.at_end() && !read(ping.level)) return false;
+    return ping.level < kMinSiteFormatLevel ||
+           (read(ping.edge_level) && read(ping.has_histories) && read(ping.evicts));
   }
   bool read(std::string& text) { return read_text(&reader_, &text); }
   bool read(SlotStamps& stamps) { return stamps.decode(&reader_); }

@@ -9,8 +9,7 @@
 //            <── LinkRows, LinkMark ── ...     ── LinkAck ──>
 //            <── LinkRestart ──                the sender's log no longer reaches
 //
-// LinkPublish, LinkUses, LinkLost and LinkLeave belong to neither half, and are sent at most once. Only a peer
-// whose LinkPing names FormatLevel::kHistories gets them.
+// LinkPublish, LinkUses, LinkLost and LinkLeave belong to neither half, and are sent at most once.
 //
 // A receiver begins a new *round* with each LinkFollow. Messages of earlier rounds are ignored.
 //
@@ -32,7 +31,7 @@
 #include "server/sites/site_mark.h"
 #include "storage/base/format_level.h"
 #include "storage/base/log_point.h"
-#include "storage/merge/site_merger.h"
+#include "storage/merge/sites/site_merger.h"
 #include "storage/row/sites/site_list.h"
 
 namespace syntropy {
@@ -144,21 +143,17 @@ struct LinkRestart {
   uint64_t round = 0;
 };
 
-/// What a peer must know of a shard.
-struct LinkTraits {
-  FormatLevel edge_level = FormatLevel::kSites;  // what all its edges read, as far as it has heard
-  bool has_histories = false;                    // SiteMarks::has_histories
-  bool evicts = false;                           // it wants LinkUses
-
-  bool operator==(const LinkTraits&) const = default;
-};
-
+/// The heartbeat. Each side sends one as soon as the link is let in.
 struct LinkPing {
   uint64_t wall_ms = 0;
   uint64_t poll = 0;  // not 0: send LinkRows with it, also without rows
-  /// What all nodes of the sender's shard read. Versions below level 7 end the message before this field.
-  FormatLevel level = FormatLevel::kSites;
-  LinkTraits traits = {};  // versions below level 8 end the message before it
+  /// What all nodes of the sender's shard read. If it is below kMinSiteFormatLevel, the peer is refused, and
+  /// the later fields are not decoded. It is decoded as 0 if the message ends before it.
+  FormatLevel level = kFormatLevel;
+  /// Only version 1.1.0 reads these two. They tell it that the whole group reads and writes histories.
+  FormatLevel edge_level = kFormatLevel;
+  bool has_histories = true;
+  bool evicts = false;  // the sender wants LinkUses
 };
 
 /// A message of Pub/Sub.

@@ -5,7 +5,7 @@
 // that end. So the clock and the mark come behind all rows that they speak of.
 //
 // Invariants
-//   1. No row leaves that a strict shard could still discard. No row goes to an edge before it is synced
+//   1. No row leaves that a failover could still discard. No row goes to an edge before it is synced
 //      here, because an edge never gives back the rows that it only reads.
 //   2. A slow peer holds up no writer. If it falls behind the log that is kept (log_spill.h), it compares.
 //

@@ -37,7 +37,6 @@ bool LinkTable::review(const std::shared_ptr<const SiteList>& list, const Reign&
   }
   for (auto& [site, peer] : peers_) {
     if (is_new_reign) peer.progress = {};
-    if (is_new_reign) peer.group_level = FormatLevel::kSites;
     // An edge's log may have what it wrote under a new prefix while those keys were its own.
     const auto scope_in = [site = site](const SiteList& known) {
       return known.find(site) != nullptr ? known.find(site)->scope : KeyScope();

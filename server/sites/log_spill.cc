@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "server/system/logger.h"
-#include "storage/row/unit.h"
+#include "storage/base/text_coding.h"
 
 namespace syntropy {
 namespace {

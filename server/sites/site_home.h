@@ -41,11 +41,11 @@ class SiteHome {
   /// To be called often while the store is linked. `address` is this node's; empty for an edge.
   virtual void announce(const std::string& /*address*/, TimeMs /*now*/) {}
 
-  /// Whether a strict shard could still discard the log up to that offset. Such rows must not leave.
+  /// Whether a failover could still discard the log up to that offset. Such rows must not leave.
   virtual bool may_discard(uint64_t /*offset*/) const { return false; }
   /// Calls `done` when that is so no longer.
   virtual void await_commit(uint64_t /*offset*/, const Done& done) { done(Status()); }
-  /// Calls `done` when as many replicas hold the present log as `cluster-write-acks` asks for.
+  /// Calls `done` when a majority holds the present log, or all members if `cluster-write-acks` asks for that.
   virtual void await_copies(const Done& done) { done(Status()); }
   /// Cluster::await_shard_synced().
   virtual void await_shard_synced(const Done& done) { done(Status()); }

@@ -28,13 +28,13 @@ void SiteLink::check_clock(uint64_t peer_ms) {
 void SiteLink::take(const LinkPing& ping) {
   check_clock(ping.wall_ms);
   peer_level_ = ping.level;
-  peer_traits_ = ping.traits;
+  peer_evicts_ = ping.evicts;
   if (ping.poll != 0) sender_.poll(ping.poll);
-  if (ping.level >= FormatLevel::kHistories || !context_.traits.has_histories) return;
-  refusal_ =
-      LinkRefusal{RefusalKind::kInvalid,
-                  "the site '" + terms_.peer.name +
-                      "' runs a version that can't read this group's rows: upgrade all its nodes"};
+  if (ping.level >= kMinSiteFormatLevel) return;
+  refusal_ = LinkRefusal{RefusalKind::kInvalid,
+                         "the site '" + terms_.peer.name +
+                             "' runs a version before 1.1.0: upgrade all its nodes to 1.1.0 or "
+                             "later. It then links again, and no write is lost"};
 }
 
 void SiteLink::take(const LinkPublish& publication) {
@@ -71,7 +71,7 @@ void SiteLink::take(const LinkLeave& /*leave*/) {
 }
 
 void SiteLink::offer(const LinkMessage& message) {
-  if (peer_level() >= FormatLevel::kHistories && channel_.takes_optional()) channel_.push(message);
+  if (channel_.takes_optional()) channel_.push(message);
 }
 
 void SiteLink::report_losers() {
@@ -138,15 +138,15 @@ void SiteLink::pump(TimeMs now) {
   receiver_.pump(now);
   sender_.pump(now);
   const bool polls = std::exchange(sent_poll_, peer_.poll) != peer_.poll;
-  const bool is_urgent = polls || sent_traits_ != context_.traits;
+  const bool evicts = context_.options.evicts && !terms_.own.is_edge();
+  const bool is_urgent = polls || sent_evicts_ != evicts;
   if (now < ping_at_ && !is_urgent) return;
   ping_at_ = now + heartbeat_ms(context_.options, terms_.has_edge());
   if (!is_urgent && !channel_.has_room()) return;
-  Keyspace& keyspace = context_.keyspace();
-  sent_traits_ = context_.traits;
-  channel_.push(LinkPing{keyspace.clock().wall_ms(), polls ? peer_.poll : 0,
-                         std::max(keyspace.formats().limit(), keyspace.formats().held()),
-                         sent_traits_});
+  sent_evicts_ = evicts;
+  channel_.push(LinkPing{.wall_ms = context_.keyspace().clock().wall_ms(),
+                         .poll = polls ? peer_.poll : 0,
+                         .evicts = evicts});
 }
 
 TimeMs SiteLink::next_deadline() const {

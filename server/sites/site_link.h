@@ -18,14 +18,11 @@ class SiteLink {
   const LinkTerms& terms() const { return terms_; }
   const LinkSender& sender() const { return sender_; }
   const LinkReceiver& receiver() const { return receiver_; }
-  /// What all nodes of the peer's shard read, as of its last LinkPing. It falls if an older node joins
-  /// that shard. Before the first ping, it is the level that every site reads.
-  FormatLevel peer_level() const { return peer_level_.value_or(FormatLevel::kSites); }
-  /// Whether a heartbeat has named that level.
-  bool knows_peer_level() const { return peer_level_.has_value(); }
-  const LinkTraits& peer_traits() const { return peer_traits_; }
-  /// Sends one of the messages that belong to neither half, unless the peer can't read it or the link is
-  /// too slow.
+  /// What all nodes of the peer's shard read, as of its last LinkPing; 0 before the first one.
+  FormatLevel peer_level() const { return peer_level_; }
+  /// Whether the peer evicts by the use of keys, and so wants LinkUses.
+  bool peer_evicts() const { return peer_evicts_; }
+  /// Sends one of the messages that belong to neither half, unless the link is too slow.
   void offer(const LinkMessage& message);
   bool is_following() const { return sender_.is_shipping() && receiver_.is_following(); }
   /// Whether it follows, and only a frame, a commit or the time can bring it new work.
@@ -63,9 +60,9 @@ class SiteLink {
   LinkSender sender_{context_, terms_, peer_, channel_};
   LinkReceiver receiver_{context_, terms_, peer_, channel_};
   std::optional<LinkRefusal> refusal_;
-  std::optional<FormatLevel> peer_level_;
-  LinkTraits peer_traits_;
-  LinkTraits sent_traits_;
+  FormatLevel peer_level_{0};
+  bool peer_evicts_ = false;
+  bool sent_evicts_ = false;
   LoopCalls calls_{context_};
   TimeMs ping_at_ = 0;
   uint64_t sent_poll_ = 0;

@@ -138,7 +138,7 @@ void SiteNode::receive(const Site& from, const LinkPublish& publication) {
 
 void SiteNode::share_uses() {
   std::vector<SiteLink*> links = links_.all_links();
-  std::erase_if(links, [](const SiteLink* link) { return !link->peer_traits().evicts; });
+  std::erase_if(links, [](const SiteLink* link) { return !link->peer_evicts(); });
   KeyUses& uses = context_.keyspace().uses();
   lists_uses_ = !links.empty();
   uses.set_listing(lists_uses_);
@@ -228,9 +228,6 @@ void SiteNode::pump() {
     waits_.back().deadline = timeout_ms == 0 ? UINT64_MAX : now + timeout_ms;
   }
   if (now >= tick_at_) tick(now);
-  // Without histories, a hub's traits need a look at all its edges.
-  if (list_ && (context_.keyspace().site().has_histories() || now >= report_at_))
-    context_.traits = upkeep_.traits(*list_);
   links_.pump(now);
   if (now >= report_at_) publish_report(now);
   std::erase_if(waits_, [now](const Wait& wait) { return wait.check(now >= wait.deadline); });
@@ -428,7 +425,6 @@ void SiteNode::publish_report(TimeMs now) {
     report->held_bytes = upkeep_.held_bytes();
     report->log_bytes = spill_.bytes();
     report->secrets = list_->keys.size();
-    report->has_histories = marks->has_histories;
     report->has_tls = !list_->authority.empty();
     report->delivered = context_.store.home().is_alone() ? upkeep_.delivered(*list_) : 0;
     const uint64_t latest_ms = hlc_ms(context_.keyspace().latest_stamp());

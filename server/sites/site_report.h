@@ -61,8 +61,9 @@ struct PeerReport {
   LinkTraffic traffic = {};  // this and the counts below are since the start
   uint64_t sent_rows = 0;
   uint64_t comparisons = 0;
-  uint64_t round_trips = 0;   // that this node has waited for, to compare or to resume
-  uint32_t format_level = 0;  // the least SiteLink::peer_level(); 0: a slot has no link
+  uint64_t round_trips = 0;  // that this node has waited for, to compare or to resume
+  uint32_t format_level =
+      0;  // the least SiteLink::peer_level(); 0: a slot has no link, or no heartbeat yet
   SiteMergeCounts merged = {};
   std::string error = {};  // why the last link has ended or was refused; printable
 };
@@ -80,7 +81,6 @@ struct SiteReport {
   uint64_t held_bytes = 0;             // of the dead rows that wait for other sites
   uint64_t log_bytes = 0;              // LogSpill::bytes()
   uint64_t secrets = 1;                // that are valid; more than one during a rotation
-  bool has_histories = false;          // SiteMarks::has_histories
   bool has_tls = false;
   HlcStamp delivered = 0;        // SiteUpkeep::delivered()
   uint64_t stamps_ahead_ms = 0;  // how far the newest row is ahead of the date; 0: within the drift

@@ -9,10 +9,10 @@
 #include "server/sites/lost_deletions.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/stored_records.h"
-#include "storage/merge/edge_scope.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/edge_scope.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/row/life.h"
 #include "storage/types/sites/offline_work.h"
 #include "storage/upkeep/discard.h"
@@ -225,15 +225,6 @@ Status SiteStore::renew(std::string_view renewal) {
 Status SiteStore::unlink() {
   const Status removed = commit(std::nullopt, remove_site_rows);
   return removed.ok() ? keyspace_.engine().sync() : removed;
-}
-
-Status SiteStore::begin_histories() {
-  return commit(std::nullopt, [&](Tick& tick) {
-    Result<SiteMarks> marks = keyspace_.site().is_linked() ? read_site_marks(tick) : not_a_site();
-    if (!marks.ok()) return marks.status();
-    marks->has_histories = true;
-    return write_site_marks(tick, *marks).status();
-  });
 }
 
 // Without the record, the watermark tells what all sites hold.

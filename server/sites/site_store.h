@@ -84,8 +84,6 @@ class SiteStore {
   Status renew(std::string_view renewal);
   /// Makes the store, which must be all of its site, an ordinary one. It keeps its keys.
   Status unlink();
-  /// The shard writes histories from now on.
-  Status begin_histories();
   /// Of a site of one node: another site holds its writes up to this stamp. Reads the disk.
   Result<HlcStamp> delivered() const;
   /// Stores a later such stamp, without a sync.

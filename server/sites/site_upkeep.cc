@@ -29,59 +29,9 @@ SiteUpkeep::SiteUpkeep(const LinkContext& context, LinkTable& links)
 void SiteUpkeep::reset(TimeMs now) {
   calls_.cancel();
   context_.marks.reset();
-  context_.keyspace().formats().set_site_limit(kNewestFormatLevel, {});
   began_at_ = round_at_ = now;
-  is_changing_ = false;
+  is_dropping_ = false;
   error_.clear();
-}
-
-FormatLevel SiteUpkeep::group_level_of(const Site& site) {
-  if (!links_.reign().slots.intersects(site.is_edge() ? site.scope.read_slots()
-                                                      : SlotRanges::all()))
-    return kNewestFormatLevel;
-  PeerState& peer = links_.peer(site.id);
-  if (!links_.is_linked_with(site)) return peer.group_level;
-  peer.group_level = kNewestFormatLevel;
-  for (const SiteLink* const link : links_.links_with(site.id))
-    peer.group_level =
-        std::min({peer.group_level, link->peer_level(), link->peer_traits().edge_level});
-  return peer.group_level;
-}
-
-// A peer that is away doesn't count, or a site could not take its first document during a cut.
-void SiteUpkeep::limit_formats() {
-  FormatLevel level = kNewestFormatLevel;
-  std::string_view site;
-  for (const SiteLink* const link : links_.all_links()) {
-    if (!link->knows_peer_level() || link->peer_level() >= level) continue;
-    level = link->peer_level();
-    site = link->terms().peer.name;
-  }
-  context_.keyspace().formats().set_site_limit(level, site);
-}
-
-LinkTraits SiteUpkeep::traits(const SiteList& list) {
-  LinkTraits traits{kNewestFormatLevel, context_.keyspace().site().has_histories(),
-                    context_.options.evicts && !list.own().is_edge()};
-  if (traits.has_histories) return traits;
-  for (const Site* const site : list.peers()) {
-    if (site->is_edge()) traits.edge_level = std::min(traits.edge_level, group_level_of(*site));
-  }
-  return traits;
-}
-
-// An edge knows only its hub, and a new site may not reach all others. So one peer's beginning is enough.
-bool SiteUpkeep::may_begin_histories(const SiteList& list) {
-  if (!context_.keyspace().formats().allows(FormatLevel::kHistories)) return false;
-  SlotRanges missing = links_.reign().slots.intersection(shared_slots(list.own(), Site()));
-  for (const SiteLink* const link : links_.all_links()) {
-    if (link->peer_traits().has_histories) missing.remove(link->terms().slots);
-  }
-  if (missing.empty()) return true;
-  bool do_all_read = !list.own().is_edge();
-  for (const Site* const site : list.peers())
-    do_all_read = group_level_of(*site) >= FormatLevel::kHistories && do_all_read;
-  return do_all_read;
 }
 
 HlcStamp SiteUpkeep::delivered(const SiteList& list) {
@@ -106,10 +56,10 @@ HlcStamp SiteUpkeep::max_promise(const SiteList& list) {
   return *date_ms == 0 ? 0 : hlc_stamp(*date_ms + slack_ms, 0);
 }
 
-void SiteUpkeep::change_store(Status (SiteStore::*change)()) {
-  if (std::exchange(is_changing_, true)) return;
-  calls_.change([&store = context_.store, change] { return (store.*change)(); },
-                [this](const Status&) { is_changing_ = false; });  // the next tick finds it again
+void SiteUpkeep::drop_old_conflicts() {
+  if (std::exchange(is_dropping_, true)) return;
+  calls_.change([&store = context_.store] { return store.drop_old_conflicts(); },
+                [this](const Status&) { is_dropping_ = false; });  // the next tick finds it again
 }
 
 TimeMs SiteUpkeep::next_deadline() const {
@@ -121,12 +71,8 @@ void SiteUpkeep::tick(const SiteList& list, TimeMs now) {
   context_.store.home().announce(context_.options.address, now);
   if (purger_) purge_alone(now);
   if (links_.reign().slots.empty()) return;
-  limit_formats();
   Keyspace& keyspace = context_.keyspace();
-  if (!keyspace.site().has_histories() && may_begin_histories(list))
-    change_store(&SiteStore::begin_histories);
-  if (has_excess_conflicts(keyspace.set_aside(), keyspace.clock().wall_ms()))
-    change_store(&SiteStore::drop_old_conflicts);
+  if (has_excess_conflicts(keyspace.set_aside(), keyspace.clock().wall_ms())) drop_old_conflicts();
   // A program may close its edge soon after the link. A mark from before that has promised nothing.
   const bool is_newly_linked =
       list.own().is_edge() && links_begun_ != links_.links_begun() && round_at_ != UINT64_MAX;

@@ -2,7 +2,7 @@
 //
 //   - a round of marks (mark_book.h), four times in each anti-entropy-interval
 //   - it notes which edges are linked, retires those that stay away, and lists its site's addresses
-//   - it begins with histories once all peers read them, and drops old conflicts
+//   - it drops old conflicts
 //   - without a cluster, it purges, counts what is set aside, and stores how far its writes have come
 //
 // Thread safety: the loop of the bus between sites.
@@ -29,8 +29,6 @@ class SiteUpkeep {
 
   /// When tick() has something to do, unless a link or a commit brings work sooner.
   TimeMs next_deadline() const;
-  /// What this shard tells its peers.
-  LinkTraits traits(const SiteList& list);
   /// Of a site of one node: a core site holds its writes up to this stamp. 0: none has said so since the start.
   HlcStamp delivered(const SiteList& list);
 
@@ -47,11 +45,8 @@ class SiteUpkeep {
   void end_round(const Status& status);
   void tend_list(const SiteList& list, TimeMs now);
   void purge_alone(TimeMs now);
-  FormatLevel group_level_of(const Site& site);
-  void limit_formats();
-  bool may_begin_histories(const SiteList& list);
   HlcStamp max_promise(const SiteList& list);
-  void change_store(Status (SiteStore::*change)());
+  void drop_old_conflicts();
 
   const LinkContext& context_;
   LinkTable& links_;
@@ -60,7 +55,7 @@ class SiteUpkeep {
   TimeMs round_at_ = 0;  // UINT64_MAX: one is under way
   TimeMs list_at_ = 0;
   uint64_t links_begun_ = 0;  // when the last round began
-  bool is_changing_ = false;  // change_store() is under way
+  bool is_dropping_ = false;  // drop_old_conflicts() is under way
   HlcStamp delivered_ = 0;
   std::string error_;
   LogApplier applier_{context_.keyspace()};

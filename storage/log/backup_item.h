@@ -15,29 +15,22 @@
 
 namespace syntropy {
 
-/// The format of a backup whose archive may have patches and spool records. Other backups have format 1.
-inline constexpr uint8_t kPatchingBackupFormat = 2;
-/// The format of a backup whose archive may have element patches too.
-inline constexpr uint8_t kElementBackupFormat = 4;
-/// server/backup/backup_catalog.h has the other formats.
-inline constexpr uint8_t kNewestBackupFormat = 7;
-/// No file has this format. A tool names it to a node if it reads rows of FormatLevel::kDocuments.
-inline constexpr uint8_t kDocumentBackupFormat = 8;
+/// The format in which backups are written, and which a tool must read to get a node's rows. Raise it when a
+/// backup can hold a new kind of row or item. storage/migrate/backup_formats.h describes the lower formats.
+inline constexpr uint8_t kBackupFormat = 8;
 
 /// Owns nothing. Fields that a kind doesn't name are 0 or empty.
 struct BackupItem {
   enum class Kind : uint8_t {
-    kRow = 1,        // key, value: an encoded row. An empty value removes the row. `number` may
-                     // then be the stamp of the removal
-    kFlush = 2,      // key: a physical database, u16. Its rows up to the stamp `number` are dead
-    kDatabases = 3,  // value: for each physical database the number that clients use, u16
-    kTime = 4,       // what follows was committed at `number`, Unix time in ms
-    kShard = 5,      // what follows is of the shard with the index `number`
-    kSlots = 6,      // value: the encoded slots that the shard has from here on
-    // From kPatchingBackupFormat on:
+    kRow = 1,         // key, value: an encoded row. An empty value removes the row. `number` may
+                      // then be the stamp of the removal
+    kFlush = 2,       // key: a physical database, u16. Its rows up to the stamp `number` are dead
+    kDatabases = 3,   // value: for each physical database the number that clients use, u16
+    kTime = 4,        // what follows was committed at `number`, Unix time in ms
+    kShard = 5,       // what follows is of the shard with the index `number`
+    kSlots = 6,       // value: the encoded slots that the shard has from here on
     kRangePatch = 7,  // key, value: ranges of bytes of the row whose backup_row_name() is `number`
     kSpool = 8,       // key, value: a header or a chunk of a spool. An empty value erases it
-    // From kElementBackupFormat on:
     kElementPatch = 9,  // key, value: elements of the row whose backup_row_name() is `number`
   };
   Kind kind = Kind::kRow;

@@ -8,7 +8,6 @@ import subprocess
 from backup_test import BackupCase, at, moment, run
 from harness.case import main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S
-from harness.refusing_relay import RefusingRelay
 
 HASHES, FIELDS = 20, 100
 
@@ -29,23 +28,15 @@ class OneNode(BackupCase):
         self.source, self.target = self.start_server(), self.start_server()
         self.client = self.connect(self.source)
 
-    def archived_bytes_of_a_change(self, source):
+    def test_a_change_of_one_field_takes_little_room(self):
         fill_hashes(self.client)
-        self.archive(source)
+        self.archive(self.source)
         run(self.client, *map(change_of, range(500)))
         self.await_archived()
         self.tool("backup", "verify", self.folder)
         self.restore(self.target)
         self.assert_same(self.source, self.target)
-        return (self.folder / "backup-000001.changes").stat().st_size / 500
-
-    def test_a_change_of_one_field_takes_little_room(self):
-        self.assertLess(self.archived_bytes_of_a_change(self.source), 200)
-
-    def test_a_node_that_knows_no_formats_sends_whole_rows(self):
-        with RefusingRelay(self.source, lambda command: b"ERR syntax error"
-                           if b"FORMAT" in command else None) as older:
-            self.assertGreater(self.archived_bytes_of_a_change(older), 5000)
+        self.assertLess(self.file(1, "changes").stat().st_size / 500, 200)
 
     def test_a_stopped_archiver_tells_what_has_ended_its_archive_before(self):
         archiver = self.archive(self.source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,

@@ -1,23 +1,22 @@
 #!/usr/bin/env python3
-"""An archive of long rows goes on over failovers, also with the nodes or the tool of 0ee27506.
-SYNTROPY_E2E_0EE27506 names the server of that release, and its tool lies beside it."""
+"""An archive of long rows goes on over failovers, also with the nodes or the tool of 1.1.0.
+SYNTROPY_E2E_RELEASE_1_1 names the server of that release, and its tool lies beside it."""
 
 import contextlib
 import os
 import random
 import re
 import signal
-import subprocess
 import threading
 
-from backup_test import BackupCase, at, moment, now_ms, run
+from backup_test import FORMAT, BackupCase, at, moment, now_ms, run
 from harness.case import main, wait_until
 from harness.cli import CLI, FAR
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.quick import quick_share
 from harness.replica_set import ReplicaSet
 from harness.resp import Connection, ConnectionClosed
-from harness.server import SANITIZER, server_under_test
+from harness.server import SANITIZER
 
 
 def random_change(draw):
@@ -37,9 +36,9 @@ def random_change(draw):
 
 class ArchiveFailover(BackupCase):
     def release(self, program):
-        server = os.environ.get("SYNTROPY_E2E_0EE27506")
+        server = os.environ.get("SYNTROPY_E2E_RELEASE_1_1")
         if not server:
-            self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
+            self.skipTest("needs SYNTROPY_E2E_RELEASE_1_1, the server of that release")
         return os.path.join(os.path.dirname(server), program)
 
     def begin(self, server=None, tool=CLI):
@@ -68,7 +67,7 @@ class ArchiveFailover(BackupCase):
         wait_until(lambda: all(keeps(one) != calls for one, calls in before.items()),
                    SETTLE_TIMEOUT_S, "the replicas stand by")
 
-    def fail_over(self, returns_as=None):
+    def fail_over(self):
         """Kills the primary under load, while the archiver stands still. Then compares."""
         self.await_standbys()
         old, stop = self.members.primary(), threading.Event()
@@ -98,7 +97,6 @@ class ArchiveFailover(BackupCase):
         run(self.connect(self.target), "FLUSHALL")
         self.restore(self.target)
         self.assert_same(self.members.primary().server, self.target)
-        old.server.binary = returns_as or old.server.binary
         self.members.start()
 
     def test_random_changes_over_three_failovers(self):
@@ -106,34 +104,23 @@ class ArchiveFailover(BackupCase):
         for _ in range(quick_share(3)):
             self.fail_over()
 
-    def test_the_nodes_are_upgraded_under_the_archiver(self):
+    def test_the_tool_is_upgraded_before_the_nodes(self):
         self.begin(server=self.release("syntropyd"))
-        self.fail_over(returns_as=server_under_test())
-        for one in self.members.replicas():
-            one.disconnect()
-            one.server.binary = server_under_test()
-            one.server.restart()
-            self.members.start()
-        for _ in range(2):
-            self.fail_over(returns_as=server_under_test())
-        older = subprocess.run([self.release("syntropy"), "backup", "verify", self.folder],
-                               capture_output=True, text=True)
-        self.assertIn("needs a newer version", older.stdout + older.stderr)
-
-    def test_an_older_tool_archives_these_nodes(self):
-        self.archive_with_older_tool(server=None)
-
-    def test_an_archive_of_the_release_is_restored(self):
-        self.archive_with_older_tool(server=self.release("syntropyd"))
-
-    def archive_with_older_tool(self, server):
-        tool = self.release("syntropy")
-        self.begin(server, tool)
         self.fail_over()
-        run(self.connect(self.target), "FLUSHALL")
-        subprocess.run([tool, "restore", self.folder, "-p", str(self.target.port)], check=True,
-                       capture_output=True)
-        self.assert_same(self.members.primary().server, self.target)
+
+    def test_this_tool_goes_on_in_the_folder_of_the_releases_archiver(self):
+        self.begin(tool=self.release("syntropy"))
+        self.fail_over()
+        self.archiver.terminate()
+        self.archiver.wait()
+        primary = self.members.primary()
+        self.archive(primary.server)
+        run(primary, "SET later 1")
+        self.await_archived()
+        self.assertEqual(len(self.listed()), 2)
+        self.tool("backup", "verify", self.folder)
+        self.restore(self.target, "--replace")
+        self.assert_same(primary.server, self.target)
 
 
 class Standby(BackupCase):
@@ -146,14 +133,14 @@ class Standby(BackupCase):
             run(client, *(["HSET", "hash", "short", moment()] for _ in range(count)), "WAIT 2 0")
 
         run(client, ["HSET", "hash", "long", os.urandom(3000)], "WAIT 2 0")
-        slots = client.call("BACKUP", "OPEN", "FOLLOW", "FORMAT", 4)[1][1][1]
+        slots = client.call("BACKUP", "OPEN", "FOLLOW", "FORMAT", FORMAT)[1][1][1]
         no_slots = bytes(1)
         # What KEEP is told: how far the archive is ahead of the standby, and its slots.
         cases = [(0, slots), (50, slots), (0, no_slots), (0,)]
         sessions = {one: [self.connect(one.server) for _ in cases] for one in replicas}
         for links in sessions.values():
             for link, (ahead, *told) in zip(links, cases):
-                run(link, "BACKUP OPEN STANDBY FORMAT 4")
+                run(link, f"BACKUP OPEN STANDBY FORMAT {FORMAT}")
                 offset = int(link.call("BACKUP", "KEEP", 0)[1][0][1])
                 run(link, ["BACKUP", "KEEP", offset + ahead, *told])
         change(3)

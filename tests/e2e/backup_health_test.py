@@ -78,7 +78,7 @@ class LostFiles(OneNodeCase):
     def test_a_lost_manifest_and_changes_that_are_cut(self):
         self.begin()
         self.assert_mends(lambda: self.newest("manifest").unlink())
-        self.assertTrue((self.folder / "backup-000001.rows").exists())
+        self.assertTrue(self.file(1, "rows").exists())
         self.assert_mends(lambda: cut_in_half(self.newest("changes")))
 
     @heavy

@@ -2,6 +2,7 @@
 """`syntropy backup` and `restore` against real nodes: all types, load, failover, moves, damage."""
 
 import datetime
+import fnmatch
 import itertools
 import json
 import os
@@ -23,6 +24,7 @@ from harness.quick import heavy
 from harness.refusing_relay import RefusingRelay
 from harness.waiting import plain
 
+FORMAT = 8  # of backups
 PATIENT_MS = 30000  # no node is taken for dead on a busy machine
 TAGS = ("b", "c", "a")  # slots 3300, 7365, 15495: one in each of three shards
 LIBRARY = "#!lua name=lib\nredis.register_function('answer', function() return %d end)"
@@ -91,6 +93,11 @@ class BackupCase(CompareCase):
 
     def restore(self, target, *args, code=0):
         return self.tool("restore", self.folder, "-p", target.port, *args, code=code)
+
+    def file(self, number, kind):
+        """The path of a backup's rows, changes, coverage, users or manifest."""
+        [path] = self.folder.glob(f"backup-{number:06}*.{kind}")
+        return path
 
     def listed(self):
         return json.loads(cli("backup", "list", self.folder, "--json")[1] or "[]")
@@ -243,7 +250,7 @@ class SingleNode(BackupCase):
         archiver.kill()
         archiver.wait()
         for kind in ("rows", "changes", "manifest", "coverage"):
-            path = self.folder / f"backup-000001.{kind}"
+            path = self.file(1, kind)
             good = path.read_bytes()
             damaged = bytearray(good)
             # A killed archiver may have left a last block that nothing relies on.
@@ -253,12 +260,12 @@ class SingleNode(BackupCase):
             self.assertIn(path.name, self.restore(self.target, code=2))
             path.write_bytes(good)
         self.assertEqual(self.copy.integer("DBSIZE"), 0)
-        for name in ("backup-000001.changes", "backup-000002.rows"):
-            with open(self.folder / name, "ab") as file:
+        for path in (self.file(1, "changes"), self.folder / "backup-000002.00000000000000ab.rows"):
+            with open(path, "ab") as file:
                 file.write(b"what a crash has left")
         self.restore(self.target)
         self.assert_same(self.source, self.target)
-        (self.folder / "backup-000001.rows").unlink()
+        self.file(1, "rows").unlink()
         self.assertIn("backup 2 (full)", self.create(self.source))
 
     def test_a_key_has_the_expiry_of_the_restored_moment(self):
@@ -336,7 +343,7 @@ class SingleNode(BackupCase):
     def test_a_flush_takes_no_row_out_of_a_backup_that_has_begun(self):
         first_page = ("BACKUP", "ROWS", "", "@", "")
         self.client.pipeline([("SET", number, os.urandom(5000)) for number in range(200)])
-        run(self.client, "DEBUG RELOAD", "BACKUP OPEN")
+        run(self.client, "DEBUG RELOAD", f"BACKUP OPEN FORMAT {FORMAT}")
         rows = self.client.call(*first_page)
         run(self.connect(self.source), "FLUSHALL")
         deadline = time.monotonic() + 3  # the node looks for flushed rows once a second
@@ -353,8 +360,8 @@ class SingleNode(BackupCase):
         self.create(self.source, "-a", "secret")
         self.assertIn("database 5", self.restore(self.start_server("--databases", 2), code=2))
         self.assert_error(self.copy, ["BACKUP", "CHANGES"], "ERR send BACKUP OPEN")
-        run(self.copy, "BACKUP OPEN")
-        self.assert_error(self.copy, ["BACKUP", "CHANGES"], "ERR send BACKUP OPEN RECORD")
+        run(self.copy, f"BACKUP OPEN FORMAT {FORMAT}")
+        self.assert_error(self.copy, ["BACKUP", "CHANGES"], "ERR send BACKUP OPEN FOLLOW")
         self.assert_error(self.copy, ["BACKUP", "ROWS", "", "z", ""], "ERR invalid range")
         self.assert_error(self.copy, ["BACKUP", "ROWS", "", "@", "odd"], "ERR expected")
         run(self.copy, "BACKUP COPIED")
@@ -440,7 +447,7 @@ class Shards(BackupCase):
         run(anywhere, "CLIENT ROUTING PROXY")
         archiver = self.archive(source[0], "--every", "2")
         writes, versions = [], {}  # (sent, acknowledged) of each write; each file's contents
-        while len(versions.get("backup-000003.coverage", ())) < 1:
+        while not fnmatch.filter(versions, "backup-000003.*.coverage"):
             sent = now_ms()
             run(anywhere, ["RPUSH", "ab"[len(writes) % 2], len(writes)])
             writes.append((sent, now_ms()))
@@ -527,7 +534,6 @@ class Shards(BackupCase):
         self.await_archived()
         self.restore(target)
         self.assert_same(source[1], target)
-        replaced = source[0].id()
         archiver.send_signal(signal.SIGSTOP)
         run(source[0], "SET c unfetched", "WAIT 1 0")
         source[0].kill()
@@ -544,10 +550,6 @@ class Shards(BackupCase):
         run(copy, "FLUSHALL", "FUNCTION FLUSH")
         self.restore(target)
         self.assert_same(source[1], target)
-        source[2].text("CLUSTER", "FORGET", replaced)
-        source[2].text("CLUSTER", "SETSLOT", 1, "MIGRATING", source[1].id())
-        self.assertIn("key by key", self.tool("backup", "create", self.temp / "other", "-p",
-                                              source[1].port, "--wait", 0, code=2))
 
 
 if __name__ == "__main__":

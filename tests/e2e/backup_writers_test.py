@@ -141,12 +141,12 @@ class Writers(BucketCase):
         self.assertEqual([key for key, data in self.bucket.objects.items() if data == b"x"],
                          ["db/backup-000001.mine.rows"])
 
-    def test_the_names_of_earlier_versions_are_read(self):
+    def test_segments_of_any_size_are_read(self):
         self.create(self.source)
         files = {path.name: path.read_bytes() for path in self.folder.glob("backup-*")}
-        rows = files.pop("backup-000001.rows")
-        files |= {f"backup-000001.rows/{at:016x}": rows[at:at + 999]
-                  for at in range(0, len(rows), 999)}
+        name = self.file(1, "rows").name
+        rows = files.pop(name)
+        files |= {f"{name}/{at:016x}": rows[at:at + 999] for at in range(0, len(rows), 999)}
         self.new_bucket()
         self.bucket.objects.update({f"db/{name}": data for name, data in files.items()})
         self.assertIn("incremental", self.create(self.source))

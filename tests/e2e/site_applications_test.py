@@ -38,7 +38,6 @@ class FarApplications(SitesCase):
                 "--site-tls-ca-cert-file", certificate.cert, place=place))
         self.sites[1].join(self.sites[0].create())
         await_links(*self.sites)
-        self.await_rules(*self.sites)
 
     def launch(self, site, program, *arguments):
         environment = {**os.environ, "NODE_PATH": os.path.join(self.packages, "node_modules")}

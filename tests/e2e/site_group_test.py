@@ -33,7 +33,6 @@ class PubSub(SitesCase):
         asia = self.site("asia", *SHARED).join(eu)
         shop = self.site("shop", *SHARED).join(eu, "--edge", "--write", "{shop}")
         await_links(eu, us, asia)
-        self.await_rules(asia, shop)
         listeners = [self.listen(site.port) for site in (eu, us, asia, shop)]
         us.text("PUBLISH", "local", "private")
         us.text("EVAL", "return redis.call('PUBLISH', 'chat.1', 'hello')", 0)
@@ -48,7 +47,6 @@ class PubSub(SitesCase):
         eu = self.site("eu", *SHARED, shards=3, nodes=3).create()
         us = self.site("us", *SHARED, nodes=3).join(eu)
         await_links(eu, us)
-        self.await_rules(eu, us)
         nodes = eu.nodes + us.nodes
         listeners = [self.listen(node.port) for node in nodes]
         for number in range(60):

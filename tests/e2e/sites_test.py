@@ -186,11 +186,11 @@ class Applications(SitesCase):
 
 class Shapes(SitesCase):
     @heavy
-    def test_a_cluster_and_a_strict_set_go_on_after_failovers_and_a_slot_move(self):
+    def test_a_cluster_and_a_set_go_on_after_failovers_and_a_slot_move(self):
         eu = self.site("eu", shards=3, nodes=6)
         for n in range(200):
             eu.text("SET", f"old{n}", n)
-        us = self.site("us", "--cluster-consistency", "strict", nodes=3).join(eu.create())
+        us = self.site("us", nodes=3).join(eu.create())
         self.assertEqual(us.text("DBSIZE"), "200")
         await_links(eu, us)
         for step in range(3):
@@ -532,11 +532,9 @@ class Restarts(SitesCase):
         release = os.environ.get("SYNTROPY_E2E_0EE27506")
         if not release:
             self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
-        # That release can't join a group that this version has founded.
         eu, us = self.site("eu").restart_as(release).create(), self.site("us").restart_as(release)
         node = us.nodes[0]
         us.join(eu, *scope).await_state("eu", "following")
-        eu.restart_as(server_under_test()).await_state("us", "following")
         self.fill(us)
         us.text("SET", "{till}probe", "v")
         us.text("DEL", "{till}probe")
@@ -550,8 +548,9 @@ class Restarts(SitesCase):
             node.server.restart()
             return cli("verify", f"127.0.0.1:{node.port}")[0] == 1
         self.eventually(has_lost, "the tombstones are lost")
+        eu.restart_as(server_under_test()).do("resume", "us")
+        eu.nodes[0].server.await_log("runs a version before 1.1.0")
         us.restart_as(server_under_test())
-        eu.do("resume", "us")
         us.await_state("eu", "following")
         eu.await_state("us", "following")
         self.assertEqual(eu.do("compare"), "us: equal\n")

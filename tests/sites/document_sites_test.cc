@@ -13,11 +13,9 @@ namespace {
 
 class DocumentGroup {
  public:
-  DocumentGroup(size_t max_row_elements, bool has_histories) {
-    for (WriterId writer = 1; writer <= 3; ++writer) {
-      sites_.emplace_back(clock_, writer, max_row_elements).go_by_time();
-      if (has_histories) (void)sites_.back().store->begin_histories();
-    }
+  explicit DocumentGroup(size_t max_row_elements) {
+    for (WriterId writer = 1; writer <= 3; ++writer)
+      sites_.emplace_back(clock_, writer, max_row_elements);
   }
 
   void run(size_t site, const std::function<void(Tick&)>& command) {
@@ -62,7 +60,7 @@ TEST(DocumentSitesTest, AChangeDoesWhatItDoesOnATreeWhateverWasMergedAndAllSites
   for (uint64_t seed = 1; seed <= quick_share(600) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     SeededRandom random(seed);
-    DocumentGroup group(random.one_in(2) ? 2 : 100, /*has_histories=*/!random.one_in(4));
+    DocumentGroup group(random.one_in(2) ? 2 : 100);
     for (int step = 0; step < 80 && !HasFailure(); ++step) {
       const size_t site = random.below(3);
       if (random.one_in(4)) group.send(random.below(3), site);
@@ -96,7 +94,7 @@ class DocumentConflictTest : public ::testing::Test {
     group_.run(site, [&](Tick& tick) { append_item(tick, "key", "log", {item}); });
   }
 
-  DocumentGroup group_{100, /*has_histories=*/true};
+  DocumentGroup group_{100};
 };
 
 TEST_F(DocumentConflictTest, MembersIncrementsAndItemsAllStay) {

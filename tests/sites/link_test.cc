@@ -68,15 +68,18 @@ TEST(LinkChannelTest, TheRateHoldsFramesBack) {
   EXPECT_NEAR(static_cast<double>(bytes), 5.0 * kRate, 0.5 * kRate);
 }
 
-TEST(LinkMessageTest, APingOfAnOlderVersionSaysThatItReadsSites) {
-  const auto level_in = [](std::string_view bytes) {
-    return std::get<LinkPing>(*decode_link_message(bytes)).level;
-  };
-  EXPECT_EQ(level_in("\x0B\x07\x01"), FormatLevel::kSites);
-  const std::string of_newer = encode_link_message(LinkPing{7, 1, FormatLevel{99}});
-  EXPECT_EQ(of_newer.substr(0, 4), "\x0B\x07\x01\x63");
-  EXPECT_EQ(level_in(of_newer.substr(0, 4)), FormatLevel{99});
-  EXPECT_EQ(level_in(of_newer), FormatLevel{99});
+TEST(LinkMessageTest, APingOfAVersionThatIsTooOldIsDecodedSoThatItCanBeRefused) {
+  for (const std::string_view bytes :
+       {"\x0B\x07\x01", "\x0B\x07\x01\x07", "\x0B\x07\x01\x08\x08\x01\x01"})
+    EXPECT_LT(std::get<LinkPing>(*decode_link_message(bytes)).level, kMinSiteFormatLevel);
+}
+
+TEST(LinkMessageTest, APingHasTheFieldsOfLevel9) {
+  const auto of_level_9 = std::get<LinkPing>(*decode_link_message("\x0B\x07\x01\x09\x09\x01\x01"));
+  EXPECT_EQ(of_level_9.level, kMinSiteFormatLevel);
+  EXPECT_TRUE(of_level_9.evicts);
+  const char level = static_cast<char>(kFormatLevel);
+  EXPECT_EQ(encode_link_message(LinkPing{7, 1}), std::string({11, 7, 1, level, level, 1, 0}));
 }
 
 TEST(InvitationTest, AnEdgeGetsNeitherTheSecretNorTheOtherSites) {

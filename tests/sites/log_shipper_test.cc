@@ -9,6 +9,7 @@
 #include "storage/row/sites/history_format.h"
 #include "tests/sites/lone_store.h"
 #include "tests/sites/row_text.h"
+#include "tests/sites/stored_counters.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/soak.h"
 
@@ -151,15 +152,15 @@ TEST_F(LogShipperTest, MergeThatDropsALivingElementIsSentWhole) {
 }
 
 TEST_F(LogShipperTest, DeltaKeepsAFieldThatWasIncrementedAfterADeletion) {
-  LinkedStore deleter(clock_, 5);
-  for (LinkedStore* const site : {&eu_, &us_, &deleter}) site->go_by_time();
   clock_.advance_ms(100);
-  deleter.run([](Tick& tick) { tick.erase(0, "key"); });
-  change(eu_, {"n", What::kCount, {}, 0, 1});
+  const SiteRow deletion = deletion_by_time({hlc_stamp(clock_.wall_ms(), 0), 5});
+  LoneStore earlier(clock_, 7);
+  change(earlier, {"n", What::kCount, {}, 0, 1});
+  merge(eu_, 7, rows_with_sinces(earlier));
   put(eu_, "long", std::string(500, 'v'));
   merge(us_, 1, eu_.rows());
   Shipping link(us_, 1, 1);
-  merge(us_, 5, deleter.rows());
+  merge(us_, 5, {deletion});
   const std::vector<SiteRow> rows = link.next();
   ASSERT_EQ(rows.size(), 1U);
   EXPECT_EQ(names_in(rows[0]), std::set<std::string>{"n"});
@@ -197,7 +198,6 @@ class TwinnedGroup {
     for (WriterId writer = 1; writer <= count; ++writer) {
       for (auto* const stores : {&sites_, &twins_}) {
         stores->emplace_back(clock_, writer, max_row_elements);
-        if (seed % 2 == 0) stores->back().go_by_time();
       }
     }
     for (WriterId from = 1; from <= count; ++from) {
@@ -282,7 +282,7 @@ class TwinnedGroup {
     const LinkTerms terms = terms_with_primary(site, link.from, link.from);
     Status merged = site.store->merge(terms, rows, {}).status();
     // A link would now compare.
-    if (!merged.ok() && site.keyspace->site().has_histories()) {
+    if (!merged.ok()) {
       ++misfits_;
       merged = site.store->merge(terms, wholes, {}).status();
     }

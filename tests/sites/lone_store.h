@@ -13,7 +13,7 @@
 #include "server/sites/group/invitation.h"
 #include "server/sites/site_store.h"
 #include "storage/merge/log_applier.h"
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/row/local_keys.h"
 #include "storage/types/collection_reader.h"
 #include "tests/support/memory_engine.h"
@@ -56,17 +56,11 @@ struct LoneStore {
   }
   void set_marks(HlcStamp has, HlcStamp watermark) {
     run([&](Tick& tick) {
-      (void)write_site_marks(tick, {SlotStamps(has), SlotStamps(watermark), tick.has_histories()});
+      (void)write_site_marks(tick, {SlotStamps(has), SlotStamps(watermark)});
     });
   }
-  // As in a group that still has an older version.
-  void go_by_time() {
-    run([&](Tick& tick) {
-      SiteMarks marks = *read_site_marks(tick);
-      marks.has_histories = false;
-      (void)write_site_marks(tick, marks);
-    });
-  }
+  // Makes the store the founder of a group.
+  void link() { EXPECT_TRUE(store->create(*found_group("site", "secret", {}, random)).ok()); }
   // Says that all sites have all writes so far, and removes the dead rows.
   void purge_all() {
     const HlcStamp now = hlc_stamp(clock.wall_ms(), 0);
@@ -118,7 +112,7 @@ struct LoneStore {
 struct LinkedStore : LoneStore {
   LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
       : LoneStore(time, writer, max_row_elements) {
-    EXPECT_TRUE(store->create(*found_group("site", "secret", {}, random)).ok());
+    link();
   }
 };
 

@@ -77,6 +77,8 @@ int run_seeds(const SiteRuns& runs) {
       "{} lost disks, {} changes of prefixes, {} rotations; {} bytes of log went to disk\n",
       sum.troubles, sum.failovers, sum.moves, sum.joins, sum.retirements, sum.old_copies,
       sum.lost_disks, sum.rescopes, sum.rotations, sum.spilled_bytes);
+  for (size_t i = 0; i < kSiteExcuses.size(); ++i)
+    fmt::print("excuse '{}': {} seeds\n", kSiteExcuses[i].name, sum.excuses[i]);
   return violations == 0 ? 0 : 1;
 }
 

@@ -53,8 +53,9 @@ void SiteFigures::add(const SiteFigures& other) {
         &SiteFigures::troubles, &SiteFigures::failovers, &SiteFigures::moves, &SiteFigures::joins,
         &SiteFigures::retirements, &SiteFigures::old_copies, &SiteFigures::lost_disks,
         &SiteFigures::rescopes, &SiteFigures::rotations, &SiteFigures::long_writes,
-        &SiteFigures::spilled_bytes, &SiteFigures::with_histories, &SiteFigures::early_writes})
+        &SiteFigures::spilled_bytes, &SiteFigures::early_writes})
     this->*count += other.*count;
+  for (size_t i = 0; i < excuses.size(); ++i) excuses[i] += other.excuses[i];
 }
 
 void SiteClients::write_standalone(LinkedNode& node) {
@@ -63,7 +64,7 @@ void SiteClients::write_standalone(LinkedNode& node) {
     for (size_t i = 0; i < kWritesPerKey * site_keys().size(); ++i) {
       const std::string& key = site_keys()[world_.random().below(site_keys().size())];
       if (use_of(key) == KeyUse::kLongSet) continue;
-      if (std::optional<CellWrite> made = values_.write(tick, key, node))
+      if (std::optional<CellWrite> made = values_.write(tick, key))
         note(node, std::move(*made), {}).is_durable = true;
     }
   });
@@ -97,15 +98,8 @@ void SiteClients::delete_for_good(const SimSite& site) {
 
 void SiteClients::forget_since(const LinkedNode& node, size_t write_number) {
   for (CellWrite& write : ledger_.writes()) {
-    if (write.node == &node && write.number >= write_number) write.is_durable = false;
-  }
-}
-
-void SiteClients::forget_unproven(LinkedNode& node) {
-  const SlotStamps proven = node.sim().keyspace().site().marks()->watermark;
-  for (CellWrite& write : ledger_.writes()) {
-    if (write.node == &node && write.stamp > proven.at(slot_of(write.key)))
-      write.is_durable = false;
+    if (write.node != &node || write.number < write_number) continue;
+    if (std::exchange(write.is_durable, false)) world_.excuse(SiteExcuse::kLostWithOldCopy);
   }
 }
 
@@ -119,7 +113,7 @@ LinkedNode* SiteClients::server_of(const SimSite& site, const std::string& key) 
   return nullptr;
 }
 
-// `durable` is called once the node has synced the write, and a strict shard has committed it.
+// `durable` is called once the node has synced the write, and its shard has committed it.
 bool SiteClients::execute(LinkedNode& node, const std::string& key,
                           const std::function<void(Tick&)>& command,
                           std::function<void()> durable) {
@@ -158,7 +152,7 @@ CellWrite* SiteClients::write(LinkedNode& node, const std::string& key) {
     write_long(node, key);
     return nullptr;
   }
-  return write(node, key, [&](Tick& tick) { return values_.write(tick, key, node); });
+  return write(node, key, [&](Tick& tick) { return values_.write(tick, key); });
 }
 
 CellWrite* SiteClients::write(LinkedNode& node, const std::string& key, const Command& command) {
@@ -212,20 +206,20 @@ SiteClients::ViewBefore SiteClients::view_before(LinkedNode& node, Tick& tick,
                                                  const std::string& key) {
   const SiteState& site = node.sim().keyspace().site();
   const bool is_current = site.is_linked() && node.site().is_member() && !node.site().is_old_copy;
-  return {site.has_histories(), values_.read(tick, key),
+  return {site.is_linked(), values_.read(tick, key),
           is_current ? site.marks()->has.at(slot_of(key)) : 0};
 }
 
 CellWrite& SiteClients::note(LinkedNode& node, CellWrite write, const ViewBefore& before) {
   SimNode& sim = node.sim();
-  write.goes_by_time = !before.has_histories || use_of(write.key) == KeyUse::kString;
+  write.goes_by_time = !before.is_linked || use_of(write.key) == KeyUse::kString;
   write.seen = before.cells;
   write.has = before.has;
-  figures_.with_histories += before.has_histories ? 1 : 0;
   write.node = &node;
   write.life = sim.began();
   write.stamp = std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
   write.is_backdated = node.site().is_old_copy && write.stamp <= node.site().lost_clock;
+  if (write.is_backdated) world_.excuse(SiteExcuse::kBackdatedWrite);
   CellWrite& entry = ledger_.add(std::move(write));
   ++figures_.writes;
   if (entry.key == world_.options().trace_key) world_.trace(describe(entry));
@@ -281,13 +275,14 @@ void SiteClients::write_pair() {
 }
 
 void SiteClients::check_pair(SimSite& site) {
-  LinkedNode* const node = world_.may_show_halves() ? nullptr : server_of(site, kPair[0]);
+  LinkedNode* const node = server_of(site, kPair[0]);
   if (node == nullptr) return;
   Tick tick(node->sim().keyspace());
   tick.begin_command(node->sim().clock().wall_ms(), ReadTier::kDisk);
   const std::string first(StringReader(tick, 0, kPair[0]).all());
-  if (first != StringReader(tick, 0, kPair[1]).all() && tick.error().ok())
-    world_.fail(node->name() + " shows half a transaction");
+  if (first == StringReader(tick, 0, kPair[1]).all() || !tick.error().ok()) return;
+  if (world_.has_large_comparisons()) return world_.excuse(SiteExcuse::kLargeComparison);
+  world_.fail(node->name() + " shows half a transaction");
 }
 
 std::string SiteClients::check(LinkedNode& node, const std::string& key,
@@ -302,7 +297,10 @@ std::string SiteClients::check(LinkedNode& node, const std::string& key,
   const bool may_lack_pieces = !tick.error().ok() && use_of(key) == KeyUse::kString &&
                                tick.error().message().starts_with("pieces of the string") &&
                                std::ranges::any_of(ledger_.writes(), is_orphan);
-  if (may_lack_pieces) return {};
+  if (may_lack_pieces) {
+    world_.excuse(SiteExcuse::kRetiredPieces);
+    return {};
+  }
   if (!tick.error().ok())
     return is_final ? fmt::format("{} can't read {}: {}", node.name(), key, tick.error().message())
                     : "";
@@ -320,14 +318,15 @@ void SiteClients::await_elsewhere(const CellWrite& write) {
   if (node == nullptr || node->links() == nullptr) return;
   const uint16_t slot = slot_of(write.key);
   const auto done = [=, this, &write, lineage = lineage_of(*write.node)](uint64_t has) {
-    if (has == 0 || !node->serves(slot) || !node->site().reads(write.key) ||
-        lineage_of(*write.node) != lineage)
-      return;
-    if (is_replaced(*write.node, slot)) return;
+    if (has == 0 || !node->serves(slot) || !node->site().reads(write.key)) return;
     if (!node->site().is_member() || !write.node->site().is_member()) return;
     ++figures_.awaited;
     const std::string wrong = check(*node, write.key, only(write));
-    if (!wrong.empty()) world_.fail("after AWAIT " + wrong);
+    if (wrong.empty()) return;
+    const bool may_be_discarded =
+        lineage_of(*write.node) != lineage || is_replaced(*write.node, slot);
+    if (may_be_discarded && !write.is_durable) return world_.excuse(SiteExcuse::kUncommittedToken);
+    world_.fail("after AWAIT " + wrong);
   };
   const SiteMoment token{write.node->store().home().slots().epoch,
                          write.node->sim().keyspace().clock_stamp(), write.node->sim().writer()};
@@ -365,12 +364,7 @@ void SiteClients::check_marks(const std::string& key) {
     watermark = std::max(watermark, marks->watermark.at(slot));
     highest_has = std::max(highest_has, has);
     ++figures_.checked;
-    // A failover may lose the end of a site's loading. If the source is retired by then, the new primary
-    // begins with what it has, and gets the rest from the former one.
-    const bool has_lost_source =
-        has == SiteMarks::kLoaded && node->sim().keyspace().site().list()->peers().empty();
-    const bool is_waited_for =
-        site->writes(key) && !site->is_old_copy && !is_replaced(*node, slot) && !has_lost_source;
+    const bool is_waited_for = site->writes(key) && !site->is_old_copy && !is_replaced(*node, slot);
     if (is_waited_for && proven_marks(*marks).at(slot) < watermark) {
       return world_.fail(fmt::format("the watermark of {} is {}, and {} has only {}", key,
                                      shown_stamp(watermark), node->name(), shown_stamp(has)));
@@ -391,7 +385,10 @@ void SiteClients::look() {
 }
 
 void SiteClients::check_all() {
-  const auto is_due = [](const CellWrite& write, const auto&) { return must_be_everywhere(write); };
+  const auto is_due = [this](const CellWrite& write, const auto&) {
+    if (write.is_durable && !must_be_everywhere(write)) world_.excuse(SiteExcuse::kRetiredWrite);
+    return must_be_everywhere(write);
+  };
   for (const auto& site : world_.sites()) {
     for (const std::string& key : site_keys()) {
       if (!site->is_member() || !site->reads(key)) continue;

@@ -35,8 +35,8 @@ struct SiteFigures {
   uint64_t rotations = 0;
   uint64_t long_writes = 0;
   uint64_t spilled_bytes = 0;
-  uint64_t with_histories = 0;  // writes
-  uint64_t early_writes = 0;    // of an edge, before its first link
+  uint64_t early_writes = 0;  // of an edge, before its first link
+  SiteExcuseCounts excuses = {};
 
   void add(const SiteFigures& other);
 };
@@ -57,8 +57,6 @@ class SiteClients {
   void delete_for_good(const SimSite& site);
   /// The node's store has gone back to that moment: later writes of it may be lost.
   void forget_since(const LinkedNode& node, size_t write_number);
-  /// The node is about to lose its disk. Its writes may be lost, unless its marks say that its shard has them.
-  void forget_unproven(LinkedNode& node);
   size_t write_count() { return ledger_.writes().size(); }
   bool has_all_expired() const {
     return SimClock::kWallStartMs + static_cast<uint64_t>(world_.skipped_ms()) + world_.now() >
@@ -72,7 +70,7 @@ class SiteClients {
 
   /// What a node had when it made a write.
   struct ViewBefore {
-    bool has_histories = false;
+    bool is_linked = false;
     Cells cells = {};
     HlcStamp has = 0;
   };
@@ -100,7 +98,7 @@ class SiteClients {
   SiteWorld& world_;
   SiteFigures& figures_;
   SiteLedger ledger_;
-  SiteValues values_{ledger_, world_.random()};
+  SiteValues values_{world_.random()};
   // The highest that a member has had, by slot.
   std::map<uint16_t, HlcStamp> watermarks_;
   std::map<uint16_t, HlcStamp> highest_has_;

@@ -42,13 +42,10 @@ bool has_seen(const CellWrite& write, const CellWrite& put, const CellWrites& wr
          std::ranges::count_if(writes, is_alike) == 1;
 }
 
-// By time, a deletion takes all increments of a node that had begun to count before it.
 bool may_remove(const CellWrite& removal, const CellWrite& put, const CellWrites& writes) {
   if (removal.value && !removal.expires) return false;
   if (may_have_seen(removal, put, writes)) return true;
-  return goes_by_time(removal, put) &&
-         (!is_later(put, removal) ||
-          (put.since != 0 && put.since <= removal.stamp + kStampsOfCommit));
+  return goes_by_time(removal, put) && !is_later(put, removal);
 }
 
 // A later put that has not seen `put` hides it only until it is removed itself.

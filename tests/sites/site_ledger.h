@@ -2,7 +2,7 @@
 //
 // A key is a set of *cells*: a string is one, and so is each field, member, list element, stream entry
 // and increment. Of two puts to a cell the later one shows. A removal takes what its node had seen. It goes by
-// time only for a string, within one site, and before its site has begun with histories.
+// time only for a string, within one site, and before its site is linked.
 //
 // Thread safety: none.
 #pragma once
@@ -28,8 +28,6 @@ struct CellWrite {
   std::optional<std::string> cell;   // unset: all of them, as by DEL
   std::optional<std::string> value;  // unset: it is removed
   bool expires = false;              // before the run ends
-  /// Of an increment: the stamp of its node's first increment that the counter still had. 0: this is it.
-  HlcStamp since = 0;
   bool goes_by_time = true;
   Cells seen = {};   // what its node showed before it
   HlcStamp has = 0;  // its node had all durable writes up to this stamp
@@ -52,10 +50,6 @@ class SiteLedger {
   /// The write stays where it is.
   CellWrite& add(CellWrite write);
   std::deque<CellWrite>& writes() { return writes_; }
-  /// The writes of one cell, oldest first.
-  const std::vector<const CellWrite*>& writes_of(const std::string& key, const std::string& cell) {
-    return keys_[key].cells[cell];
-  }
 
   /// What is wrong with `found`; or nothing. `is_final`: all that expires has expired.
   std::string check(const std::string& key, const Cells& found, const IsDue& is_due, bool is_final);

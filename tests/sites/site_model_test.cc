@@ -23,8 +23,8 @@ using Write = SiteModel::Write;
 
 constexpr uint64_t kFarAheadMs = 86'400'000;
 
-struct ModelledSite : LinkedStore {
-  using LinkedStore::LinkedStore;
+struct ModelledSite : LoneStore {
+  using LoneStore::LoneStore;
 
   SiteModel::Known known;
 };
@@ -41,15 +41,15 @@ class RandomHistory {
       : kind_(kind), random_(seed), model_(kind == RowKind::kString) {
     const size_t max_row_elements = random_.one_in(2) ? 2 : 100;
     for (WriterId writer = 1; writer <= 2 + seed % 2; ++writer)
-      sites_.emplace_back(clock_, writer, max_row_elements).go_by_time();
+      sites_.emplace_back(clock_, writer, max_row_elements);
   }
 
   void run() {
     constexpr int kSteps = 40;
-    // An older version has written these rows.
+    // The founder has written these rows before the group began, so they have no histories.
     for (uint64_t left = random_.below(8); left > 0; --left) command(sites_.front());
+    for (ModelledSite& site : sites_) site.link();
     exchange();
-    for (ModelledSite& site : sites_) EXPECT_TRUE(site.store->begin_histories().ok());
     for (int step = 0; step < kSteps && !::testing::Test::HasFailure(); ++step) {
       ModelledSite& site = sites_[random_.below(sites_.size())];
       const uint64_t choice = random_.below(6);

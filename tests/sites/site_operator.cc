@@ -31,7 +31,6 @@ bool is_formed(LinkedNode* node) {
   if (node->site().settings.is_standalone) return true;
   const Membership& membership = sim.membership();
   if (!membership.slots().complete() || !sim.cluster().settled() || !sim.is_member()) return false;
-  if (membership.group().is_strict() != node->site().settings.strict) return false;
   if (membership.primary())
     return sim.cluster().replication().primary.state == ReplicationStatus::Link::State::kConnected;
   return sim.serves(membership.epochs().slots.ranges().front().first) &&
@@ -136,7 +135,7 @@ void SiteOperator::link(SimSite& site) {
     return node.store().change_list([&](SiteList* list) {
       const std::string name = site.name + "-" + std::to_string(++invitations_);
       const SiteState& hub = node.sim().keyspace().site();
-      const bool may_await = hub.has_histories() && !hub.is_loading(/*slot=*/0);
+      const bool may_await = !hub.is_loading(/*slot=*/0);
       const Result<std::string> invitation =
           invite_site(list, name, scope, world_.random(), may_await ? invitation_date_at(node) : 0);
       if (invitation.ok()) *given = *read_invitation(*invitation);

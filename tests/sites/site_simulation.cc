@@ -46,13 +46,14 @@ std::string SiteSimulation::run() {
     node->sim().kill();
     figures_.spilled_bytes += node->log_files().appended_bytes();
   }
+  figures_.excuses = world_.excuses();
   return world_.violation();
 }
 
 void SiteSimulation::set_up() {
   for (const auto& site : world_.sites()) {
-    world_.trace(fmt::format("{}: {} shards, {} nodes{}{}", site->name, site->shards,
-                             site->nodes.size(), site->settings.strict ? ", strict" : "",
+    world_.trace(fmt::format("{}: {} shards, {} nodes{}", site->name, site->shards,
+                             site->nodes.size(),
                              site->hub != nullptr ? ", edge of " + site->hub->name : ""));
   }
   SimSite& founder = *world_.sites().front();
@@ -166,7 +167,7 @@ std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
   if (node.sim().log().writer()) {
     if (std::string listing = FeedClients::unrest(node.sim()); !listing.empty()) return listing;
   }
-  // A member of a strict shard may have discarded rows since the report was made.
+  // A member of a shard may have discarded rows since the report was made.
   const std::shared_ptr<const SiteList> list = node.sim().keyspace().site().list();
   for (const PeerReport& peer : report->peers) {
     const Site* const listed = list ? list->named(peer.name) : nullptr;

@@ -9,6 +9,8 @@
 //        - no tombstone is left
 //   4. Each site must have all durable writes, and nothing that one of them has deleted (site_ledger.h).
 //
+// site_excuses.h lists the cases in which the manual promises less.
+//
 // Thread safety: none.
 #pragma once
 

@@ -4,6 +4,10 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
 namespace syntropy::testing {
 namespace {
 
@@ -19,7 +23,7 @@ TEST(SiteSimulationTest, NothingIsLostNothingComesBackAndAllSitesEndEqual) {
   for (const uint64_t count :
        {sum.durable, sum.checked, sum.awaited, sum.failovers, sum.moves, sum.joins, sum.retirements,
         sum.old_copies, sum.lost_disks, sum.rescopes, sum.rotations, sum.long_writes,
-        sum.spilled_bytes, sum.with_histories, sum.early_writes})
+        sum.spilled_bytes, sum.early_writes})
     EXPECT_GT(count, 0U);
 }
 
@@ -29,6 +33,14 @@ TEST(SiteSimulationTest, SoItIsIfTheFounderWasStandalone) {
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     ASSERT_EQ(SiteSimulation({.seed = seed, .was_standalone = true}).run(), "")
         << "replay: simulate_sites --was-standalone --seed " << seed;
+  }
+}
+
+TEST(SiteSimulationTest, TheManualAllowsEachExcuse) {
+  for (const CitedExcuse& excuse : kSiteExcuses) {
+    std::ostringstream page;
+    page << std::ifstream(std::filesystem::path(SYNTROPY_SOURCE_DIR) / excuse.page).rdbuf();
+    EXPECT_TRUE(page.str().contains(excuse.sentence)) << excuse.name;
   }
 }
 

@@ -9,9 +9,9 @@
 
 #include "server/sites/group/invitation.h"
 #include "server/sites/lost_deletions.h"
-#include "storage/merge/history_conflicts.h"
 #include "storage/merge/log_applier.h"
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/history_conflicts.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/sites/history_format.h"
 #include "storage/types/cardinality.h"
@@ -63,6 +63,34 @@ TEST_F(SiteStoreTest, ASiteThatHasLostTombstonesAgreesWithItsPeerAgain) {
   EXPECT_EQ(*check_deletions(*trees), DeletionState::kLost);
   EXPECT_EQ(compare().changed, 1U);
   EXPECT_EQ(eu_.rows(), of_peer);
+}
+
+TEST_F(SiteStoreTest, AnExpiryAppliesToAStringThatAnotherSiteHasSetBefore) {
+  const auto set = [](std::string_view text) {
+    return [text](Tick& tick) { tick.put(0, "key", RowKind::kString, text, 0); };
+  };
+  eu_.run(set("first"));
+  ASSERT_TRUE(us_.merge(eu_.rows()).ok());
+  pass_time();
+  us_.run(set("second"));
+  pass_time();
+  const uint64_t at_ms = clock_.wall_ms() + 5000;
+  eu_.run([at_ms](Tick& tick) { tick.set_expiry(0, "key", at_ms); });
+  ASSERT_TRUE(eu_.merge(us_.rows()).ok());
+  const std::vector<SiteRow> rows = eu_.rows();
+  const RowView row = *decode_row(rows.at(0).value);
+  EXPECT_EQ(row.payload, "second");
+  EXPECT_EQ(row.expires_at_ms, at_ms);
+}
+
+TEST_F(SiteStoreTest, OnlyTheSiteWhoseWriteWinsListsTheLoser) {
+  us_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "loser", 0); });
+  pass_time();
+  eu_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "winner", 0); });
+  const std::vector<SiteRow> of_us = us_.rows();
+  ASSERT_TRUE(us_.merge(eu_.rows()).ok() && eu_.merge(of_us).ok());
+  eu_.run([](Tick& tick) { EXPECT_EQ(list_set_aside(tick)->size(), 1U); });
+  us_.run([](Tick& tick) { EXPECT_TRUE(list_set_aside(tick)->empty()); });
 }
 
 TEST_F(SiteStoreTest, ANearlyFullSiteTakesOnlyDeletions) {

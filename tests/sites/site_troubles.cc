@@ -85,10 +85,6 @@ bool SiteTroubles::has_source(const SimSite& site) const {
   });
 }
 
-void SiteTroubles::note_fault_of(const LinkedNode& node) {
-  if (!node.site().settings.is_standalone) world_.allow_halves();
-}
-
 // --- the network ---------------------------------------------------------------------------------
 
 void SiteTroubles::cut(const Nodes& from, const Nodes& to, int change) {
@@ -144,14 +140,12 @@ void SiteTroubles::isolate_node() {
   std::erase(others, &node);
   const bool is_of_all = others.empty() || world_.random().one_in(2);
   world_.trace(node.name() + (is_of_all ? " is cut from all" : " is cut from its site"));
-  note_fault_of(node);
   cut_for({&node}, is_of_all ? all_but({&node}) : others, 2 * kShortMs);
 }
 
 void SiteTroubles::lose_messages() {
   SimSite& site = world_.any_site();
   world_.trace("messages are lost within " + site.name);
-  note_fault_of(*site.nodes.front());
   site.settings.messages = {100, 50, 100, 200};
   for_a_while(kShortMs, [&site] { site.settings.messages = {}; });
 }
@@ -163,7 +157,6 @@ void SiteTroubles::kill() { kill_for(world_.any_node(), kShortMs); }
 void SiteTroubles::kill_for(LinkedNode& node, TimeMs max_ms) {
   if (!node.sim().up()) return;
   world_.trace("kill " + node.name());
-  note_fault_of(node);
   node.sim().kill();
   for_a_while(max_ms, [this, &node] {
     world_.trace(node.name() + " starts");
@@ -177,7 +170,6 @@ void SiteTroubles::lose_power() {
   for (LinkedNode* const node : world_.random().one_in(3) ? first.site().nodes : Nodes{&first}) {
     if (!node->sim().up()) continue;
     world_.trace("power cut of " + node->name());
-    note_fault_of(*node);
     cut({node}, all_but({node}), 1);
     node->sim().lose_power();
     for_a_while(kShortMs, [this, node] {
@@ -192,7 +184,6 @@ void SiteTroubles::stop_process() {
   LinkedNode& node = world_.any_node();
   if (!node.sim().running()) return;
   world_.trace(node.name() + " is stopped");
-  note_fault_of(node);
   node.sim().stop();
   for_a_while(kShortMs, [&node] {
     if (node.sim().up()) node.sim().resume();
@@ -203,7 +194,6 @@ void SiteTroubles::fail_disk() {
   LinkedNode& node = world_.any_node();
   if (!node.sim().up()) return;
   world_.trace("the disk of " + node.name() + " fails");
-  note_fault_of(node);
   const Status error = Status::io_error("the disk fails");
   MemorySegments& log = node.sim().disk().log();
   world_.random().one_in(2) ? log.fail_next_sync(error) : log.fail_next_append(error);
@@ -220,19 +210,17 @@ void SiteTroubles::lose_disk() {
   SimNode& sim = node.sim();
   const auto is_whole = [](LinkedNode* member) {
     SimNode& other = member->sim();
-    return other.running() && other.keyspace().site().is_linked() &&
+    return other.running() && other.is_member() && other.keyspace().site().is_linked() &&
            (!other.membership().primary() || other.cluster().replication().primary.state ==
                                                  ReplicationStatus::Link::State::kConnected);
   };
   const SimSite& site = node.site();
-  if (site.nodes.size() == site.shards || has_edges(site) || !operator_.is_idle() ||
+  if (site.nodes.size() == site.shards || !operator_.is_idle() ||
       !std::ranges::all_of(site.nodes, is_whole) || std::exchange(has_lost_disk_, true)) {
     return;
   }
   world_.trace(node.name() + " loses its disk");
   ++figures_.lost_disks;
-  note_fault_of(node);
-  clients_.forget_unproven(node);
   // At times no replica is there to take over, and only another site has the keys.
   if (world_.options().seed % 4 < 2 && has_source(site) && !std::exchange(has_lost_site_, true)) {
     for (LinkedNode* const other : site.nodes) {
@@ -249,7 +237,6 @@ void SiteTroubles::skip_days() {
   constexpr int64_t kDayMs = 86'400'000;
   isolate_site();
   world_.trace("days pass");
-  world_.allow_halves();
   world_.skip(kDayMs * static_cast<int64_t>(1 + world_.random().below(20)));
 }
 
@@ -258,7 +245,6 @@ void SiteTroubles::set_clock() {
   SimSite& site = world_.any_site();
   const int64_t ahead_ms = static_cast<int64_t>(world_.random().below(3000)) - 1500;
   world_.trace("the clocks of " + site.name + " are " + std::to_string(ahead_ms) + " ms ahead");
-  note_fault_of(*site.nodes.front());
   const auto set = [this, &site](int64_t ms) {
     for (LinkedNode* const node : site.nodes)
       node->sim().clock().jump_to_ms(world_.skipped_ms() + ms);
@@ -286,7 +272,6 @@ void SiteTroubles::fail_over() {
       world_.random().one_in(3) ? FailoverMode::kForce : FailoverMode::kDefault;
   if (!sim.membership().fail_over(mode, sim.now()).ok()) return;
   world_.trace("failover to " + replica->name());
-  note_fault_of(*replica);
   ++figures_.failovers;
   sim.cluster().obey_membership();
 }
@@ -309,7 +294,6 @@ void SiteTroubles::move_slots() {
   const SlotRanges slots = own.intersection(SlotRanges{{slot, last}});
   if (slots == own || slots.empty()) return;
   world_.trace(source->name() + " moves slots " + slots.text() + " to " + target->name());
-  note_fault_of(*source);
   ++figures_.moves;
   source->sim().cluster().mover().start(slots, target->sim().id());
   source->sim().cluster().obey_membership();

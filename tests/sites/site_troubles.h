@@ -47,7 +47,6 @@ class SiteTroubles {
   bool have_all_joined() const;
   bool has_edges(const SimSite& site) const;
   bool has_source(const SimSite& site) const;
-  void note_fault_of(const LinkedNode& node);
 
   void part_two_sites();
   void isolate_site();

@@ -150,8 +150,7 @@ Cells SiteValues::read(Tick& tick, const std::string& key) {
   return cells;
 }
 
-std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
-                                           const LinkedNode& node) {
+std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key) {
   if (may_delete(key) && random_.one_in(8)) {
     (void)tick.erase(0, key);
     return CellWrite{key, std::nullopt, std::nullopt};
@@ -160,10 +159,10 @@ std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
     case KeyUse::kString:
       return write_string(tick, key);
     case KeyUse::kCounter:
-      return count(tick, key, node);
+      return count(tick, key);
     case KeyUse::kHash:
     case KeyUse::kSortedSet:
-      return random_.one_in(3) ? count(tick, key, node) : write_element(tick, key);
+      return random_.one_in(3) ? count(tick, key) : write_element(tick, key);
     case KeyUse::kSet:
     case KeyUse::kLongSet:
       return write_element(tick, key);
@@ -172,7 +171,7 @@ std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
     case KeyUse::kStream:
       return write_stream(tick, key);
     case KeyUse::kDocument:
-      return random_.one_in(3) ? count(tick, key, node) : write_document(tick, key);
+      return random_.one_in(3) ? count(tick, key) : write_document(tick, key);
     case KeyUse::kHyperLogLog:
       return observe(tick, key);
     case KeyUse::kExpiring:
@@ -197,18 +196,10 @@ std::optional<CellWrite> SiteValues::write_string(Tick& tick, const std::string&
   return write;
 }
 
-std::optional<CellWrite> SiteValues::count(Tick& tick, const std::string& key,
-                                           const LinkedNode& node) {
+std::optional<CellWrite> SiteValues::count(Tick& tick, const std::string& key) {
   if (bits_[key] == kCounterBits) return std::nullopt;
   const int bit = bits_[key]++;
   CellWrite write{key, cell_of_bit(bit), ""};
-  for (const auto& [cell, value] : read(tick, key)) {
-    for (const CellWrite* const earlier : ledger_.writes_of(key, cell)) {
-      if (cell.starts_with('+') && earlier->node == &node &&
-          (write.since == 0 || earlier->stamp < write.since))
-        write.since = earlier->stamp;
-    }
-  }
   const int64_t delta = int64_t{1} << bit;
   if (use_of(key) == KeyUse::kCounter) {
     (void)tick.increment(0, key, delta);
@@ -316,9 +307,9 @@ std::optional<CellWrite> SiteValues::observe(Tick& tick, const std::string& key)
   return CellWrite{key, value, ""};
 }
 
-// As a rate limiter does, or a store of sessions. Before histories, a deletion could take the expiry.
+// As a rate limiter does, or a store of sessions.
 void SiteValues::write_expiring(Tick& tick, const std::string& key) {
-  if (!tick.has_histories()) return;
+  if (!tick.is_linked()) return;
   if (random_.one_in(6)) return static_cast<void>(tick.erase(0, key));
   const bool is_new = !tick.get(0, key);
   if (key.ends_with('0')) {

@@ -44,18 +44,18 @@ const std::vector<std::string>& site_keys();
 class SiteValues {
  public:
   /// Both outlive this.
-  SiteValues(SiteLedger& ledger, Random& random) : ledger_(ledger), random_(random) {}
+  explicit SiteValues(Random& random) : random_(random) {}
 
   Cells read(Tick& tick, const std::string& key);
   /// Runs one command on the key. Returns its key, cell, value and `since`, if the ledger is to know it.
-  std::optional<CellWrite> write(Tick& tick, const std::string& key, const LinkedNode& node);
+  std::optional<CellWrite> write(Tick& tick, const std::string& key);
   /// Unix time by which all has expired that ever will.
   uint64_t last_expiry_ms() const { return last_expiry_ms_; }
 
  private:
   uint64_t next_expiry_ms(const Tick& tick);
   std::optional<CellWrite> write_string(Tick& tick, const std::string& key);
-  std::optional<CellWrite> count(Tick& tick, const std::string& key, const LinkedNode& node);
+  std::optional<CellWrite> count(Tick& tick, const std::string& key);
   std::optional<CellWrite> write_element(Tick& tick, const std::string& key);
   std::optional<CellWrite> write_list(Tick& tick, const std::string& key);
   std::optional<CellWrite> write_stream(Tick& tick, const std::string& key);
@@ -66,7 +66,6 @@ class SiteValues {
   void use_group(Tick& tick, const std::string& key);
   std::string next_value() { return std::to_string(++values_); }
 
-  SiteLedger& ledger_;
   Random& random_;
   uint64_t values_ = 0;
   uint64_t last_expiry_ms_ = 0;

@@ -13,7 +13,7 @@ constexpr TimeMs kSitesStartMs = 10'000;
 constexpr TimeMs kTendMs = 100;
 constexpr TimeMs kNeverMs = 3'600'000;
 
-// Shards, and nodes in each. A shard of one or two nodes needs the other primaries to fail over.
+// Shards, and nodes in each. A shard of two fails over only if another shard hosts its witness.
 constexpr std::pair<size_t, size_t> kShapes[] = {{1, 1}, {1, 1}, {1, 1}, {1, 1}, {1, 2}, {1, 3},
                                                  {1, 3}, {2, 1}, {2, 2}, {3, 1}, {3, 2}, {2, 3}};
 constexpr size_t kMaxCoreNodes = 8;
@@ -166,7 +166,7 @@ void SiteWorld::draw_link_options() {
   options.log_bytes = random_.one_in(2) ? 1024 * 1024 : random_.below(3) * 4096;
   if (random_.one_in(2)) {
     options.pull = {.whole_bytes = 512, .commit_bytes = 256};
-    allow_halves();
+    has_large_comparisons_ = true;
   }
 }
 
@@ -176,9 +176,10 @@ SimSite& SiteWorld::add_site(const std::string& name, size_t shards, size_t copi
   site.shards = shards;
   SimSettings& settings = site.settings;
   settings.is_standalone = shards * copies == 1;
-  settings.strict = copies == 3 && random_.one_in(2);
   settings.node_timeout = 500;
-  settings.sync = random_.one_in(2) ? SyncPolicy::kAlways : SyncPolicy::kEverySecond;
+  // A member of a shard syncs each write.
+  const bool syncs_later = settings.is_standalone && random_.one_in(2);
+  settings.sync = syncs_later ? SyncPolicy::kEverySecond : SyncPolicy::kAlways;
   settings.backlog_bytes = random_.one_in(2) ? 64 * 1024 : 4 * 1024;
   // In two runs of three, collections are spread: at once, or when they have some elements.
   if (options_.seed % 3 != 0) settings.part_limits.elements = options_.seed / 3 % 7;

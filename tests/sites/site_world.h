@@ -10,11 +10,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "server/sites/cluster_home.h"
 #include "server/sites/site_node.h"
 #include "tests/simulation/sim_node.h"
+#include "tests/sites/site_excuses.h"
 
 namespace syntropy::testing {
 
@@ -65,6 +67,8 @@ class LinkedNode final : private SimNode::Tenant {
   SiteStore& store() { return *store_; }
   /// Null unless the node is up, and has found its store linked.
   SiteNode* links() { return links_.get(); }
+  /// Of links(), which is not null.
+  Transport& transport() { return *transport_; }
   bool leads(uint16_t slot) { return sim_.running() && home_->slots().led.contains(slot); }
   /// Whether clients would be served there, and the node is part of its site.
   bool serves(uint16_t slot);
@@ -135,9 +139,11 @@ class SiteWorld {
   /// True while clients write and things go wrong.
   bool is_troubled() const { return is_troubled_ && violation_.empty(); }
   void set_troubled(bool is_troubled) { is_troubled_ = is_troubled; }
-  /// A shard has had a reason to compare in several commits, which readers may see.
-  bool may_show_halves() const { return may_show_halves_; }
-  void allow_halves() { may_show_halves_ = true; }
+  /// Whether links have so low a limit that a comparison takes several commits.
+  bool has_large_comparisons() const { return has_large_comparisons_; }
+  /// Notes that a check is waived.
+  void excuse(SiteExcuse why) { excuses_[std::to_underlying(why)] = 1; }
+  const SiteExcuseCounts& excuses() const { return excuses_; }
 
   /// The first violation ends the run.
   void fail(const std::string& what);
@@ -158,7 +164,8 @@ class SiteWorld {
   std::vector<std::unique_ptr<LinkedNode>> nodes_;
   int64_t skipped_ms_ = 0;
   bool is_troubled_ = false;
-  bool may_show_halves_ = false;
+  bool has_large_comparisons_ = false;
+  SiteExcuseCounts excuses_ = {};
   std::string violation_;
 };
 

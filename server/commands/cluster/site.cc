@@ -119,7 +119,7 @@ void site_invite_command(Call& call, Sites& sites) {
   Result<std::string> invitation = std::string();
   const Status stored = sites.change_list([&](SiteList* list, Random& random) {
     const Keyspace& keyspace = call.server.keyspace;
-    const bool may_await = keyspace.site().has_histories() && !sites.is_site_loading();
+    const bool may_await = !sites.is_site_loading();
     const uint64_t date_ms = invitation_date_ms(keyspace.committed_clock_stamp(), call.now_ms);
     invitation = invite_site(list, call.args[2], scope, random, may_await ? date_ms : 0);
     return invitation.status();
@@ -349,7 +349,7 @@ void info_sites(const Call& call, InfoSection& out) {
   out.field("site_held_bytes", report->held_bytes);
   out.field("site_log_bytes", report->log_bytes);
   out.field("site_secrets", report->secrets);
-  out.field("site_conflict_rules", report->has_histories ? "seen" : "time");
+  out.field("site_conflict_rules", "seen");
   out.field("site_tls", report->has_tls ? 1 : 0);
   out.field("site_offline_work", sites->has_offline_work() ? 1 : 0);
   if (!report->shard_error.empty()) out.text("site_shard_error", report->shard_error);

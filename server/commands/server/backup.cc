@@ -70,7 +70,6 @@ std::optional<uint64_t> unsigned_argument(Call& call, size_t index) {
 std::optional<SessionMode> session_mode(const Call& call, size_t words) {
   if (words == 2) return SessionMode::kRows;
   if (words != 3) return std::nullopt;
-  if (equals_ignoring_case(call.args[2], "record")) return SessionMode::kRecord;
   if (equals_ignoring_case(call.args[2], "follow")) return SessionMode::kFollow;
   if (equals_ignoring_case(call.args[2], "standby")) return SessionMode::kStandby;
   return std::nullopt;
@@ -81,10 +80,16 @@ void backup_open_command(Call& call) {
   const bool has_format = argc >= 4 && equals_ignoring_case(call.args[argc - 2], "format");
   const std::optional<SessionMode> mode = session_mode(call, has_format ? argc - 2 : argc);
   if (!mode) return reply_syntax_error(call);
-  const std::optional<uint64_t> format = has_format ? unsigned_argument(call, argc - 1) : 1;
+  const std::optional<uint64_t> format = has_format ? unsigned_argument(call, argc - 1) : 0;
   if (!format) return;
+  // Such a tool would take rows that it doesn't know for damage, or label the backup with its own format.
+  if (*format < kBackupFormat) {
+    return call.reply.error(
+        "ERR this node has data in a format that your version of 'syntropy backup' may not read: "
+        "upgrade the tool to the version of the node");
+  }
   const Result<BackupSession::Start> start =
-      BackupSession::open(call.server, call.client.id, *mode, *format);
+      BackupSession::open(call.server, call.client.id, *mode);
   if (!start.ok()) return reply_backup_error(call, start.status());
   call.client.has_opened_backup = true;
   call.reply.array(5);
@@ -92,7 +97,7 @@ void backup_open_command(Call& call) {
   reply_slots(call, start->slots);
   call.reply.bulk(start->items);
   reply_log_point(call, start->point);
-  call.reply.integer(kElementBackupFormat);
+  call.reply.integer(kBackupFormat);
 }
 
 void backup_rows_command(Call& call) {
@@ -212,7 +217,7 @@ constexpr CommandSpec kBackupSteps[] = {
                 "unix-time-milliseconds [point]"),
     backup_step("open", -2, kWorker, backup_open_command,
                 "Freezes the rows for this connection, and may record later commits.",
-                "[RECORD|FOLLOW|STANDBY] [FORMAT format]"),
+                "[FOLLOW|STANDBY] FORMAT format"),
     backup_step("release", 3, 0, backup_release_command, "Ends the pause of BACKUP HOLD.", "token"),
     backup_step("resume", 4, kWorker, backup_resume_command,
                 "Goes on with the record of a standby that was promoted.", "point slots"),

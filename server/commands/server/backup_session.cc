@@ -8,7 +8,6 @@
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
 #include "server/services/replica_feed.h"
-#include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/log/backup_item.h"
@@ -23,36 +22,7 @@ constexpr size_t kBackupPageBytes = size_t{1} << 20;
 constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what isn't sent
 constexpr uint64_t kMostClockStepBackMs = 1000;
 
-static_assert(
-    kNewestRowLevel == FormatLevel::kDocuments,
-    "If the new level adds rows, add a format of backups, and keep them from older tools");
-
-// No backup has histories, so a client of kPatchingBackupFormat reads all rows of that level.
-FormatLevel readable_level(uint64_t format) {
-  if (format >= kDocumentBackupFormat) return FormatLevel::kDocuments;
-  return format >= kPatchingBackupFormat ? FormatLevel::kHistories : FormatLevel::kAllTypes;
-}
-
-bool exceeds_level(FormatLevel level, std::string_view row_key, std::string_view row) {
-  return level < kNewestRowLevel && decode_row(row).ok() &&
-         format_level_of_row(row_key, row) > level;
-}
-
-bool exceeds_level(FormatLevel level, std::string_view items) {
-  if (level >= kNewestRowLevel) return false;
-  const Result<std::vector<BackupItem>> parsed = parse_backup_items(items);
-  return parsed.ok() && std::ranges::any_of(*parsed, [level](const BackupItem& item) {
-           return item.kind == BackupItem::Kind::kRow && exceeds_level(level, item.key, item.value);
-         });
-}
-
-// Of the node's shard.
-Result<SlotRanges> slots_at_rest(const Routing& routing) {
-  for (const auto* const moving : {&routing.migrating, &routing.importing}) {
-    if (moving->empty()) continue;
-    return Status::unavailable("slot " + std::to_string(moving->front().slot) +
-                               " is being moved key by key; finish or cancel that move");
-  }
+SlotRanges slots_of_own_shard(const Routing& routing) {
   const NodeId primary = routing.primary ? routing.primary : routing.self;
   SlotRanges slots;
   for (uint16_t first = 0, end = 0; first < kSlotCount; first = end) {
@@ -91,26 +61,24 @@ Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode
     const ReplicationLog* const log = server.keyspace.replication_log();
     if (!is_replica || !routing->has_copy || log == nullptr || log->position().owed)
       return Status::unavailable("this node is no replica with a whole copy");
-    return slots_at_rest(*routing);
+    return slots_of_own_shard(*routing);
   }
   if (routing == nullptr) return SlotRanges::all();
-  Result<SlotRanges> slots = slots_at_rest(*routing);
-  if (is_replica || (slots.ok() && slots->empty() && mode != Mode::kFollow))
+  SlotRanges slots = slots_of_own_shard(*routing);
+  if (is_replica || (slots.empty() && mode != Mode::kFollow))
     return Status::unavailable("this node owns no slots");
   return slots;
 }
 
 BackupSession::~BackupSession() {
-  if (needs_whole_commands_) --keyspace_.interest().in_whole_commands;
   if (needs_lone_patches_) --keyspace_.interest().in_lone_patches;
 }
 
 // At the moment of the frozen rows, before any other thread knows the session.
-Status BackupSession::begin(Mode mode, uint64_t format, Start* start) {
+Status BackupSession::begin(Mode mode, Start* start) {
   const Result<SlotRanges> slots = served_slots(server_, mode);
   if (!slots.ok()) return slots.status();
   mode_ = mode;
-  readable_level_ = readable_level(format);
   start->slots = slots_ = *slots;
   if (const ReplicationLog* const log = keyspace_.replication_log()) position_ = log->position();
   start->point = {position_.lineage(), position_.offset};
@@ -119,15 +87,11 @@ Status BackupSession::begin(Mode mode, uint64_t format, Start* start) {
   start->time_ms = started_ms_ = taken_ms_ = now_ms_ = server_.clock.wall_ms();
   put_database_numbers(keyspace_.database_mapping(), &start->items);
   if (mode == Mode::kRows) {
-    ended_ = Status::invalid_argument("send BACKUP OPEN RECORD first");
-    if (format < kPatchingBackupFormat) older_rows_.emplace();
-  } else if (format < kPatchingBackupFormat) {
-    needs_whole_commands_ = true;
-    ++keyspace_.interest().in_whole_commands;
+    ended_ = Status::invalid_argument("send BACKUP OPEN FOLLOW first");
   } else {
     keyspace_.spools().spoil_open();
-    recorder_ = RowRecorder(format, mode == Mode::kStandby ? SlotRanges() : *slots);
-    needs_lone_patches_ = mode == Mode::kStandby && format >= kElementBackupFormat;
+    recorder_ = RowRecorder(mode == Mode::kStandby ? SlotRanges() : *slots);
+    needs_lone_patches_ = mode == Mode::kStandby;
     if (needs_lone_patches_) ++keyspace_.interest().in_lone_patches;
   }
   return {};
@@ -137,7 +101,7 @@ Status BackupSession::freeze(const std::function<Status()>& begin, Start* start)
   Status begun;
   Result<FrozenRows> rows = freeze_whole_values(keyspace_, [&] { begun = begin(); });
   if (!rows.ok()) return rows.status();
-  if (!begun.ok() || mode_ == Mode::kStandby) return begun;
+  if (!begun.ok()) return begun;
   rows_ = *std::move(rows);
   {
     const RowCoverage& coverage = rows_.coverage;
@@ -150,24 +114,22 @@ Status BackupSession::freeze(const std::function<Status()>& begin, Start* start)
     put_backup_row(&start->items, key, unless_tombstone(value));
     return true;
   });
-  if (exceeds_level(readable_level_, start->items) && !older_rows_)
-    return Status::invalid_argument(std::string(kUpgradeTheTool));
   return tick.error();
 }
 
-Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client, Mode mode,
-                                                 uint64_t format) {
+Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client,
+                                                 Mode mode) {
   const auto session = std::make_shared<BackupSession>(server, server.clients.find(client));
   if (!session->client_) return Status::unavailable("the connection is closed");
   Start start;
   const auto begin = [&] {
-    Status begun = session->begin(mode, format, &start);
+    Status begun = session->begin(mode, &start);
     if (begun.ok()) server.feed->set_tap(session->client_, session);
     return begun;
   };
   Status opened;
   // The archive has the earlier records of a pending spool from the primary.
-  if (mode == Mode::kStandby && format >= kPatchingBackupFormat) {
+  if (mode == Mode::kStandby) {
     server.keyspace.between_commits([&] { opened = begin(); });
   } else {
     opened = session->freeze(begin, &start);
@@ -178,7 +140,7 @@ Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t
 Result<BackupSession::Start> BackupSession::open_rows(const std::function<void(Start&)>& frozen) {
   Start start;
   const auto begin_rows = [&] {
-    Status begun = begin(Mode::kRows, kElementBackupFormat, &start);
+    Status begun = begin(Mode::kRows, &start);
     if (begun.ok()) frozen(start);
     return begun;
   };
@@ -203,22 +165,6 @@ bool BackupSession::belongs_in_backup(const RowKeyView& key, const RowView& row,
          !coverage.was_drained(row, row_key);
 }
 
-void BackupSession::close_rows() {
-  rows_ = {};
-  older_rows_.reset();
-}
-
-// Empty: the row is left out.
-Result<std::string_view> BackupSession::row_for_client(std::string_view row_key,
-                                                       std::string_view row) {
-  if (std::optional<std::string> plain = RowRecorder::plain_row(row))
-    row = plain_row_ = std::move(*plain);
-  // Only documents have no older form that could be tried.
-  if (exceeds_level(older_rows_ ? FormatLevel::kHistories : readable_level_, row_key, row))
-    return Status::invalid_argument(std::string(kUpgradeTheTool));
-  return older_rows_ ? older_rows_->convert(row_key, row) : row;
-}
-
 Result<BackupPage> BackupSession::read_rows(std::string_view from, std::string_view to,
                                             std::string_view hashes) {
   if (!rows_.snapshot)
@@ -231,40 +177,32 @@ Result<BackupPage> BackupSession::read_rows(std::string_view from, std::string_v
   for (size_t i = 0; i < page.found.size(); ++i)
     known[load_le<uint64_t>(&hashes[i * sizeof(uint64_t)])] = i;
   const auto at = server_.engine.iterate(std::string(from), std::string(to), rows_.snapshot.get());
-  const auto add_row = [&](std::string_view row_key, std::string_view value, bool is_stored) {
+  const auto add_row = [&](std::string_view row_key, std::string_view value) {
     const Result<RowKeyView> key = decode_row_key(row_key);
     const Result<RowView> row = decode_row(value);
     if (!key.ok() || !row.ok() || !check_row(*key, *row).ok())
       return Status::corruption("a row is damaged: run 'syntropy verify' on this node");
     if (!belongs_in_backup(*key, *row, row_key)) return Status();
-    const Result<std::string_view> sent = is_stored ? row_for_client(row_key, value) : value;
-    if (!sent.ok() || sent->empty()) return sent.status();
-    const uint64_t hash = backup_row_hash(row_key, *sent);
+    const std::optional<std::string> plain = RowRecorder::plain_row(value);
+    const std::string_view sent = plain ? std::string_view(*plain) : value;
+    const uint64_t hash = backup_row_hash(row_key, sent);
     page.digest += hash;
     page.keys += rows_.coverage.is_live(*key, *row, row_key, started_ms_);
     if (const auto found = known.find(hash); found != known.end()) {
       page.found[found->second] = '1';
     } else {
-      put_backup_row(&page.items, row_key, *sent);
+      put_backup_row(&page.items, row_key, sent);
     }
     return Status();
   };
-  while (older_rows_ && older_rows_->part_before(from) != nullptr) older_rows_->pop_part();
   size_t read_bytes = 0;
-  for (at->seek(from);;) {
-    const OlderRows::Part* const part =
-        older_rows_ ? older_rows_->part_before(at->valid() ? at->key() : to) : nullptr;
-    const bool is_stored = part == nullptr;
-    if (is_stored && !at->valid()) break;
-    const std::string_view row_key = is_stored ? at->key() : std::string_view(part->first);
-    const std::string_view value = is_stored ? at->value() : std::string_view(part->second);
+  for (at->seek(from); at->valid(); at->next()) {
     if (page.items.size() >= kBackupPageBytes || read_bytes >= kBackupReadBytes) {
-      page.next = row_key;
+      page.next = at->key();
       break;
     }
-    read_bytes += row_key.size() + value.size();
-    if (Status added = add_row(row_key, value, is_stored); !added.ok()) return added;
-    is_stored ? at->next() : older_rows_->pop_part();
+    read_bytes += at->key().size() + at->value().size();
+    if (Status added = add_row(at->key(), at->value()); !added.ok()) return added;
   }
   if (!at->status().ok()) return at->status();
   return page;
@@ -283,13 +221,12 @@ Status BackupSession::why_ended() const {
 }
 
 void BackupSession::check_routing(const Routing& routing) {
-  const Result<SlotRanges> slots = slots_at_rest(routing);
-  if (!slots.ok()) return end_recording(std::string(slots.status().message()));
-  if (*slots != slots_) is_abreast_ = false;
+  SlotRanges slots = slots_of_own_shard(routing);
+  if (slots == slots_) return;
+  is_abreast_ = false;
   // During a failover, the node that a replica takes for its primary has no slots for a moment.
-  if (*slots == slots_ || (mode_ == Mode::kStandby && slots->empty())) return;
-  if (mode_ == Mode::kRecord) return end_recording("this node's slots have changed");
-  slots_ = *slots;
+  if (mode_ == Mode::kStandby && slots.empty()) return;
+  slots_ = std::move(slots);
   recorder_.keep_slots(slots_);
   record_.change_slots(now_ms_, slots_);
   // A replica learns of new slots by gossip, and may have passed over their first commits.
@@ -375,10 +312,6 @@ Result<BackupSession::Changes> BackupSession::take_changes() {
   const bool records = is_recording();
   if (!records && (!is_demoted_ || record_.bytes() == 0)) return why_ended();
   CommitRecord::Chunk chunk = record_.take();
-  if (exceeds_level(readable_level_, chunk.items)) {
-    end_recording(std::string(kUpgradeTheTool));
-    return why_ended();
-  }
   taken_ms_ = now_ms_;
   update_brake();
   Changes changes{.items = std::move(chunk.items),
@@ -401,7 +334,7 @@ Result<BackupSession::Standing> BackupSession::keep_from(uint64_t offset,
   // A standby that is behind may yet get rows that the primary has not archived: rows from before the
   // backup, or of slots that were not the primary's yet.
   is_abreast_ = slots == slots_ && record_.offset() >= offset;
-  const Result<SlotRanges> served = served_slots(server_, Mode::kRecord);
+  const Result<SlotRanges> served = served_slots(server_, Mode::kRows);
   return Standing{record_.offset(), served.ok() && is_log_writer(keyspace_)};
 }
 

@@ -4,13 +4,7 @@
 // A replica can stand by: it records too, and forgets what the archiver has from the primary. If it is
 // promoted, the archiver goes on with its record.
 //
-// For a client that reads kElementBackupFormat, the record has patches (row_recorder.h) and the records
-// of spools. In kPatchingBackupFormat, collections are whole. For an older client all rows are whole, and
-// no command of the node goes through a spool.
-//
-// Format 1 holds rows up to FormatLevel::kAllTypes. A session that records nothing turns newer rows into
-// older ones (OlderRows). One that records can't, since a later commit would not fit a converted
-// row. It fails at such a row, and says that the tool needs an upgrade.
+// The record has patches (row_recorder.h) and the records of spools.
 //
 // Invariant: take_changes() gives every commit since that moment, in order, or fails from then on.
 // After resume(), that moment is the given point of the replication log.
@@ -34,7 +28,6 @@
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/backup_item.h"
-#include "storage/log/backup_older_rows.h"
 #include "storage/log/lineage.h"
 
 namespace syntropy {
@@ -53,8 +46,7 @@ class BackupSession final : public CommitListener {
 
   enum class Mode : uint8_t {
     kRows,     // records nothing
-    kRecord,   // until the node's slots change
-    kFollow,   // until the node is a replica
+    kFollow,   // records until the node is a replica
     kStandby,  // on a replica, without rows; resume() makes it kFollow
   };
 
@@ -85,9 +77,8 @@ class BackupSession final : public CommitListener {
   ~BackupSession() override;
   BackupSession(const BackupSession&) = delete;
   BackupSession& operator=(const BackupSession&) = delete;
-  /// Replaces the client's session. `format`: the newest format of backups that the client reads.
-  /// Errors: those of served_slots() and of the engine. Reads the disk.
-  static Result<Start> open(ServerContext& server, uint64_t client, Mode mode, uint64_t format = 1);
+  /// Replaces the client's session. Errors: those of served_slots() and of the engine. Reads the disk.
+  static Result<Start> open(ServerContext& server, uint64_t client, Mode mode);
   /// For a session without a client, which records nothing. `frozen` is called at the moment of the rows,
   /// while nothing is committed. Errors as open().
   Result<Start> open_rows(const std::function<void(Start&)>& frozen);
@@ -95,11 +86,10 @@ class BackupSession final : public CommitListener {
   static std::shared_ptr<BackupSession> of(const ServerContext& server, uint64_t client);
 
   /// Reads about 1 MiB of the rows from `from` on, before `to`. `hashes`: u64 each, of rows that the
-  /// client has. kInvalidArgument after close_rows(); kCorruption if a row is damaged. In format 1,
-  /// each page must begin where the last one has ended; kInvalidArgument if the client can't read a row.
+  /// client has. kInvalidArgument after close_rows(); kCorruption if a row is damaged.
   Result<BackupPage> read_rows(std::string_view from, std::string_view to, std::string_view hashes);
   /// Lets the engine remove what was replaced since the start.
-  void close_rows();
+  void close_rows() { rows_ = {}; }
   /// The oldest changes, about 8 MiB at most. The error says why the recording has ended.
   Result<Changes> take_changes();
   /// Of a standby: the archive has the commits up to `offset`, so they are forgotten. `slots`: those of the
@@ -115,9 +105,8 @@ class BackupSession final : public CommitListener {
 
  private:
   bool belongs_in_backup(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
-  Result<std::string_view> row_for_client(std::string_view row_key, std::string_view row);
   Status freeze(const std::function<Status()>& begin, Start* start);
-  Status begin(Mode mode, uint64_t format, Start* start);
+  Status begin(Mode mode, Start* start);
   // With the mutex held.
   void update_brake();
   bool is_recording();
@@ -130,12 +119,8 @@ class BackupSession final : public CommitListener {
   Keyspace& keyspace_;  // it outlives the feed, which may hold this session longer than the context
   const std::shared_ptr<Client> client_;
   FrozenRows rows_;
-  std::string plain_row_;                         // that row_for_client() has returned last
-  FormatLevel readable_level_ = kNewestRowLevel;  // of the rows that the client reads
-  std::optional<OlderRows> older_rows_;           // set in kRows, if the client reads only format 1
   uint64_t started_ms_ = 0;
-  bool needs_whole_commands_ = false;  // it records in format 1; counted in KeyInterest
-  bool needs_lone_patches_ = false;    // it began as a standby; counted in KeyInterest
+  bool needs_lone_patches_ = false;  // it began as a standby; counted in KeyInterest
 
   std::mutex mutex_;  // guards all below
   Mode mode_ = Mode::kRows;

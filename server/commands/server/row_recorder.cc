@@ -42,9 +42,6 @@ void put_database_numbers(const std::vector<uint16_t>& physical, std::string* ou
   put_backup_item(out, {BackupItem::Kind::kDatabases, 0, {}, numbers});
 }
 
-RowRecorder::RowRecorder(uint64_t format, SlotRanges saved_slots)
-    : format_(format), saved_slots_(std::move(saved_slots)) {}
-
 void RowRecorder::keep_slots(const SlotRanges& slots) {
   saved_slots_ = saved_slots_.intersection(slots);
   recorded_above_.reset();
@@ -70,19 +67,17 @@ bool RowRecorder::add_commit(Keyspace& keyspace, const CommitView& commit, const
     put_fixed16_le(&number, static_cast<uint16_t>(db));
     put_backup_item(items, {BackupItem::Kind::kFlush, databases.flush_stamp[db], number});
   }
-  if (format_ >= kPatchingBackupFormat) {
-    commit.for_each_spool_record([&](std::string_view key, std::string_view value) {
-      if (has_room_for(key.size() + value.size()))
-        put_backup_item(items, {BackupItem::Kind::kSpool, 0, key, value});
-    });
-  }
+  commit.for_each_spool_record([&](std::string_view key, std::string_view value) {
+    if (has_room_for(key.size() + value.size()))
+      put_backup_item(items, {BackupItem::Kind::kSpool, 0, key, value});
+  });
   // Where a file is damaged, this commit may have read rows that were replaced long ago.
   if (ReadAroundDamage::active()) keep_slots({});
   std::optional<std::string_view> followed;
   if (const ReplicationLog* const log = keyspace.replication_log();
       log != nullptr && !log->writer())
     followed = log->staged_records();
-  if (keyspace.formats().held() >= FormatLevel::kHistories) expect_histories();
+  if (keyspace.site().is_linked()) expects_histories_ = true;
   begin_commit(commit.latest_stamp(), followed);
   commit.for_each_as_written([&](const Overlay::Entry& entry) {
     const std::string_view key = entry.current->key();
@@ -117,50 +112,60 @@ std::optional<std::string> RowRecorder::plain_row(std::string_view row) {
   return without_histories(*decoded, /*marks_sums=*/true);
 }
 
-std::optional<std::string> RowRecorder::plain_row_of(const RowBlock& row) const {
-  if (!expects_histories_) return std::nullopt;
-  return row.is_partial() ? plain_row(row.make_whole()->value()) : plain_row(row.value());
-}
-
 bool RowRecorder::may_patch(const Overlay::Entry& entry) const {
   const RowBlock& row = *entry.current.get();
   if (!entry.base || entry.base->is_ghost() || is_library_row(row.key())) return false;
   if (std::min(entry.base->value_bytes(), row.value_bytes()) < kMinPatchedBytes) return false;
-  if (format_ < (takes_element_patch(row) ? kElementBackupFormat : kPatchingBackupFormat))
-    return false;
   return !follows_log_ || std::ranges::binary_search(patched_in_log_, row.key());
 }
 
-bool RowRecorder::has_base(const RowBlock& base, HlcStamp flushed) const {
+bool RowRecorder::has_recorded(const RowView& row) const {
   assert(recorded_above_.has_value());
+  const Result<HlcStamp> newest = newest_stamp_of(row);
+  return newest.ok() && *newest > *recorded_above_;
+}
+
+bool RowRecorder::has_base(const RowBlock& base, HlcStamp flushed) const {
   const Result<RowView> row = decode_row(base.value());
   if (!row.ok()) return false;
-  const Result<HlcStamp> newest = newest_stamp_of(*row);
   const bool is_alive =
       row->version.stamp > flushed && (row->expires_at_ms == 0 || row->expires_at_ms > drained_ms_);
-  if (newest.ok() && *newest > *recorded_above_) return is_alive || !spans_backups_;
+  if (has_recorded(*row)) return is_alive || !spans_backups_;
   return is_alive && saved_slots_.contains(load_be<uint16_t>(base.key().data()));
+}
+
+// The archive has such a row without its histories, so no patch of the stored row fits it. A store that has
+// left its sites still has such rows. has_base() holds for `base`.
+bool RowRecorder::involves_histories(const RowBlock& base, const RowBlock& row) const {
+  // The search reads all elements. It has found nothing when this row was first recorded.
+  if (!expects_histories_ && has_recorded(*decode_row(base.value()))) return false;
+  if (plain_row(base.value())) return true;
+  if (!expects_histories_) return false;
+  return plain_row(row.is_partial() ? row.make_whole()->value() : row.value()).has_value();
+}
+
+void RowRecorder::add_whole(const RowBlock& row, std::string* items) {
+  const RowRef copy = row.is_partial() ? row.make_whole() : RowRef();
+  const std::string_view value = copy ? copy->value() : row.value();
+  const std::optional<std::string> plain = plain_row(value);
+  if (plain) expects_histories_ = true;
+  put_backup_row(items, row.key(), plain ? std::string_view(*plain) : value);
 }
 
 void RowRecorder::add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items) {
   const RowBlock& row = *entry.current.get();
   const RowBlock* const base = entry.base.get();
-  const bool is_there = row.is_partial() || removed_up_to(entry) == 0;
-  if (const std::optional<std::string> plain = is_there ? plain_row_of(row) : std::nullopt) {
-    put_backup_row(items, row.key(), *plain);
-  } else if (may_patch(entry) && has_base(*base, flushed) && !plain_row_of(*base) &&
-             patcher_.add(*base, row, row.value_bytes() / 2)) {
+  if (may_patch(entry) && has_base(*base, flushed) && !involves_histories(*base, row) &&
+      patcher_.add(*base, row, row.value_bytes() / 2)) {
     const BackupItem::Kind kind =
         takes_element_patch(row) ? BackupItem::Kind::kElementPatch : BackupItem::Kind::kRangePatch;
     put_backup_item(items, {kind, backup_row_name(*base), row.key(), patcher_.patches()});
-  } else if (row.is_partial()) {
-    put_backup_row(items, row.key(), row.make_whole()->value());
-  } else if (const HlcStamp removed = removed_up_to(entry); removed != 0) {
-    // A restore must know whether the removal is newer than a pending spool.
-    const bool has_stamp = format_ >= kPatchingBackupFormat && has_subkey(row.key());
-    put_backup_item(items, {BackupItem::Kind::kRow, has_stamp ? removed : 0, row.key()});
+  } else if (const HlcStamp removed = row.is_partial() ? 0 : removed_up_to(entry); removed != 0) {
+    // A restore must know whether the removal of a part is newer than a pending spool.
+    put_backup_item(items,
+                    {BackupItem::Kind::kRow, has_subkey(row.key()) ? removed : 0, row.key()});
   } else {
-    put_backup_row(items, row.key(), row.value());
+    add_whole(row, items);
   }
   patcher_.clear();
 }

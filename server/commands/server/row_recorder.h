@@ -13,6 +13,8 @@
 // A recorder that outlasts one backup knows only the second kind too. A later backup leaves dead rows out,
 // so it patches no row that is flushed, or expires soon.
 //
+// A row with histories is recorded whole, as plain_row() makes it.
+//
 // Thread safety: none.
 #pragma once
 
@@ -20,6 +22,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/base/slot_ranges.h"
@@ -40,9 +43,8 @@ class RowRecorder {
   static constexpr size_t kMinPatchedBytes = 256;
 
   RowRecorder() = default;
-  /// `format`: the newest one that the archiver reads. The backup has the rows of `saved_slots` as they are
-  /// now. A standby has no such slots.
-  RowRecorder(uint64_t format, SlotRanges saved_slots);
+  /// The backup has the rows of `saved_slots` as they are now. A standby has no such slots.
+  explicit RowRecorder(SlotRanges saved_slots) : saved_slots_(std::move(saved_slots)) {}
 
   /// The backup may lack the rows that expire up to this Unix time. Until this call, it may lack all
   /// rows that expire.
@@ -64,8 +66,6 @@ class RowRecorder {
   /// Appends an item for the row to `items`. `flushed`: the flush stamp of the row's database. The entry's
   /// row may be partial.
   void add(const Overlay::Entry& entry, HlcStamp flushed, std::string* items);
-  /// From now on, rows may have histories. Such a row is recorded whole, as plain_row() makes it.
-  void expect_histories() { expects_histories_ = true; }
   /// Whether the row belongs to the stream of a feed, and a backup of a shard with these slots has it. The
   /// streams of several shards can't be told apart, so only that of a sole shard is saved.
   static bool saves_feed_row(std::string_view row_key, const SlotRanges& slots);
@@ -73,18 +73,19 @@ class RowRecorder {
   static std::optional<std::string> plain_row(std::string_view row);
 
  private:
-  std::optional<std::string> plain_row_of(const RowBlock& row) const;
+  void add_whole(const RowBlock& row, std::string* items);
   bool may_patch(const Overlay::Entry& entry) const;
   bool has_base(const RowBlock& base, HlcStamp flushed) const;
+  bool has_recorded(const RowView& row) const;
+  bool involves_histories(const RowBlock& base, const RowBlock& row) const;
 
-  uint64_t format_ = 1;
   SlotRanges saved_slots_;
   uint64_t drained_ms_ = UINT64_MAX;
   std::optional<HlcStamp> recorded_above_;        // nullopt: the next commit says
   bool follows_log_ = false;                      // in the commit at hand
   std::vector<std::string_view> patched_in_log_;  // row keys of that commit, ascending
   RowPatcher patcher_;
-  bool expects_histories_ = false;
+  bool expects_histories_ = false;  // the store is linked, or a recorded row had a history
   bool spans_backups_ = false;
 };
 

@@ -6,8 +6,8 @@
 
 #include "server/sites/group/group_secret.h"
 #include "server/sites/group/invitation.h"
-#include "storage/merge/edge_scope.h"
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/edge_scope.h"
+#include "storage/merge/sites/site_rows.h"
 
 namespace syntropy {
 namespace {

@@ -2,7 +2,7 @@
 // that an invitation would have now. The edge stores it in one commit, and dials again.
 //
 // A prefix that it writes is never taken away, because it may hold writes that the hub lacks. What becomes of
-// its keys is in storage/merge/edge_scope.h.
+// its keys is in storage/merge/sites/edge_scope.h.
 //
 // Thread safety: pure functions, and as the tick.
 #pragma once

@@ -41,6 +41,7 @@ BusOptions site_bus_options(const SiteList& list, const SiteState& state, Random
   store_le<uint64_t>(id.data(), list.self);
   BusOptions options;
   options.self = *NodeId::from_bytes(id);
+  options.lowest_version = kAnyBusVersion;  // SiteLink refuses a site that is too old
   options.limits.streams = kMaxLinks;
   options.limits.strangers = kMaxLinks / 8;
   options.limits.message_bytes = options.limits.stream_frame_bytes = LinkChannel::kMaxFrameBytes;

@@ -15,13 +15,6 @@ namespace syntropy {
 
 class HistoryWriter {
  public:
-  /// Whether a write at the known place gets a history. One that is there goes on, so that a site which has
-  /// yet to begin with histories erases no increments of the others.
-  static bool applies(const SharedState& shared, const RowPlace& at) {
-    return shared.site.has_histories() ||
-           (shared.site.is_linked() && at.row && at.row->value().starts_with(kHistoryRowFormat));
-  }
-
   /// `at`: the known place of the key's first row, which is no ghost. Both must outlive this.
   HistoryWriter(TickStore& store, RowPlace& at);
 

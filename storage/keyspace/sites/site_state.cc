@@ -58,7 +58,6 @@ void SiteState::note_row(std::string_view row_key, std::string_view row) {
         (*watermarks_)[slot].store(run.stamp, std::memory_order_relaxed);
     }
     has_unloaded_ = !marks_->unloaded().empty();
-    has_histories_ = marks_->has_histories;
     floor_ = floor_of_site(list_.get(), has_unloaded_);
     return;
   }

@@ -1,5 +1,5 @@
 // SiteState: the list of sites and the marks (storage/row/sites/site_list.h) as of the last commit, decoded.
-// A store is *linked* while it has the list.
+// A store is *linked* while it has the list. Its writes then have histories (storage/row/sites/history.h).
 //
 // Invariant: the watermark of a slot is that of the stored marks, and 0 without them.
 //
@@ -27,8 +27,6 @@ class SiteState {
 
   bool is_linked() const { return is_linked_.load(std::memory_order_acquire); }
   bool is_edge() const { return is_edge_.load(std::memory_order_relaxed); }
-  /// Whether the store is linked, and its writes have histories (storage/row/sites/history.h).
-  bool has_histories() const { return has_histories_.load(std::memory_order_relaxed); }
   /// SiteList::has_third_core().
   bool has_third_core() const { return has_third_core_.load(); }
   /// Site::number of this site.
@@ -64,7 +62,6 @@ class SiteState {
 
   std::atomic<bool> is_linked_{false};
   std::atomic<bool> is_edge_{false};
-  std::atomic<bool> has_histories_{false};
   std::atomic<bool> has_third_core_{false};
   std::atomic<bool> has_unloaded_{true};
   std::atomic<uint32_t> number_{0};

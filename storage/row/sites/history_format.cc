@@ -4,11 +4,11 @@
 #include <cassert>
 
 #include "storage/base/coding.h"
+#include "storage/base/text_coding.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
 #include "storage/row/sites/decimal.h"
-#include "storage/row/unit.h"
 
 namespace syntropy {
 namespace {

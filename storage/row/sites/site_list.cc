@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "storage/base/last_stamp.h"
+#include "storage/base/text_coding.h"
 #include "storage/row/library_row.h"
-#include "storage/row/unit.h"
 
 namespace syntropy {
 namespace {
@@ -237,7 +237,7 @@ std::string encode_site_marks(const SiteMarks& marks) {
   std::string bytes(1, static_cast<char>(kSiteRowFormat));
   marks.has.encode(&bytes);
   marks.watermark.encode(&bytes);
-  if (marks.has_histories) bytes.append(kHasHistories);
+  bytes.append(kHasHistories);
   return bytes;
 }
 
@@ -248,7 +248,6 @@ Result<SiteMarks> decode_site_marks(std::string_view bytes) {
   if (reader.read_u8(&format) && format == kSiteRowFormat && marks.has.decode(&reader) &&
       marks.watermark.decode(&reader) && (reader.at_end() || reader.rest() == kHasHistories) &&
       are_times(marks.has) && are_times(marks.watermark)) {
-    marks.has_histories = !reader.at_end();
     return marks;
   }
   return Status::corruption("the marks of a site are ill-formed, or of a newer version");

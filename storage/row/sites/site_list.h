@@ -1,19 +1,18 @@
 // What each shard of a linked site stores about its group (docs/sites.md): the list of sites, and its
 // marks. Both are strings beside the libraries (storage/row/library_row.h), so replicas get them through
-// the log. They need FormatLevel::kSites. A primary joins them with those of other nodes, so no entry
-// and no stamp is ever lost.
+// the log. A primary joins them with those of other nodes, so no entry and no stamp is ever lost.
 //
 //   name  := 00 "sites"
 //   list  := format:u8=1 self:u64 keys:texts keyed_ms:varint authority:text flushed:varint n:varint site*n
 //   site  := id:u64 name:text hub:u64 number:varint standing:u8 nonce:u64 databases:varint standalone:u8
 //            scoped_ms:varint reads:texts writes:texts addressed_ms:varint addresses:texts
 //            secret_ms:varint secret_check:u64 seen_ms:varint paused_ms:varint paused:u8    ascending by id
-//   texts := n:varint text*n                text as in storage/row/unit.h
+//   texts := n:varint text*n                text as in storage/base/text_coding.h
 //
 //   name  := 00 "marks"
-//   marks := format:u8=1 has watermark 01?      stamps as in storage/base/slot_stamps.h
+//   marks := format:u8=1 has watermark 01       stamps as in storage/base/slot_stamps.h
 //
-// The last byte is SiteMarks::has_histories, and needs FormatLevel::kHistories.
+// Marks that a site has stored before it wrote histories (history.h) lack the last byte, and mean the same.
 //
 // Thread safety: values and pure functions.
 #pragma once
@@ -147,17 +146,12 @@ struct SiteMarks {
   SlotStamps has;
   /// All nodes of all sites hold them. Dead rows up to these stamps may be purged.
   SlotStamps watermark;
-  /// All peers read histories (history.h), so this shard writes them. Links tell that by their heartbeats.
-  bool has_histories = false;
 
   SlotRanges unloaded() const { return has.below(SlotStamps(kLoaded)); }
-  SiteMarks only(const SlotRanges& slots) const {
-    return {has.only(slots), watermark.only(slots), has_histories};
-  }
+  SiteMarks only(const SlotRanges& slots) const { return {has.only(slots), watermark.only(slots)}; }
   void raise(const SiteMarks& other) {
     has.raise(other.has);
     watermark.raise(other.watermark);
-    has_histories = has_histories || other.has_histories;
   }
   bool operator==(const SiteMarks&) const = default;
 };

@@ -7,7 +7,7 @@
 #include <span>
 
 #include "storage/keyspace/libraries.h"
-#include "storage/merge/edge_scope.h"
+#include "storage/merge/sites/edge_scope.h"
 #include "storage/row/joinable.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"

@@ -9,7 +9,7 @@ from harness.replica_set import ReplicaSet
 from harness.resp import ConnectionClosed
 from harness.server import ServerFailure, free_port, wait_until
 
-SITE_OPTIONS = ("--anti-entropy-interval", 1, "--cluster-node-timeout", 2000)
+SITE_OPTIONS = ("--anti-entropy-interval", 1)
 
 
 def tool():

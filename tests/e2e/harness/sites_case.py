@@ -17,13 +17,7 @@ class SitesCase(E2ETest):
         eu = self.site("eu", *options).create()
         us = self.site("us", *options).join(eu)
         await_links(eu, us)
-        self.await_rules(eu, us)
         return eu, us
-
-    def await_rules(self, *sites):
-        for site in sites:
-            self.eventually(lambda s=site: "site_conflict_rules:seen" in s.text("INFO", "sites"),
-                            "removals take only what their site has seen")
 
     def client(self, site):
         client = redis.Redis(port=site.port, decode_responses=True)

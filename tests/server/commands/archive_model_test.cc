@@ -2,6 +2,7 @@
 // and over a failover to a standby.
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <random>
@@ -13,6 +14,7 @@
 #include "server/services/replica_feed.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/merge/log_applier.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/types/types.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
@@ -76,12 +78,11 @@ class ArchivedNode : public SpoolingNode {
     limits.elements = limits.ordered_elements = 20;
   }
 
-  BackupSession& open(uint64_t format = kElementBackupFormat) {
+  BackupSession& open() {
     const auto client = std::make_shared<Client>();
     client->id = ++last_client_;
     clients.add(client);
-    EXPECT_TRUE(
-        BackupSession::open(context, client->id, BackupSession::Mode::kRecord, format).ok());
+    EXPECT_TRUE(BackupSession::open(context, client->id, BackupSession::Mode::kFollow).ok());
     return *BackupSession::of(context, client->id);
   }
 
@@ -248,7 +249,7 @@ struct CommitRecorder final : CommitListener {
   }
 
   Keyspace& keyspace;
-  RowRecorder recorder{kElementBackupFormat, {}};
+  RowRecorder recorder;
   CommitRecord record;
   std::string items;
 };
@@ -380,28 +381,38 @@ TEST_F(ArchiveTest, FirstChangeOfASavedRowIsAPatch) {
   EXPECT_LT(all_changes(session).size(), 100U);
 }
 
-TEST_F(ArchiveTest, OlderArchiverGetsWholeRowsAndWholeCommands) {
-  BackupSession& session = node_.open(1);
+TEST_F(ArchiveTest, CollectionGetsAnElementPatchAndStringARangePatch) {
+  node_.ask({"HSET", "hash", "long", std::string(5000, 'x')});
+  BackupSession& session = node_.open();
+  node_.ask({"HSET", "hash", "short", "y"});
   node_.ask({"SETRANGE", "long", "7", "y"});
-  node_.ask({"COPY", "ranking", "copy"});
-  EXPECT_EQ(node_.pending(), 0U);
   const std::string items = all_changes(session);
-  EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 42U);
-  EXPECT_EQ(count_patches(items), 0U);
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 0U);
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kElementPatch), 1U);
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kRangePatch), 1U);
 }
 
-TEST_F(ArchiveTest, OnlyAnArchiverThatReadsElementsGetsThem) {
-  node_.ask({"HSET", "hash", "long", std::string(5000, 'x')});
-  for (const uint64_t format : {kPatchingBackupFormat, kElementBackupFormat}) {
-    BackupSession& session = node_.open(format);
-    node_.ask({"HSET", "hash", "short", std::to_string(format)});
-    node_.ask({"SETRANGE", "long", "7", std::to_string(format)});
-    const std::string items = all_changes(session);
-    const size_t whole = format == kPatchingBackupFormat ? 1 : 0;
-    EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), whole);
-    EXPECT_EQ(count_items(items, BackupItem::Kind::kElementPatch), 1 - whole);
-    EXPECT_EQ(count_items(items, BackupItem::Kind::kRangePatch), 1U);
-  }
+// The backup has the hash without its histories, so a patch of the stored row would not fit.
+TEST(ArchiveModel, StoreThatHasLeftItsSitesPatchesNoRowWithHistories) {
+  ArchivedPair pair(1);
+  ArchivedNode& node = pair.primary;
+  const auto change_store = [&node](const std::function<Status(Tick&)>& change) {
+    Tick tick(*node.keyspace);
+    tick.begin_command(node.clock.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    ASSERT_TRUE(change(tick).ok() && tick.commit().ok());
+  };
+  change_store([](Tick& tick) {
+    return write_site_list(tick, {.self = 1, .sites = {{.id = 1, .name = "eu"}}});
+  });
+  node.ask({"HSET", "hash", "long", std::string(5000, 'x')});
+  node.ask({"HINCRBY", "hash", "count", "1"});
+  change_store(remove_site_rows);
+  BackupSession& session = node.open();
+  for (const char* const value : {"1", "2"}) node.ask({"HSET", "hash", "short", value});
+  const std::string items = all_changes(session);
+  EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 2U);
+  EXPECT_EQ(count_patches(items), 0U);
 }
 
 TEST_F(ArchiveTest, RowThatTheBackupLeavesOutIsNoBase) {
@@ -420,7 +431,7 @@ TEST_F(ArchiveTest, RowThatTheBackupLeavesOutIsNoBase) {
 
 TEST_F(ArchiveTest, RowOfAGainedSlotIsWholeAtItsFirstChange) {
   CommitRecorder node(*node_.keyspace);
-  node.recorder = RowRecorder(kElementBackupFormat, SlotRanges::all());
+  node.recorder = RowRecorder(SlotRanges::all());
   node.recorder.keep_slots({});
   for (const char* const key : {"other", "long", "long"}) node_.ask({"SETRANGE", key, "7", key});
   const std::string items = node.record.take().items;

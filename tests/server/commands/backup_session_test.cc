@@ -18,7 +18,7 @@ class BackupSessionTest : public ::testing::Test {
   void SetUp() override {
     node_.context.feed = &feed_;
     node_.clients.add(client_);
-    ASSERT_TRUE(BackupSession::open(node_.context, client_->id, BackupSession::Mode::kRecord).ok());
+    ASSERT_TRUE(BackupSession::open(node_.context, client_->id, BackupSession::Mode::kFollow).ok());
     session_ = BackupSession::of(node_.context, client_->id);
   }
 

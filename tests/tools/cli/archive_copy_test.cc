@@ -74,7 +74,11 @@ class ArchiveCopyTest : public ::testing::Test {
   void cover(uint64_t time_ms) {
     ASSERT_TRUE(folder_.set_coverage(1, {time_ms, changes_.bytes()}).ok());
   }
-  std::string file(const std::string& name) const { return dir_ / ("backup-00000" + name); }
+  /// `name` is as "1.rows". The id of each backup here is its number.
+  std::string file(std::string name) const {
+    if (!name.ends_with("manifest")) name.insert(2, std::string(15, '0') + name.substr(0, 2));
+    return dir_ / ("backup-00000" + name);
+  }
   void cut(const std::string& name, uint64_t bytes) const {
     std::filesystem::resize_file(file(name), bytes);
   }

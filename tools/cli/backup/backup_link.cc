@@ -8,6 +8,12 @@ Status BackupLink::unexpected_reply() const {
   return Status::invalid_argument("the node at " + address_ + " sent an unexpected reply");
 }
 
+Status BackupLink::needs_upgrade() const {
+  return Status::invalid_argument(
+      "the node at " + address_ +
+      " runs a version that is too old for this tool: upgrade it, or use the tool of its version");
+}
+
 Result<RespReply> BackupLink::ask(const RespCommand& command, size_t elements) {
   if (!broken_.ok()) return broken_;
   Result<std::vector<RespReply>> replies = connection_.pipeline({command});
@@ -19,6 +25,7 @@ Result<RespReply> BackupLink::ask(const RespCommand& command, size_t elements) {
         fmt::format("the server at {} has no {} command: it is not Syntropy, or needs an upgrade",
                     address_, command[0]));
   }
+  if (reply.is_error("ERR syntax")) return needs_upgrade();
   for (const std::string_view passing : {"TRYAGAIN ", "LOADING ", "BUSY ", "CLUSTERDOWN "}) {
     if (reply.is_error(passing))
       return Status::unavailable(address_ + ": " + reply.text.substr(passing.size()));
@@ -31,17 +38,13 @@ Result<RespReply> BackupLink::ask(const RespCommand& command, size_t elements) {
 }
 
 Result<RespReply> BackupLink::open_session(std::string_view mode) {
-  constexpr size_t kElements = 3;
+  constexpr size_t kElements = 5;
   RespCommand open = {"BACKUP", "OPEN"};
   if (!mode.empty()) open.emplace_back(mode);
-  RespCommand with_format = open;
-  with_format.insert(with_format.end(), {"FORMAT", std::to_string(kDocumentBackupFormat)});
-  Result<RespReply> reply = ask(with_format, kElements);
-  knows_elements_ = reply.ok() && reply->elements.size() > 4 &&
-                    reply->elements[4].integer >= kElementBackupFormat;
-  // An older node refuses the option. Any other refusal comes again.
-  if (!reply.status().is(StatusCode::kInvalidArgument)) return reply;
-  return ask(open, kElements);
+  open.insert(open.end(), {"FORMAT", std::to_string(kBackupFormat)});
+  Result<RespReply> reply = ask(open);
+  if (reply.ok() && reply->elements.size() < kElements) return needs_upgrade();
+  return reply;
 }
 
 Result<std::shared_ptr<BackupLink>> BackupLink::open(const NodeAddress& address) {

@@ -22,11 +22,9 @@ class BackupLink final : public FrozenShard {
   /// The reply, which is no error and has at least so many elements. Once the connection has failed,
   /// all calls fail.
   Result<RespReply> ask(const RespCommand& command, size_t elements = 0);
-  /// Sends BACKUP OPEN, and returns its reply of three elements at least. `mode`: its first argument, or
-  /// empty. It tells the node which format this tool reads.
+  /// Sends BACKUP OPEN, and returns its reply of five elements at least. `mode`: its first argument, or
+  /// empty. It tells the node which format this tool reads. kInvalidArgument: the node is too old for it.
   Result<RespReply> open_session(std::string_view mode);
-  /// After open_session(): whether the node knows kElementBackupFormat.
-  bool knows_elements() const { return knows_elements_; }
   void set_timeout_s(double timeout_s) { connection_.set_timeout_s(timeout_s); }
   const std::string& address() const { return address_; }
 
@@ -39,10 +37,11 @@ class BackupLink final : public FrozenShard {
   Status unexpected_reply() const;
 
  private:
+  Status needs_upgrade() const;
+
   std::string address_;
   NodeConnection connection_;
   Status broken_;
-  bool knows_elements_ = false;
 };
 
 }  // namespace syntropy

@@ -15,14 +15,11 @@ constexpr uint64_t kStandbyRetryMs = 10'000;  // for a replica that doesn't answ
 constexpr uint64_t kFailoverWaitMs = 1000;    // before a new backup is tried beside the archive
 constexpr uint64_t kMaxUnownedMs = 5000;
 
-// `slots` stands for what the reply of an older node lacks.
-Result<ArchiveChunk> read_chunk(RespReply& reply, const SlotRanges& slots) {
+Result<ArchiveChunk> read_chunk(RespReply& reply) {
   std::vector<RespReply>& parts = reply.elements;
   ArchiveChunk chunk{.items = std::move(parts[0].text),
                      .complete_ms = static_cast<uint64_t>(parts[1].integer),
-                     .has_more = parts[2].integer != 0,
-                     .slots = slots};
-  if (parts.size() < 5) return chunk;
+                     .has_more = parts[2].integer != 0};
   ByteReader point(parts[3].text);
   ByteReader encoded_slots(parts[4].text);
   const Result<SlotRanges> present = SlotRanges::decode(&encoded_slots);
@@ -67,16 +64,13 @@ void RemoteChanges::fail(size_t index, std::string why) {
 
 void RemoteChanges::fetch(size_t index, ArchiveEvents& events) {
   Shard& shard = shards_[index];
-  Result<RespReply> reply = shard.primary->ask({"BACKUP", "CHANGES"}, 3);
-  Result<ArchiveChunk> chunk =
-      reply.ok() ? read_chunk(*reply, order_.last_slots(index)) : reply.status();
+  Result<RespReply> reply = shard.primary->ask({"BACKUP", "CHANGES"}, 7);
+  Result<ArchiveChunk> chunk = reply.ok() ? read_chunk(*reply) : reply.status();
   if (!chunk.ok()) return fail(index, std::string(chunk.status().message()));
-  if (const std::vector<RespReply>& parts = reply->elements; parts.size() >= 7) {
-    const auto before_ms = static_cast<uint64_t>(parts[5].integer);
-    if (!shard.old_deletion_ms) shard.old_deletion_ms = before_ms < begun_ms_ ? before_ms : 0;
-    if (before_ms != *shard.old_deletion_ms)
-      events.note_mass_deletion(index, before_ms, static_cast<uint64_t>(parts[6].integer));
-  }
+  const auto before_ms = static_cast<uint64_t>(reply->elements[5].integer);
+  if (!shard.old_deletion_ms) shard.old_deletion_ms = before_ms < begun_ms_ ? before_ms : 0;
+  if (before_ms != *shard.old_deletion_ms)
+    events.note_mass_deletion(index, before_ms, static_cast<uint64_t>(reply->elements[6].integer));
   chunk->first_ms = first_commit_ms(chunk->items);
   is_behind_ |= chunk->has_more;
   if (chunk->complete_ms != 0) shard.sure_ms = steady_ms();
@@ -90,7 +84,7 @@ void RemoteChanges::ask_standbys(size_t index) {
   std::optional<uint64_t> lowest;
   for (std::shared_ptr<BackupLink>& standby : std::exchange(shard.standbys, {})) {
     RespCommand keep = {"BACKUP", "KEEP", std::to_string(order_.point(index).offset)};
-    if (standby->knows_elements()) order_.slots(index).encode(&keep.emplace_back());
+    order_.slots(index).encode(&keep.emplace_back());
     const Result<RespReply> standing = standby->ask(keep, 2);
     if (!standing.ok()) continue;
     if (standing->elements[1].integer == 0) {

@@ -19,8 +19,8 @@ Status open_sessions(const std::vector<std::string_view>& modes, OpenedShards* f
     if (!slots.ok()) return link.unexpected_reply();
     frozen->time_ms = std::max(frozen->time_ms, static_cast<uint64_t>(reply->elements[0].integer));
     frozen->shards.push_back({link.address(), *slots, reply->elements[2].text});
-    ByteReader point(reply->elements.size() > 3 ? reply->elements[3].text : std::string_view());
-    (void)read_log_point(&point, &frozen->points.emplace_back());  // an older node gives none
+    ByteReader point(reply->elements[3].text);
+    if (!read_log_point(&point, &frozen->points.emplace_back())) return link.unexpected_reply();
   }
   if (covers_each_slot_once(frozen->shards)) return {};
   return Status::unavailable("some slots have no primary, or two; see 'syntropy cluster status'");
@@ -47,15 +47,6 @@ Status open_sessions_while_held(const std::vector<std::string_view>& modes, Open
   return done;
 }
 
-// Whether the node has BACKUP OPEN FOLLOW. No write is held for a node that fails here: one that
-// hangs, refuses this user, or is too old.
-Result<bool> can_follow(BackupLink& link) {
-  const Result<RespReply> help = link.ask({"BACKUP", "HELP"});
-  if (!help.ok()) return help.status();
-  return std::ranges::any_of(help->elements,
-                             [](const RespReply& line) { return line.text.starts_with("RESUME"); });
-}
-
 }  // namespace
 
 Result<FrozenShards> RemoteSource::freeze(uint64_t number) {
@@ -66,11 +57,11 @@ Result<FrozenShards> RemoteSource::freeze(uint64_t number) {
   std::vector<std::string_view> modes;
   for (const ShardNodes& shard : frozen.topology.shards) {
     const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(shard.primary);
-    const Result<bool> follows = link.ok() ? can_follow(**link) : link.status();
-    if (!follows.ok()) return follows.status();
+    // No write is held for a node that hangs, or refuses this user.
+    const Status answered = link.ok() ? (*link)->ask({"BACKUP", "HELP"}).status() : link.status();
+    if (!answered.ok()) return answered;
     frozen.links.push_back(*link);
-    modes.emplace_back();
-    if (records_) modes.back() = *follows ? "FOLLOW" : "RECORD";
+    modes.emplace_back(records_ ? "FOLLOW" : "");
   }
   for (size_t i = 0; records_ && i < frozen.topology.slotless.size(); ++i) {
     const NodeAddress& node = frozen.topology.slotless[i];

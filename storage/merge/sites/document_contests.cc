@@ -1,4 +1,4 @@
-#include "storage/merge/document_contests.h"
+#include "storage/merge/sites/document_contests.h"
 
 #include <algorithm>
 

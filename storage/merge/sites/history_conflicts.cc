@@ -1,4 +1,4 @@
-#include "storage/merge/history_conflicts.h"
+#include "storage/merge/sites/history_conflicts.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/site_rows.h"
 
 #include <algorithm>
 #include <string>
@@ -34,12 +34,6 @@ bool has_keys(Tick& tick) {
     if (tick.key_count(static_cast<uint16_t>(db)) != 0) return true;
   }
   return false;
-}
-
-// The others wait until they have heard from their peers.
-bool begins_with_histories(Tick& tick, const SiteList& list) {
-  return tick.store().shared().formats.allows(FormatLevel::kHistories) &&
-         (list.sites.size() == 1 || list.own().is_awaited_edge());
 }
 
 SiteMarks first_marks(Tick& tick, const SiteList& list) {
@@ -87,9 +81,7 @@ Status write_site_list(Tick& tick, const SiteList& list) {
   // A store that has loaded nothing may take another invitation.
   const Result<SiteList> before = decode_site_list(*stored);
   if (before.ok() && before->self == list.self) return {};
-  SiteMarks marks = first_marks(tick, list);
-  marks.has_histories = begins_with_histories(tick, list);
-  return write_site_marks(tick, marks).status();
+  return write_site_marks(tick, first_marks(tick, list)).status();
 }
 
 void promise_clock(Tick& tick, HlcStamp stamp) { tick.store().shared().versions.promise(stamp); }

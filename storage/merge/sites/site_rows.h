@@ -16,7 +16,7 @@ namespace syntropy {
 
 /// Replaces the list. A store that had none becomes linked. Its slots count as loaded if it is the
 /// founder's, and has keys or no core peer. Otherwise only those do that an edge doesn't share.
-/// kInvalidArgument: the list is too long, or a node of the shard can't read it.
+/// kInvalidArgument: the list is too long.
 Status write_site_list(Tick& tick, const SiteList& list);
 
 /// The error of a linked site for rows that keep versions of another history. Its marks have promised

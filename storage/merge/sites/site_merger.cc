@@ -1,4 +1,4 @@
-#include "storage/merge/site_merger.h"
+#include "storage/merge/sites/site_merger.h"
 
 #include <algorithm>
 
@@ -10,9 +10,7 @@
 namespace syntropy {
 
 SiteMerger::SiteMerger(Tick& tick, HlcStamp received, bool takes_back)
-    : tick_(tick),
-      late_(tick, std::max<HlcStamp>(received, 1), LateWrites::Sender::kOtherSite),
-      takes_back_(takes_back) {
+    : tick_(tick), late_(tick, std::max<HlcStamp>(received, 1)), takes_back_(takes_back) {
   store_.take_foreign_rows(TickStore::RowSource::kOtherSite);
 }
 

@@ -1,4 +1,4 @@
-#include "storage/merge/edge_scope.h"
+#include "storage/merge/sites/edge_scope.h"
 
 #include <algorithm>
 #include <vector>
@@ -6,7 +6,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/merge/row_purger.h"
-#include "storage/merge/site_rows.h"
+#include "storage/merge/sites/site_rows.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {

@@ -2,7 +2,7 @@
 //
 //   1. A delta is expanded (storage/row/sites/collection_delta.h).
 //   2. LateWrites prepares the stored row, and notes the writes that lose. They go into the history
-//      of conflicts (set_aside.h).
+//      of conflicts (storage/merge/set_aside.h).
 //   3. The row is merged, unless it is as old as its slot's watermark and was purged here.
 //
 // Errors are those of RowMerger::merge_row(). The tick must not be committed after one.
@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "storage/merge/late_writes.h"
+#include "storage/merge/sites/late_writes.h"
 #include "storage/row/sites/collection_delta.h"
 
 namespace syntropy {
