@@ -33,6 +33,7 @@ foreach(
   storage/row
   storage/engine
   storage/log
+  storage/migrate
   storage/keyspace
   storage/merge
   storage/upkeep

@@ -32,14 +32,16 @@ syntropy_library(
           detector/observers.cc
           member_addresses.cc
           slots/ownership.cc
-          slots/ownership_commands.cc
           gossip/recent_changes.cc
           detector/roster.cc
           slots/slot_map.cc
           election/voter.cc
           detector/voter_set.cc
           detector/witnesses.cc
-          base/announced_formats.cc
+          member_roster.cc
+          topology.cc
+          shard/hosted_witnesses.cc
+          shard/witness_choice.cc
           shard/known_shard.cc
           shard/shard_config.cc
           shard/shard_group.cc
@@ -53,7 +55,6 @@ syntropy_library(
           formation/placement.cc
           formation/seed_list.cc
           formation/shard_upkeep.cc
-          given_slots.cc
           base/machine_fact.cc
           machines/forecast.cc
           machines/layout.cc

@@ -52,8 +52,6 @@ class ForgottenMembers {
   void add_own(const NodeStamp& forgotten);
   /// The highest stamp with which any member lists `node`. 0: none lists it.
   uint64_t stamp_of(const NodeId& node) const;
-  /// Whether any member lists a node.
-  bool has_any() const { return !own_.forgotten.empty() || !listers_.empty(); }
 
   /// Removes the node from gossip, or spares it. Does nothing if it is this node.
   void keep_out(const NodeStamp& forgotten, TimeMs now, TimeMs node_timeout_ms);

@@ -12,8 +12,8 @@
 //
 // The second is a node timeout if that is shorter. Leases wait too (detector/witnesses.h).
 //
-// The only owner of slots needs no lease, so nothing else keeps it from serving beside a successor.
-// If its replicas could have elected one, it waits longer, and for a full answer.
+// The only owner of slots needs no lease from the others. If its shard has no config yet, nothing else
+// keeps it from founding one beside a successor. So it waits longer, and for a full answer.
 //
 // Thread safety: belongs to one thread.
 #pragma once
@@ -48,6 +48,8 @@ class Joining {
   void on_refusal(const NodeId& node) { silent_replicas_.erase(node); }
   void stop_listening() { listening_ = false; }
   bool listening() const { return listening_; }
+  /// Whether nothing shows that the node has had a life before: no other node can know more of it.
+  bool is_new() const { return disk_ == Disk::kEmpty && !unknown_sender_at_; }
   bool may_serve(TimeMs now) const;
   const Witnesses& witnesses() const { return witnesses_; }
 

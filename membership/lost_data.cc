@@ -9,8 +9,8 @@
 namespace syntropy {
 namespace {
 
-// How many node timeouts a node without its data waits to be replaced. After that, its replicas
-// hand over what it lacks when they find it again.
+// How many node timeouts a node without its data waits to be replaced. After that, it asks
+// its members for a term again.
 constexpr TimeMs kMaxWaitTimeouts = 10;
 // How far the published bound is above the store's clock.
 constexpr uint64_t kClockAheadMs = 10'000;
@@ -30,7 +30,7 @@ bool LostData::should_end(bool learning, const std::vector<ReplicaView>& replica
                           const OwnReplication& own, TimeMs now, TimeMs node_timeout_ms) {
   assert(since_.has_value());
   const bool has_successor = std::ranges::any_of(replicas, [&own](const ReplicaView& replica) {
-    // No strict shard elects a log of an earlier term over this node's whole one.
+    // No shard elects a log of an earlier term over this node's whole one.
     const Term term = term_of(replica.lineage);
     const bool is_outdated = term != 0 && term < own.term && !own.owes;
     const bool has_more =

@@ -3,12 +3,14 @@
 #include "membership/membership.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <tuple>
 #include <utility>
 
 #include "membership/base/announced_formats.h"
 #include "membership/shard/lineage_mark.h"
+#include "membership/topology.h"
 
 namespace syntropy {
 namespace {
@@ -22,11 +24,6 @@ Joining::Disk what_disk_knows(const MembershipState& state) {
   const bool told = state.own != nullptr && !state.own->entries.empty();
   return told || !state.ownership.slots.empty() ? Joining::Disk::kOnlyThisNode
                                                 : Joining::Disk::kEmpty;
-}
-
-// Whether the node holds requests from its start, though its disk may not know of a strict shard.
-bool awaits_strict(const MembershipOptions& options, const MembershipState& state) {
-  return options.wants_strict && !state.ownership.slots.empty();
 }
 
 ElectionOptions election_options(const MembershipOptions& options) {
@@ -56,8 +53,8 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
   std::set<NodeId> replicas;
   for (const ReplicaView& replica : replicas_of(self_)) replicas.insert(replica.id);
   for (const NodeId& replica : replicas) progress_.add_peer(replica);
-  // One replica alone elects nobody, and a strict shard has leases of its own.
-  if (slots().owners() == std::vector{self_} && replicas.size() > 1 && !group_.is_strict()) {
+  // One replica alone elects nobody, and a shard with a config has leases of its own.
+  if (slots().owners() == std::vector{self_} && replicas.size() > 1 && state.shard.config.empty()) {
     joining_.await_replicas(std::move(replicas));
     gossip_.look_deep();
   }
@@ -77,11 +74,14 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
       self_(state.id),
       random_(random),
       gossip_(options.gossip, state.id, random, now),
-      roster_cache_(std::move(cache)),
-      detector_(options.detector, state.id, *this, random),
       ownership_(state.id, state.ownership, std::move(map)),
+      roster_(
+          ownership_.map(), [this](const NodeId& id) { return withholds_lease(id); },
+          std::move(cache)),
+      detector_(options.detector, state.id, roster_, random),
       election_(ownership_, *this, random, election_options(options)),
-      group_(state.id, state.shard, now, awaits_strict(options, state)),
+      group_(state.id, state.shard, now),
+      hosted_(state.id, state.witnesses, std::bind_front(&Membership::know_hosted, this), now),
       joining_(state.id, options.detector.node_timeout, now),
       lost_data_(state.store, state.lost_clock),
       forgotten_(gossip_, [this](const NodeId& node) { return needed(node); }),
@@ -89,7 +89,9 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
   ownership_.allow_replica_migration(options.allow_replica_migration);
   gossip_.set_avoided([this](const NodeId& id) { return detector_.is_failed(id); });
   gossip_.start_with(view);
-  roster_ = gossip_.members();
+  roster_.assign(gossip_.members());
+  // What has damaged the node's own log may have taken promises or marks of its witnesses too.
+  if (state.shard.recovering) hosted_.lose_data();
   detector_.start(now);
   recall();
   recall_machine();
@@ -134,7 +136,7 @@ void Membership::introduce(TimeMs now) {
   tell_machine(now);
   tell_incarnation(now);
   tell_role(now);
-  tell(EntryKey::kSoftware, encode(SoftwareFact{options_.software}), now);
+  tell(EntryKey::kSoftware, encode(SoftwareFact{announce_formats(options_.software)}), now);
   tell_slots(now);
   // The detector reports only changes, and may have found a suspect while this node listened.
   tell(EntryKey::kSuspects, encode(fact_of(detector_.published_suspects())), now);
@@ -237,7 +239,7 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     on_shard_message(from, *shard, now);
   } else if (!joining_.listening()) {
     const auto& election = std::get<ElectionMessage>(message);
-    if (!std::holds_alternative<VoteRequest>(election) || may_vote(now)) {
+    if (!std::holds_alternative<VoteRequest>(election) || lost_data_.may_vote(now)) {
       election_.step(from, election, now);
     }
   }
@@ -245,16 +247,14 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
 }
 
 void Membership::on_shard_message(const NodeId& from, const ShardMessage& message, TimeMs now) {
-  const bool was_strict = group_.is_strict();
-  const std::vector<NodeId> nodes = group_.state().config.nodes();
-  if (!joining_.listening()) group_.step(from, message, now);
+  if (joining_.listening()) return;
+  const auto* const call = std::get_if<ShardCall>(&message);
+  if (call != nullptr && call->to_witness) return hosted_.step(from, *call, now);
+  const bool is_of_witness = call == nullptr && std::get<ShardAnswer>(message).from_witness;
+  const ConfigStamp before = group_.state().config.stamp;
+  group_.step(is_of_witness ? witness_id(from, role_.shard) : from, message, now);
   group_due_ = true;
-  if (was_strict != group_.is_strict()) shard_stale_ = true;
-  if (group_.is_strict() || nodes == group_.state().config.nodes()) return;
-  given_.review();
-  // The config decides whether a second owner of slots belongs to the shard.
-  const NodeId owner = owner_in_shard(/*but=*/role_.primary ? role_.primary : self_);
-  if (owner) shard_stale_ = true;
+  if (before != group_.state().config.stamp) shard_stale_ = true;  // it may name another witness
 }
 
 // What a peer says of it: taken where nothing is known, else for the owner to look into.
@@ -301,10 +301,11 @@ void Membership::tick(TimeMs now) {
   if (detector_.next_deadline() <= now) detector_.tick(now);
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
   if (election_.next_deadline() <= now) election_due_ = true;
-  if (group_.next_deadline() <= now) group_due_ = true;
+  if (std::min(group_.next_deadline(), custodian_.next_deadline()) <= now) group_due_ = true;
   // A silence that began while this node listened was never published, so gossip misses its end.
   for (const KnownShard::Node& node : group_.known().nodes) {
-    if (node.silent && !node.is_hollow && liveness(node.id) == Liveness::kAlive) shard_stale_ = true;
+    const bool is_back = liveness(node.host ? node.host : node.id) == Liveness::kAlive;
+    if (node.silent && !node.is_hollow && is_back) shard_stale_ = true;
   }
   send_meets(now);
   forgotten_.tick(now);
@@ -317,9 +318,9 @@ TimeMs Membership::next_deadline() const {
       std::min({gossip_.next_deadline(), detector_.next_deadline(), ownership_.next_deadline(),
                 joining_.next_deadline(), forgotten_.next_deadline(), lost_data_.next_deadline(),
                 joining_.listening() ? UINT64_MAX : election_.next_deadline()});
-  if (has_log_ && !joining_.listening()) next = std::min(next, group_.next_deadline());
-  for (const PendingMeet& meet : pending_meets_) next = std::min(next, meet.next_at);
-  return std::min(next, doubt_.next_deadline(node_timeout_ms()));
+  if (runs_group()) next = std::min({next, group_.next_deadline(), custodian_.next_deadline()});
+  if (!joining_.listening()) next = std::min(next, hosted_.next_deadline());
+  return std::min({next, meets_.next_deadline(), doubt_.next_deadline(node_timeout_ms())});
 }
 
 void Membership::take_ready(MembershipReady& into) {
@@ -409,13 +410,13 @@ void Membership::check_lost_data(TimeMs now) {
   if (now < lost_data_.next_deadline()) return;
   const bool alone = members().size() == 1;
   const std::vector<ReplicaView> replicas = replicas_of(self_);
-  // The disk may not know that the shard is strict, and a strict shard would discard its writes.
-  const auto may_be_strict = [this](const ReplicaView& replica) {
+  // The disk may not know that the shard has a config. This node must not found a second one.
+  const auto may_have_config = [this](const ReplicaView& replica) {
     return group_.state().config.empty() && term_of(replica.lineage) != 0 &&
            liveness(replica.id) != Liveness::kAlive;
   };
   const bool learning =
-      (joining_.listening() && !alone) || std::ranges::any_of(replicas, may_be_strict);
+      (joining_.listening() && !alone) || std::ranges::any_of(replicas, may_have_config);
   if (!lost_data_.should_end(learning, replicas, replication_, now, node_timeout_ms())) return;
   end_loss(now);
   if (alone) introduce(now);
@@ -449,12 +450,12 @@ void Membership::pump(TimeMs now) {
   while (again) {
     again = pump_gossip(now);
     again = pump_detector(now) || again;
-    again = pump_given(now) || again;
     again = pump_ownership(now) || again;
     again = pump_shard(now) || again;
     again = pump_election(now) || again;
     again = pump_group(now) || again;
   }
+  pump_hosted(now);
   notice_lapse(now);
   reserve_versions();
 }
@@ -506,7 +507,7 @@ bool Membership::pump_gossip(TimeMs now) {
   for (const MemberChange& change : gossip_ready_.changes) on_change(change, now);
   // The same members by now, unless one of the changes has brought others, of which the detector is
   // to hear first. (Equal lists share their memory.)
-  if (!gossip_.has_ready()) roster_ = gossip_.members();
+  if (!gossip_.has_ready()) roster_.assign(gossip_.members());
   forgotten_.lift_unlisted();
   if (!gossip_ready_.extra_differs.empty()) {
     if (const std::optional<BallotNews> failures = detector_.failures()) {
@@ -524,24 +525,21 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   const NodeId id = change.id();
   forgotten_.on_change(change);
   if (id != self_) lost_claims_.on_change(change);
-  constexpr KeySet kOfShard = {EntryKey::kRole,        EntryKey::kSlots,    EntryKey::kSuspects,
-                               EntryKey::kIncarnation, EntryKey::kSoftware, EntryKey::kClock,
-                               EntryKey::kPlace,       EntryKey::kAddress};
+  constexpr KeySet kOfShard = {EntryKey::kRole,        EntryKey::kSlots, EntryKey::kSuspects,
+                               EntryKey::kIncarnation, EntryKey::kPlace, EntryKey::kAddress,
+                               EntryKey::kDiskFull};
   const bool of_primary = id == role_.primary;  // it may say that it has lost its data
   if (!change.after || change.keys.intersects(kOfShard) || of_primary) shard_stale_ = true;
-  if (change.before == nullptr || change.after == nullptr) roster_cache_.reset();
+  roster_.apply(change);
   if (change.after == nullptr) {
-    roster_.erase(id);
     progress_.remove_peer(id);
     addresses_.forget(id);
     detector_.member_removed(id, now);
     ownership_.remove(id);
     ready_.removed.push_back(id);
-    given_.review();
     ready_.store = ready_.routing_changed = election_due_ = true;
     return;
   }
-  roster_.put(change.after);
   constexpr KeySet kMoved = {EntryKey::kAddress, EntryKey::kIncarnation};
   if (change.keys.intersects(kMoved)) addresses_.forget(id);
   if (change.before == nullptr) {
@@ -555,7 +553,6 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   if (change.keys.contains(EntryKey::kIncarnation)) detector_.incarnation_changed(id, now);
   if (id == self_) return on_own_change(change, now);
   if (change.keys.contains(EntryKey::kRole)) {
-    given_.review();
     if (shard_of(id) != role_.shard) progress_.remove_peer(id);
     if (primary_of(id) == self_) progress_.add_peer(id);
   }
@@ -571,11 +568,6 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
                                EntryKey::kPlace, EntryKey::kDiskFull};
   if (change.keys.intersects(kStored)) ready_.store = true;
   if (change.keys.intersects(kRouting)) ready_.routing_changed = election_due_ = true;
-  constexpr KeySet kFormats = {EntryKey::kSoftware, EntryKey::kClock};
-  if (change.keys.intersects(kFormats) && change.before != nullptr &&
-      formats_read_by(*change.before) != formats_read_by(*change.after)) {
-    ready_.store = ready_.routing_changed = true;
-  }
 }
 
 // Its own word, or what the others remember of it.
@@ -590,6 +582,7 @@ void Membership::on_own_change(const MemberChange& change, TimeMs now) {
   // Both are stored before they are told.
   if (incarnation_ > stored_incarnation || change.after->max_version > version_bound_) {
     group_.lose_data();
+    hosted_.lose_data();
   }
   if (role_.primary != before) {
     ready_.follow = role_.primary;
@@ -609,7 +602,8 @@ void Membership::on_forgotten(const MemberRecord& lister, TimeMs now) {
     forgotten_.keep_out(stamp, now, node_timeout_ms());
     if (stamp.node != self_ || joined_ > stamp.stamp) continue;
     ready_.forgotten = true;
-    if (slots().owns_slots(self_) || has_last_copy(self_)) stay_member(stamp.stamp, now);
+    // It was elected before the voters heard that it was forgotten.
+    if (slots().owns_slots(self_)) renew_join_stamp(stamp.stamp, now);
   }
 }
 
@@ -649,24 +643,6 @@ bool Membership::pump_detector(TimeMs now) {
   return true;
 }
 
-bool Membership::pump_given(TimeMs now) {
-  if (!given_.is_due() || joining_.listening()) return false;
-  const bool is_cut_off = !epochs().given.empty() && health(now) == ClusterHealth::kCutOff;
-  const GivenSlots::Step step = given_.next_step(role_, members(), is_cut_off);
-  if (step == GivenSlots::Step::kNone) return false;
-  if (step == GivenSlots::Step::kGiveToOwnShard) {
-    ownership_.give(epochs().slots, role_.shard);
-  } else if (!group_.is_strict()) {
-    ownership_.take_back();
-  } else if (custodian_.take_back().ok()) {
-    group_due_ = true;
-  } else {
-    given_.review();
-    return false;
-  }
-  return true;
-}
-
 bool Membership::pump_ownership(TimeMs now) {
   OwnershipReady ownership = ownership_.take_ready();
   if (ownership.persist) ready_.store = true;
@@ -680,8 +656,11 @@ bool Membership::pump_ownership(TimeMs now) {
       }
     }
     detector_.electorate_changed(voters, now);
+    // Requests for a slot wait at its giver until the giver knows who has taken it.
+    for (const SlotMove& move : ownership.moves) {
+      if (move.to == self_ && is_member(move.from)) gossip_.tell(move.from);
+    }
     election_due_ = shard_stale_ = true;
-    given_.review();
     for (const SlotMove& move : ownership.moves) {
       if (move.from) forgotten_.reconsider(move.from);
     }
@@ -703,7 +682,7 @@ bool Membership::pump_shard(TimeMs now) {
   if (role_.primary && slots().owns_slots(role_.primary)) return false;
   NodeId owner = owner_in_shard();
   // Or its primary went to another shard.
-  if (!owner && role_.primary) owner = end_of_chain(role_.primary);
+  if (!owner && role_.primary) owner = end_of_chain(members(), role_.primary, self_, role_);
   if (!owner || owner == self_ || owner == role_.primary) return false;
   become_replica(owner, now);
   return true;
@@ -727,57 +706,75 @@ bool Membership::pump_election(TimeMs now) {
   return !election.events.empty() || !election.send.empty();
 }
 
-// On the smaller side of a partition, the voters may have been replaced without knowing it. The other side then
-// goes on with the former primary, and may have been told to forget this node.
 void Membership::on_won(const ElectionEvent& event, TimeMs now) {
   custodian_.trim_claim();
   become_primary(now);
   ready_.promoted_over = event.primary;
-  const auto is_silent = [this](const NodeId& node) { return liveness(node) != Liveness::kAlive; };
-  const bool took_over = event.epoch % kElectionStep != 0;
-  const bool is_outnumbered =
-      !took_over && !group_.is_strict() && are_most_shards_silent(members(), slots(), is_silent);
-  if (is_outnumbered) renew_join_stamp(joined_, now);
-  ready_.has_rival = took_over || is_outnumbered;
 }
 
 // Tells the group what the other cores know.
-void Membership::update_group() {
+void Membership::update_group(TimeMs now) {
   if (std::exchange(shard_stale_, false)) {
-    const auto presence_of = [this](const NodeId& node) {
-      if (node == self_) return Presence::kInReach;
-      if (liveness(node) != Liveness::kAlive) return Presence::kSilent;
-      return failed(node) ? Presence::kHollow : Presence::kInReach;
+    const auto presence = std::bind_front(&Membership::presence_of, this);
+    const auto know = [&] {
+      group_.set_known(known_shard(self_, role_, group_.state().config, witness_choice_.host(),
+                                   members(), slots(), presence));
     };
-    group_.set_known(
-        known_shard(self_, role_, group_.state().config, members(), slots(), presence_of));
+    know();
+    const NodeId before = witness_choice_.host();
+    witness_choice_.choose(group_, members(), presence);
+    if (witness_choice_.host() != before) {
+      know();
+      ready_.routing_changed = true;
+    }
+    hosted_.review();
     group_due_ = true;
   }
-  ShardWishes wishes{options_.wants_strict,
-                     std::clamp<uint64_t>(node_timeout_ms() / 3, 1, kMaxLeaseMs)};
-  if (options_.wants_strict || group_.state().config.mode != Consistency::kMerge) {
-    if (election_.is_pausing()) wishes.stance = ShardWishes::Stance::kHandsOver;
-    if (steps_aside()) wishes.stance = ShardWishes::Stance::kStepsAside;
-    wishes.serves_until_strict = options_.serves_until_strict;
-    wishes.claimed = custodian_.claimed();
-    wishes.has_open_slots = !epochs().migrating.empty() || !epochs().importing.empty();
-  }
+  ShardWishes wishes{std::clamp<uint64_t>(node_timeout_ms() / 3, 1, kMaxLeaseMs)};
+  if (election_.is_pausing()) wishes.stance = ShardWishes::Stance::kHandsOver;
+  if (steps_aside()) wishes.stance = ShardWishes::Stance::kStepsAside;
+  wishes.claimed = custodian_.claimed();
+  // A stored primary without a config founds its shard only when the others let it serve. By then they
+  // have told it if it was replaced.
+  wishes.may_found = !group_.state().config.empty() || epochs().slots.empty() ||
+                     health(now) != ClusterHealth::kCutOff;
+  if (witness_choice_.host()) wishes.witness = witness_id(witness_choice_.host(), role_.shard);
   group_due_ = group_.set_wishes(std::move(wishes)) || group_due_;
   group_due_ = group_.seek(election_.asked_epoch()) || group_due_;
 }
 
+// A call for a hosted witness goes to its host. A node that the group doesn't know is a former witness.
+void Membership::send_shard_messages(ShardReady& shard) {
+  for (auto& [to, message] : shard.send) {
+    const NodeId host = host_of_witness(to, role_.shard);
+    auto* const call = std::get_if<ShardCall>(&message);
+    const bool is_hosted = call != nullptr && is_member(host);
+    if (is_hosted) call->to_witness = true;
+    ready_.sends.push_back({is_hosted ? host : to, std::move(message)});
+  }
+}
+
+void Membership::pump_hosted(TimeMs now) {
+  if (joining_.listening()) return;
+  ShardReady hosted = hosted_.tick(now);
+  ready_.store = ready_.store || hosted.store;
+  for (auto& [to, message] : hosted.send) ready_.sends.push_back({to, std::move(message)});
+}
+
 bool Membership::pump_group(TimeMs now) {
-  if (!has_log_ || joining_.listening()) return false;
+  if (!runs_group()) return false;
   const auto chances = [this] {
-    return std::tuple(group_.can_elect_alone(), group_.may_be_elected(), group_.is_strict(),
-                      group_.has_majority_in_reach());
+    return std::tuple(group_.can_elect_alone(), group_.may_be_elected());
   };
   const auto before = chances();
-  update_group();
+  update_group(now);
   if (!std::exchange(group_due_, false)) return false;
+  const std::vector<NodeId> nodes = group_.state().config.nodes();
   group_.tick(now);
   ShardReady shard = group_.take_ready();
-  for (auto& [to, message] : shard.send) ready_.sends.push_back({to, std::move(message)});
+  send_shard_messages(shard);
+  if (witness_choice_.watch(group_, now) || nodes != group_.state().config.nodes())
+    shard_stale_ = true;
   ready_.store = ready_.store || shard.store;
   ready_.shard_changed = ready_.shard_changed || shard.changed;
   ready_.members_reset = ready_.members_reset || shard.reset;
@@ -791,8 +788,8 @@ bool Membership::pump_group(TimeMs now) {
     lose_data(now);
     return true;
   }
-  if (custodian_.align()) return group_due_ = true;
-  if (before == chances()) return false;
+  if (custodian_.align(members(), health(now) == ClusterHealth::kCutOff, now)) return group_due_ = true;
+  if (before == chances()) return shard_stale_;
   return election_due_ = shard_stale_ = true;
 }
 

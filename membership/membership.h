@@ -12,16 +12,19 @@
 //                                   |  Ownership        epochs, claims, slot map
 //                                   |  Election         votes, manual failover
 //                                   |  ShardGroup       the shard's members and term
-//                                   |  SlotCustodian    the slots of a strict shard
+//                                   |  SlotCustodian    the slots in the shard's config
+//                                   |  HostedWitnesses  members that it runs for other shards
 //
 // Smaller parts keep the rest of its state:
 //   Joining           how long it listens after a start, before it tells anything
-//   GivenSlots        when it gives slots away or takes them back by itself
 //   LostData          what it does if its disk is empty or older than what it had told
 //   LeaseDoubt        whether the others withhold its leases
 //   ForgottenMembers  which nodes CLUSTER FORGET has removed
 //   MemberAddresses   its own address, and the members that aren't at theirs
+//   MemberRoster      the members as the detector reads them
+//   PendingMeets      the nodes that it tries to meet
 //   ShardProgress     the offsets and clocks within its shard
+//   WitnessChoice     which node is to host the witness of its shard
 //
 // Invariants
 //   1. Nothing that a restart must remember is told before it is stored.
@@ -31,6 +34,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -38,21 +42,23 @@
 
 #include "membership/base/machine_fact.h"
 #include "membership/detector/failure_detector.h"
-#include "membership/detector/roster.h"
 #include "membership/election/election.h"
 #include "membership/forgotten_members.h"
-#include "membership/given_slots.h"
 #include "membership/gossip/gossip.h"
 #include "membership/joining.h"
 #include "membership/lease_doubt.h"
 #include "membership/lost_claims.h"
 #include "membership/lost_data.h"
 #include "membership/member_addresses.h"
+#include "membership/member_roster.h"
 #include "membership/membership_ready.h"
 #include "membership/membership_state.h"
 #include "membership/message.h"
+#include "membership/pending_meets.h"
+#include "membership/shard/hosted_witnesses.h"
 #include "membership/shard/shard_group.h"
 #include "membership/shard/slot_custodian.h"
+#include "membership/shard/witness_choice.h"
 #include "membership/slots/ownership.h"
 
 namespace syntropy {
@@ -64,11 +70,9 @@ struct MembershipOptions {
   bool require_full_coverage = true;  // cluster-require-full-coverage
   TimeMs linger_ms = 2000;            // a slot that was given up, until its next owner is heard of
   bool allow_replica_migration = true;  // cluster-allow-replica-migration
-  bool wants_strict = false;            // cluster-consistency
-  bool serves_until_strict = false;  // ShardWishes
   PlaceFact place;  // but for its seed
   std::optional<MachineFact> machine = {};  // only at the start; unset: the node is on no machine
-  std::string software;                 // version of the program; at most 64 bytes
+  std::string software;                 // version of the program
 };
 
 /// One member as this view knows it. What it hasn't told has its default value.
@@ -92,17 +96,7 @@ enum class ClusterHealth : uint8_t {
   kCutOff,     // this node isn't with the majority, or may have been declared dead
 };
 
-/// A node that was asked to introduce itself and hasn't answered.
-struct PendingMeet {
-  std::string host;
-  uint16_t port = 0;  // for clients, as the operator says; 0: unknown
-  uint16_t bus_port = 0;
-  uint64_t token = 0;  // random
-  TimeMs next_at = 0;  // asked again
-  TimeMs until = 0;    // given up
-};
-
-class Membership final : private Roster, private ElectionView {
+class Membership final : private ElectionView {
  public:
   /// A node that has been one before (`state` is what was stored) or is new (the id and the store
   /// are set, the rest is empty). `random` outlives this.
@@ -166,33 +160,27 @@ class Membership final : private Roster, private ElectionView {
   /// The node takes part in its shard's group from the first call on. Returns false if nothing has
   /// become ready.
   bool set_progress(LogProgress progress, TimeMs now);
+  /// HostedWitnesses::set_mark().
+  void set_witness_mark(const NodeId& shard, const LogMark& mark) { hosted_.set_mark(shard, mark); }
 
   // --- commands (errors: kInvalidArgument, kNotFound, kAlreadyExists, kUnavailable) --------------
 
   /// `port`: for clients, if it is known. Operators are told whom this node is trying to meet.
   Status meet(std::string host, uint16_t bus_port, TimeMs now, uint16_t port = 0);
   /// The whole cluster forgets it. kNotFound: unknown; kInvalidArgument: this node, its primary, or
-  /// one that isn't FAIL and owns slots or has the last copy of its shard's data. If it comes to be such
-  /// a node meanwhile, it joins anew.
+  /// one that isn't FAIL and owns slots. If it comes to be such a node meanwhile, it joins anew.
   Status forget(const NodeId& node, TimeMs now);
   Status add_slots(const SlotRanges& slots, TimeMs now);
-  Status del_slots(const SlotRanges& slots, TimeMs now);
-  void flush_slots(TimeMs now);
-  Status set_slot_migrating(uint16_t slot, const NodeId& to, TimeMs now);
-  Status set_slot_importing(uint16_t slot, const NodeId& from, TimeMs now);
-  void set_slot_stable(uint16_t slot, TimeMs now);
-  /// kUnavailable: this node would take the slot while it is cut off.
-  Status set_slot_owner(uint16_t slot, const NodeId& node, TimeMs now);
+  /// Any other change of the shard's slots. Returns what `change` returns.
+  Status change_slots(const std::function<Status(SlotCustodian&)>& change, TimeMs now);
   /// Ownership's slots on the move. kUnavailable: they aren't this node's, something is given
   /// already, or the shard is unknown.
   Status give_slots(const SlotRanges& slots, const NodeId& shard, TimeMs now);
   /// kUnavailable: this node is no primary that may serve, or in its view they are another's than
   /// `giver`'s, or it gives slots away itself. `epoch`: of the giver's claim; 0: not told.
   Status take_slots(const SlotRanges& slots, const NodeId& giver, uint64_t epoch, TimeMs now);
-  /// Rows of the slots are about to come from `giver`. kUnavailable: a strict shard can't store that now.
+  /// Rows of the slots are about to come from `giver`. kUnavailable: the shard can't store that now.
   Status expect_slots(const SlotRanges& slots, const NodeId& giver, TimeMs now);
-  void add_spare_slots(const SlotRanges& slots, TimeMs now);
-  void remove_spare_slots(const SlotRanges& slots, TimeMs now);
   Status set_config_epoch(uint64_t epoch, TimeMs now);
   /// Nothing: it is the highest already. kUnavailable: slots are on their way from here.
   Result<std::optional<uint64_t>> bump_epoch(TimeMs now);
@@ -218,7 +206,7 @@ class Membership final : private Roster, private ElectionView {
   MembershipState state() const;
   const NodeId& self() const { return self_; }
   const MemberList& members() const { return gossip_.members(); }
-  const std::vector<PendingMeet>& pending_meets() const { return pending_meets_; }
+  const std::vector<PendingMeet>& pending_meets() const { return meets_.all(); }
   /// Nullopt: unknown.
   std::optional<MemberView> member(const NodeId& id) const;
   Liveness liveness(const NodeId& id) const { return detector_.liveness(id); }
@@ -229,6 +217,12 @@ class Membership final : private Roster, private ElectionView {
   const NodeId& primary() const { return role_.primary; }
   const NodeId& shard() const { return role_.shard; }
   const ShardGroup& group() const { return group_; }
+  const HostedWitnesses& hosted_witnesses() const { return hosted_; }
+  /// Whether this id is that of a hosted witness of the own shard (KnownShard::Node::host).
+  bool is_hosted_witness(const NodeId& id) const;
+  /// The node that runs the witness among the own shard's members. No node: there is none, or the members
+  /// are changing.
+  NodeId witness_host() const;
   const ShardProgress& progress() const { return progress_; }
   /// The defaults if the node is unknown.
   PlaceFact place_of(const NodeId& node) const;
@@ -240,8 +234,7 @@ class Membership final : private Roster, private ElectionView {
   bool is_disk_full(const NodeId& node) const;
   /// Whether this node still listens after its start (joining.h).
   bool is_listening() const { return joining_.listening(); }
-  /// SlotCustodian::is_settled().
-  bool has_settled_slots() const { return custodian_.is_settled(); }
+  const SlotCustodian& custodian() const { return custodian_; }
   /// No node: it is unknown, or hasn't told its role.
   NodeId shard_of(const NodeId& node) const;
   /// ShardGroup::promise(). None while the node doesn't know whether its disk is its latest.
@@ -255,14 +248,12 @@ class Membership final : private Roster, private ElectionView {
   bool yields_to_twin() const { return twin_; }
   /// Whether the cluster was told to forget it, as far as this view goes.
   bool has_forgotten(const NodeId& id) const { return forgotten_.stamp_of(id) != 0; }
-  /// Whether nodes that haven't heard of a CLUSTER FORGET could elect a node that has left this shard.
-  bool may_elect_forgotten() const;
   /// Its disk is empty or old, or a part of it was lost.
   bool has_lost_data() const { return lost_data_.active(); }
   /// What set_unfit() has said.
   bool is_unfit() const { return is_unfit_; }
   /// Whether the node is a primary that serves nothing and waits to be replaced, as far as it has told.
-  bool is_hollow(const NodeId& node) const override;
+  bool is_hollow(const NodeId& node) const;
   /// A stamp that its former rows don't exceed, nor those of its shard if it has lost data. What it
   /// writes must be above. 0: nobody has told it more than its disk knew. Outlives a restart.
   HlcStamp lost_clock() const { return lost_data_.clock(); }
@@ -273,32 +264,24 @@ class Membership final : private Roster, private ElectionView {
   uint64_t hash() const;
 
  private:
-  // Roster
-  size_t size() const override { return roster_.size(); }
-  const NodeId& id(size_t rank) const override { return roster_.at(rank)->id; }
-  size_t members_below(const NodeId& id) const override { return roster_.rank(id); }
-  uint64_t incarnation(size_t rank) const override;
-  bool votes(size_t rank) const override;
-  VoterSet voters() const override;
-  std::shared_ptr<RosterCache> cache() const override;
-  bool lease_withheld(const NodeId& id) const override;
-  bool may_be_replaced(const NodeId& id) const override;
-
   // ElectionView
   NodeId primary_of(const NodeId& node) const override;
   bool failed(const NodeId& node) const override;
   bool is_member(const NodeId& node) const override { return members().find(node) != nullptr; }
   bool doubted() const override { return doubt_.is_doubted(); }
   bool shard_elects() const override { return group_.can_elect_alone(); }
-  bool has_shard_majority() const override { return group_.has_majority_in_reach(); }
-  bool shard_confirms() const override { return group_.is_strict(); }
-  bool may_be_confirmed() const override { return group_.may_be_elected(); }
+  bool shard_confirms() const override { return has_log_; }
+  bool may_be_confirmed() const override { return !has_log_ || group_.may_be_elected(); }
   std::vector<ReplicaView> replicas_of(const NodeId& primary) const override;
   OwnReplication own_replication() const override { return replication_; }
   LineageId lineage_of(const NodeId& primary) const override;
   Preference preference_of(const NodeId& replica) const override;
 
-  bool may_vote(TimeMs now) const;
+  bool withholds_lease(const NodeId& id) const;
+  Presence presence_of(const NodeId& node) const;
+  KnownShard know_hosted(const NodeId& witness, const ShardState& state) const;
+  /// A node that listens may learn of a later past, in which it has promised more.
+  bool runs_group() const { return has_log_ && (!joining_.listening() || joining_.is_new()); }
   bool steps_aside() const { return lost_data_.active() || is_unfit_; }
   void tell(EntryKey key, std::string_view value, TimeMs now);
   void tell_role(TimeMs now);
@@ -318,10 +301,8 @@ class Membership final : private Roster, private ElectionView {
   HlcStamp clock_bound_in_shard() const;
   void become_primary(TimeMs now);
   void become_replica(const NodeId& primary, TimeMs now);
-  bool hollow(const MemberRecord& record) const;
   bool covered() const;
-  NodeId owner_in_shard(const NodeId& but = {}) const;
-  NodeId end_of_chain(NodeId node) const;
+  NodeId owner_in_shard() const;
   void recall();
   void look_for_past(const Entry& entry, TimeMs now);
   void lose_data(TimeMs now);
@@ -331,12 +312,8 @@ class Membership final : private Roster, private ElectionView {
   void ask_witness(TimeMs now);
   void introduce(TimeMs now);
   void send_meets(TimeMs now);
-  void begin_meet(std::string host, uint16_t port, uint16_t bus_port, TimeMs now);
   bool needed(const NodeId& node) const;
-  bool has_last_copy(const NodeId& node) const;
-  void join_anew(uint64_t forgotten, TimeMs now);
   void renew_join_stamp(uint64_t forgotten, TimeMs now);
-  void stay_member(uint64_t forgotten, TimeMs now);
   void reserve_versions();
 
   void pump(TimeMs now);
@@ -346,11 +323,12 @@ class Membership final : private Roster, private ElectionView {
   bool pump_gossip(TimeMs now);
   bool pump_detector(TimeMs now);
   bool pump_ownership(TimeMs now);
-  bool pump_given(TimeMs now);
   bool pump_shard(TimeMs now);
   bool pump_election(TimeMs now);
   bool pump_group(TimeMs now);
-  void update_group();
+  void update_group(TimeMs now);
+  void pump_hosted(TimeMs now);
+  void send_shard_messages(ShardReady& shard);
   void on_change(const MemberChange& change, TimeMs now);
   void on_own_change(const MemberChange& change, TimeMs now);
   void on_suspects(const MemberRecord& observer, TimeMs now);
@@ -366,20 +344,21 @@ class Membership final : private Roster, private ElectionView {
   const NodeId self_;
   Random& random_;
   Gossip gossip_;
-  MemberList roster_;  // follows gossip_.members() member by member, for the detector
-  mutable std::shared_ptr<RosterCache> roster_cache_;  // null: a member came or went
-  FailureDetector detector_;
   Ownership ownership_;
+  MemberRoster roster_;
+  FailureDetector detector_;
   Election election_;
   ShardGroup group_;
   SlotCustodian custodian_{ownership_, group_, [this](const NodeId& id) { return shard_of(id); }};
-  GivenSlots given_{ownership_, group_.state().config};
+  HostedWitnesses hosted_;
+  WitnessChoice witness_choice_;
   Joining joining_;
   LostData lost_data_;
   LostClaims lost_claims_;
   LeaseDoubt doubt_;
   ForgottenMembers forgotten_;
   MemberAddresses addresses_;
+  PendingMeets meets_;
   ShardProgress progress_;
 
   RoleFact role_;
@@ -394,7 +373,6 @@ class Membership final : private Roster, private ElectionView {
   uint64_t wall_ms_ = 0;
   TimeMs called_at_ = 0;  // of the last step() or tick()
   EntryVersion version_bound_ = 0;
-  std::vector<PendingMeet> pending_meets_;
   bool twin_ = false;
   bool is_unfit_ = false;
   bool behind_ = false;         // was cut off, and hasn't been told since what happened meanwhile

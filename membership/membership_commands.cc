@@ -1,18 +1,14 @@
 // What is asked of a Membership: the commands of operators, what the node tells of itself, and the
 // questions of its owner and its cores.
 #include <algorithm>
+#include <functional>
 #include <utility>
 
-#include "membership/base/announced_formats.h"
 #include "membership/membership.h"
-#include "membership/shard/lineage_mark.h"
+#include "membership/topology.h"
 
 namespace syntropy {
 namespace {
-
-constexpr TimeMs kMeetRetryMs = 200;
-constexpr TimeMs kMinMeetMs = 1000;  // how long a meeting is tried, at least
-constexpr TimeMs kHintMs = 10'000;   // how long an operator's word goes before that of gossip
 
 Status unknown_node(const NodeId& node) { return Status::not_found("unknown node " + node.hex()); }
 
@@ -34,24 +30,14 @@ Status Membership::meet(std::string host, uint16_t bus_port, TimeMs now, uint16_
     return Status::invalid_argument("not a node address: '" + host + "', bus port " +
                                     std::to_string(bus_port));
   }
-  begin_meet(std::move(host), port, bus_port, now);
+  meets_.add(std::move(host), port, bus_port, node_timeout_ms(), random_, now);
+  send_meets(now);
   pump(now);
   return Status();
 }
 
-void Membership::begin_meet(std::string host, uint16_t port, uint16_t bus_port, TimeMs now) {
-  uint64_t token = 0;
-  while (token == 0) token = random_.next();
-  const TimeMs timeout_ms = std::max(kMinMeetMs, node_timeout_ms());
-  pending_meets_.push_back({std::move(host), port, bus_port, token, now, now + timeout_ms});
-  send_meets(now);
-}
-
 void Membership::send_meets(TimeMs now) {
-  std::erase_if(pending_meets_, [now](const PendingMeet& meet) { return meet.until <= now; });
-  for (PendingMeet& meet : pending_meets_) {
-    if (meet.next_at > now) continue;
-    meet.next_at = now + kMeetRetryMs;
+  for (const PendingMeet& meet : meets_.take_due(now)) {
     Meet message = introduction(meet.token, true);
     message.your_host = meet.host;
     ready_.meets.push_back({meet.host, meet.bus_port, std::move(message)});
@@ -68,11 +54,10 @@ void Membership::on_meet(const NodeId& from, const Meet& meet, std::string_view 
                          TimeMs now) {
   if (from == self_ || !from || meet.self.from != 0) return;
   if (!meet.self.entries.empty() && meet.self.id != from) return;
-  std::erase_if(pending_meets_,
-                [&](const PendingMeet& pending) { return pending.token == meet.token; });
+  meets_.note_answer(meet.token);
   if (!meet.your_host.empty() && valid_host(meet.your_host)) learn_host(meet.your_host, now);
   const bool rejoins = meet.forgotten >= joined_ && meet.forgotten != 0;
-  if (rejoins) join_anew(meet.forgotten, now);
+  if (rejoins) renew_join_stamp(meet.forgotten, now);
   MemberRecord stranger;
   stranger.entries = meet.self.entries;
   const uint64_t forgotten = forgotten_.stamp_of(from);
@@ -93,16 +78,6 @@ void Membership::on_meet(const NodeId& from, const Meet& meet, std::string_view 
   if (meet.reply_wanted || rejoins) ready_.sends.push_back({from, std::move(answer)});
 }
 
-void Membership::join_anew(uint64_t forgotten, TimeMs now) {
-  // The shard may have purged without this replica, whose election would bring deleted keys back. So
-  // its copy is incomplete until it has caught up. The members of a strict shard refuse it themselves.
-  if (role_.primary && !group_.is_strict()) {
-    group_.lose_data();
-    replication_.complete = false;
-  }
-  renew_join_stamp(forgotten, now);
-}
-
 void Membership::renew_join_stamp(uint64_t forgotten, TimeMs now) {
   joined_ = std::max(wall_ms_, forgotten + 1);
   introduce(now);
@@ -110,47 +85,9 @@ void Membership::renew_join_stamp(uint64_t forgotten, TimeMs now) {
   ready_.store = true;
 }
 
-// This node is needed, and hears that it was forgotten. Nodes that took it for FAIL, or don't know that it is
-// needed, have removed it. They take nothing from it but an introduction.
-void Membership::stay_member(uint64_t forgotten, TimeMs now) {
-  constexpr size_t kMeets = 3;
-  renew_join_stamp(forgotten, now);
-  if (group_.is_strict() || (!role_.primary && health(now) != ClusterHealth::kCutOff)) return;
-  size_t begun = 0;
-  for (const MemberRecordPtr& member : members()) {
-    const auto address = told<AddressFact>(*member, EntryKey::kAddress);
-    if (member->id == self_ || address.host.empty() || detector_.is_failed(member->id)) continue;
-    begin_meet(address.host, address.port, address.bus_port, now);
-    if (++begun == kMeets) return;
-  }
-}
-
 // It has what others need: perhaps it was elected while somebody was told to forget it.
 bool Membership::needed(const NodeId& node) const {
-  return (slots().owns_slots(node) || has_last_copy(node)) && !detector_.is_failed(node);
-}
-
-// Whether the node's primary has lost its data, and no other replica could take its place.
-bool Membership::has_last_copy(const NodeId& node) const {
-  const MemberRecordPtr* const primary = members().find(primary_of(node));
-  if (primary == nullptr || group_.is_strict()) return false;
-  // This node's own record doesn't say so while it listens.
-  if (!((*primary)->id == self_ ? lost_data_.active() : hollow(**primary))) return false;
-  const auto has_copy = [&](const NodeId& replica) {
-    if (primary_of(replica) != (*primary)->id || detector_.is_failed(replica)) return false;
-    const MemberView view = *member(replica);
-    return view.replication.complete && !view.place.is_witness;
-  };
-  return has_copy(node) && std::none_of(members().begin(), members().end(), [&](const auto& other) {
-           return other->id != node && has_copy(other->id);
-         });
-}
-
-bool Membership::may_elect_forgotten() const {
-  if (group_.counts_departed()) return true;
-  const auto is_silent = [this](const NodeId& node) { return liveness(node) != Liveness::kAlive; };
-  return !group_.is_strict() && forgotten_.has_any() &&
-         may_elect_unseen(members(), slots(), is_silent);
+  return slots().owns_slots(node) && !detector_.is_failed(node);
 }
 
 Status Membership::forget(const NodeId& node, TimeMs now) {
@@ -158,12 +95,7 @@ Status Membership::forget(const NodeId& node, TimeMs now) {
   if (node == role_.primary) return Status::invalid_argument("a replica can't forget its primary");
   const MemberRecordPtr* record = members().find(node);
   if (record == nullptr) return unknown_node(node);
-  if (needed(node)) {
-    return Status::invalid_argument(
-        slots().owns_slots(node)
-            ? "the node owns slots: move them first"
-            : "the node has the last copy of its shard's data, which its primary has lost");
-  }
+  if (needed(node)) return Status::invalid_argument("the node owns slots: move them first");
   const uint64_t stamp = std::max(wall_ms_, join_stamp(**record));
   // Machines replace all their nodes in time. A list that went with its node would let an old node return.
   for (const NodeStamp& listed : machine_ ? forgotten_by(**record) : std::vector<NodeStamp>())
@@ -261,19 +193,14 @@ void Membership::tell_progress(TimeMs now) {
     const bool is_news = own->replication.lineage != gossiped_.lineage ||
                          own->replication.complete != gossiped_.complete ||
                          has_jumped(before, clock_bound_);
-    // An older version in the shard reads no notes.
-    const bool has_older = has_log_ ? !group_.known().reads_terms
-                                    : formats_read_by(*gossip_.own()) < FormatLevel::kTerms;
-    if (progress_.take_gossip_turn(members().size(), random_, now) || is_news || has_older) {
+    if (progress_.take_gossip_turn(members().size(), random_, now) || is_news) {
       tell_replication(now);
       tell_clock(now);
     }
   }
   if (role_.primary) progress_.add_peer(role_.primary);
   for (const auto& [to, note] : progress_.take_notes(own, now)) {
-    const MemberRecordPtr* const peer = members().find(to);
-    if (peer != nullptr && formats_read_by(**peer) >= FormatLevel::kTerms)
-      ready_.sends.push_back({to, note});
+    if (is_member(to)) ready_.sends.push_back({to, note});
   }
 }
 
@@ -293,9 +220,6 @@ HlcStamp Membership::clock_bound_in_shard() const {
 
 void Membership::set_replication(const OwnReplication& replication, TimeMs now) {
   replication_ = replication;
-  const bool is_returning = role_.primary && group_.state().recovering && !group_.is_strict() &&
-                            group_.known().reads_terms && has_forgotten(self_);
-  if (is_returning) replication_.complete = false;  // see join_anew()
   const LogMark mark{replication.term, replication.offset, !replication.owes};
   if (group_.set_mark(replication.complete ? std::optional(mark) : std::nullopt)) {
     group_due_ = election_due_ = true;
@@ -326,59 +250,16 @@ bool Membership::set_progress(LogProgress progress, TimeMs now) {
 
 Status Membership::add_slots(const SlotRanges& slots, TimeMs now) {
   if (is_front()) return front_has_no_data();
-  const Status added = group_.is_strict() ? custodian_.add(slots) : ownership_.add_slots(slots);
-  group_due_ = true;
   if (members().size() == 1) introduce(now);  // there is nobody who could know more
   pump(now);
-  return added;
+  return change_slots([&](SlotCustodian& custodian) { return custodian.add(slots); }, now);
 }
 
-Status Membership::del_slots(const SlotRanges& slots, TimeMs now) {
-  const Status deleted = ownership_.del_slots(slots, now + kHintMs);
+Status Membership::change_slots(const std::function<Status(SlotCustodian&)>& change, TimeMs now) {
+  Status changed = change(custodian_);
+  group_due_ = true;
   pump(now);
-  return deleted;
-}
-
-void Membership::flush_slots(TimeMs now) {
-  ownership_.flush_slots();
-  pump(now);
-}
-
-Status Membership::set_slot_migrating(uint16_t slot, const NodeId& to, TimeMs now) {
-  if (members().find(to) == nullptr) return unknown_node(to);
-  const Status set = ownership_.set_migrating(slot, to);
-  pump(now);
-  return set;
-}
-
-Status Membership::set_slot_importing(uint16_t slot, const NodeId& from, TimeMs now) {
-  if (members().find(from) == nullptr) return unknown_node(from);
-  if (is_front()) return front_has_no_data();
-  const Status set = ownership_.set_importing(slot, from);
-  pump(now);
-  return set;
-}
-
-void Membership::set_slot_stable(uint16_t slot, TimeMs now) {
-  ownership_.set_stable(slot);
-  pump(now);
-}
-
-Status Membership::set_slot_owner(uint16_t slot, const NodeId& node, TimeMs now) {
-  const std::optional<MemberView> view = member(node);
-  if (!view) return unknown_node(node);
-  if (!view->role.is_primary()) return Status::invalid_argument("the node is not a primary");
-  // Its claim is renewed with it, under an epoch that nobody agreed on: if it has been replaced, it
-  // would take all of its slots back, which another has been writing to.
-  const bool takes = node == self_ && !epochs().slots.contains(slot);
-  if (takes && health(now) == ClusterHealth::kCutOff) {
-    return Status::unavailable(
-        "this node is cut off, and may have been replaced: try again when it isn't");
-  }
-  if (const Status may = ownership_.may_take_epoch(); node == self_ && !may.ok()) return may;
-  ownership_.set_owner(slot, node, now + kHintMs);
-  pump(now);
-  return Status();
+  return changed;
 }
 
 Status Membership::give_slots(const SlotRanges& slots, const NodeId& shard, TimeMs now) {
@@ -388,15 +269,7 @@ Status Membership::give_slots(const SlotRanges& slots, const NodeId& shard, Time
   }
   if (!own.given.empty()) return Status::unavailable("other slots are on their way already");
   if (!primary_of_shard(shard)) return Status::unavailable("the target is no primary any more");
-  Status given;
-  if (group_.is_strict()) {
-    given = custodian_.give(slots, shard);
-    group_due_ = true;
-  } else {
-    ownership_.give(slots, shard);
-  }
-  pump(now);
-  return given;
+  return change_slots([&](SlotCustodian& custodian) { return custodian.give(slots, shard); }, now);
 }
 
 Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint64_t epoch,
@@ -408,61 +281,32 @@ Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint
   if (!this->slots().slots_of(giver).contains(others)) {
     return Status::unavailable("the slots are another node's");
   }
-  if (group_.is_strict()) {
-    if (Status taken = custodian_.take(others, giver); !taken.ok()) return taken;
-    ownership_.observe_epoch(epoch);
-    group_due_ = true;
-  } else if (!others.empty() && !ownership_.take(others, giver, epoch)) {
-    return Status::unavailable("this node gives slots away itself");
-  }
-  pump(now);
-  // Until the giver knows, requests wait there.
-  gossip_.tell(giver);
+  if (Status taken = custodian_.take(others, giver); !taken.ok()) return taken;
+  ownership_.observe_epoch(epoch);
+  group_due_ = true;
   pump(now);
   return Status();
 }
 
 Status Membership::expect_slots(const SlotRanges& slots, const NodeId& giver, TimeMs now) {
   // The primary closes an empty shard by forgetting its members. From the first one on, no slot may come.
+  constexpr size_t kCopiesOnMachines = 3;
   if (machine_ && ownership_.state().slots.empty() &&
-      group_.known().nodes.size() < kMinStrictMembers)
+      group_.state().config.members.size() < kCopiesOnMachines)
     return Status::unavailable(
         "a shard of machines gets its first slots when it has three members");
-  Status expected = group_.is_strict() ? custodian_.expect(slots, giver) : Status();
-  group_due_ = true;
-  if (expected.ok()) add_spare_slots(slots, now);
-  return expected;
-}
-
-void Membership::add_spare_slots(const SlotRanges& slots, TimeMs now) {
-  ownership_.add_spare(slots);
-  pump(now);
-}
-
-void Membership::remove_spare_slots(const SlotRanges& slots, TimeMs now) {
-  ownership_.remove_spare(slots);
-  custodian_.end_arriving(slots);
-  group_due_ = true;
-  pump(now);
+  return change_slots([&](SlotCustodian& custodian) { return custodian.expect(slots, giver); }, now);
 }
 
 NodeId Membership::primary_of_shard(const NodeId& shard) const {
-  NodeId found;
-  for (const MemberRecordPtr& member : members()) {
-    const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
-    if (!role.ok() || role->shard != shard || !role->is_primary()) continue;
-    if (member->id == self_ && epochs().given_to == shard) continue;  // it has a successor
-    // A primary that was replaced, and hasn't heard of it, owns nothing any more.
-    if (!found || slots().owns_slots(member->id)) found = member->id;
-  }
-  return found;
+  return find_primary(members(), slots(), shard);
 }
 
-// The primary of this node's shard that owns slots, other than `but`. No node: there is none.
-NodeId Membership::owner_in_shard(const NodeId& but) const {
+// The primary of this node's shard that owns slots. No node: there is none.
+NodeId Membership::owner_in_shard() const {
   NodeId owner;
   for (const NodeId& other : slots().owners()) {
-    const std::optional<MemberView> view = other == but ? std::nullopt : member(other);
+    const std::optional<MemberView> view = member(other);
     if (view && view->role.is_primary() && view->role.shard == role_.shard) owner = other;
   }
   return owner;
@@ -592,6 +436,7 @@ MembershipState Membership::state() const {
   state.lost_clock = lost_data_.clock();
   state.ownership = ownership_.state();
   state.shard = group_.state();
+  state.witnesses = hosted_.states();
   state.own = gossip_.own();
   for (const MemberRecordPtr& member : members()) {
     if (member->id != self_) state.others.push_back(member);
@@ -646,32 +491,12 @@ ClusterHealth Membership::health(TimeMs now) const {
 
 uint64_t Membership::hash() const { return gossip_.hash() + detector_.failed_hash(); }
 
-uint64_t Membership::incarnation(size_t rank) const {
-  return told<IncarnationFact>(*roster_.at(rank), EntryKey::kIncarnation).incarnation;
-}
-
-bool Membership::votes(size_t rank) const { return slots().owns_slots(roster_.at(rank)->id); }
-
-VoterSet Membership::voters() const {
-  RosterCache& cached = *cache();
-  if (!cached.voters || cached.electorate != slots().owners_hash()) {
-    cached.electorate = slots().owners_hash();
-    cached.voters = Roster::voters();
-  }
-  return *cached.voters;
-}
-
-std::shared_ptr<RosterCache> Membership::cache() const {
-  if (roster_cache_ == nullptr) roster_cache_ = std::make_shared<RosterCache>();
-  return roster_cache_;
-}
-
 void Membership::share_memory(const MemberList& view) {
   gossip_.share_memory(view);
   roster_.share_memory(gossip_.members());
 }
 
-bool Membership::lease_withheld(const NodeId& id) const {
+bool Membership::withholds_lease(const NodeId& id) const {
   // While slots move one by one, the target's claim is always ahead of the source's.
   const auto is_resharding = [&] {
     const auto has_replaced = [&](const NodeId& owner) {
@@ -683,53 +508,43 @@ bool Membership::lease_withheld(const NodeId& id) const {
   if ((slots().is_superseded(id) && !is_resharding()) || election_.is_open(id)) return true;
   if (!joining_.witnesses().allow_lease(id, slots())) return true;
   // It serves nothing, and may go on at any moment, when a vote to replace it is on its way.
-  const MemberRecordPtr* member = members().find(id);
-  return member != nullptr && hollow(**member);
+  return is_hollow(id);
 }
 
-// A replaced voter could give two sides of a partition a majority each. That matters only to a shard
-// that merges, because a strict one has a second primary only by the votes of its own members.
-bool Membership::may_be_replaced(const NodeId& id) const {
-  const auto merges = [this](const NodeId& owner) { return term_of(lineage_of(owner)) == 0; };
-  return election_.is_open(id) && std::ranges::any_of(slots().owners(), merges);
+Presence Membership::presence_of(const NodeId& node) const {
+  if (node == self_) return Presence::kInReach;
+  if (liveness(node) != Liveness::kAlive) return Presence::kSilent;
+  return failed(node) ? Presence::kHollow : Presence::kInReach;
 }
 
-// Its vote must not make a majority with that of a primary which it may have helped to replace.
-bool Membership::may_vote(TimeMs now) const {
-  const bool is_in_doubt =
-      !detector_.with_majority() && slots().owner_count() > 2 &&
-      std::ranges::any_of(slots().owners(), [this](const auto& id) { return may_be_replaced(id); });
-  return lost_data_.may_vote(now) && !is_in_doubt;
+KnownShard Membership::know_hosted(const NodeId& witness, const ShardState& state) const {
+  RoleFact role;
+  role.shard = state.shard;
+  role.primary = primary_of_shard(state.shard);
+  return known_shard(witness, role, state.config, self_, members(), slots(),
+                     std::bind_front(&Membership::presence_of, this));
 }
 
-NodeId Membership::primary_of(const NodeId& node) const {
-  if (node == self_) return role_.primary;
-  const MemberRecordPtr* found = members().find(node);
-  return found == nullptr ? NodeId() : told<RoleFact>(**found, EntryKey::kRole).primary;
+bool Membership::is_hosted_witness(const NodeId& id) const {
+  const KnownShard::Node* const node = group_.known().find(id);
+  return node != nullptr && node->host;
 }
 
-// The primary that `node` follows, directly or through replicas. No node: the roles form a circle,
-// because this view has the new role of one node and the old role of another.
-NodeId Membership::end_of_chain(NodeId node) const {
-  for (size_t steps = 0; steps < members().size(); ++steps) {
-    const NodeId next = primary_of(node);
-    if (!next) return node;
-    node = next;
+NodeId Membership::witness_host() const {
+  const ShardConfig& config = group_.state().config;
+  for (const KnownShard::Node& node : group_.known().nodes) {
+    if (node.host && !config.is_joint() && config.contains(node.id)) return node.host;
   }
   return {};
 }
 
-// A primary that tells that its copy isn't complete has lost its data, or its disk is unfit.
-bool Membership::hollow(const MemberRecord& record) const {
-  if (!slots().owns_slots(record.id)) return false;
-  const auto replication = decode_fact<ReplicationFact>(record.value(EntryKey::kReplication));
-  return replication.ok() && !replication->complete &&
-         told<RoleFact>(record, EntryKey::kRole).is_primary();
+NodeId Membership::primary_of(const NodeId& node) const {
+  return node == self_ ? role_.primary : told_role(members(), node).primary;
 }
 
 bool Membership::is_hollow(const NodeId& node) const {
   const MemberRecordPtr* const found = members().find(node);
-  return found != nullptr && hollow(**found);
+  return found != nullptr && is_hollow_primary(**found, slots());
 }
 
 bool Membership::failed(const NodeId& node) const {
@@ -771,10 +586,7 @@ Preference Membership::preference_of(const NodeId& replica) const {
   return preference;
 }
 
-NodeId Membership::shard_of(const NodeId& node) const {
-  const MemberRecordPtr* found = members().find(node);
-  return found == nullptr ? NodeId() : told<RoleFact>(**found, EntryKey::kRole).shard;
-}
+NodeId Membership::shard_of(const NodeId& node) const { return told_role(members(), node).shard; }
 
 LineageId Membership::lineage_of(const NodeId& primary) const {
   const MemberRecordPtr* found = members().find(primary);

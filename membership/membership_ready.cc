@@ -11,7 +11,7 @@ bool MembershipReady::empty() const {
 
 void MembershipReady::clear() {
   store = routing_changed = resume_writes = manual_failed = forgotten = false;
-  elected_by_shard = has_rival = shard_changed = members_reset = false;
+  elected_by_shard = shard_changed = members_reset = false;
   sends.clear();
   meets.clear();
   follow.reset();

@@ -39,9 +39,7 @@ struct MembershipReady {
   NodeId promoted_over;
   /// With `promoted_over`: the members of the shard have elected it, without the primaries.
   bool elected_by_shard = false;
-  /// With `promoted_over`: no lease has stopped the former primary, because of a takeover or a partition.
-  bool has_rival = false;
-  bool shard_changed = false;  // promise() or leadership()
+  bool shard_changed = false;  // promise(), leadership() or the shard's witness
   bool members_reset = false;  // ShardReady::reset
   /// Claimed its own slots anew under this epoch (nothing else changes): others had voted to replace
   /// it, and never heard how that ended. 0: no.

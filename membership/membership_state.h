@@ -35,9 +35,10 @@ struct MembershipState {
   MemberRecordPtr own;  // null: it has told nothing yet
   std::vector<MemberRecordPtr> others;
 
-  // Not a part of encode(): the owner stores these beside that, where older versions don't look.
+  // Not a part of encode(): the owner stores these in records of their own.
   HlcStamp lost_clock = 0;  // Membership::lost_clock()
   ShardState shard;
+  std::vector<ShardState> witnesses;  // HostedWitnesses::states(); see encode_witnesses()
 };
 
 /// The stored records, with the node's own.

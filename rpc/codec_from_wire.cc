@@ -237,6 +237,7 @@ bool from_wire(wire::ShardCall& from, ShardCall* to) {
   to->beat = from.beat();
   to->yields = from.yields();
   to->committed = from.committed();
+  to->to_witness = from.to_witness();
   return take_node(from.shard(), &to->shard) && take_config(from.config(), &to->config) &&
          take_mark(from, &to->log) && to->term != 0 && to->term <= kMaxTerm &&
          to->epoch <= kMaxEpoch;
@@ -247,7 +248,7 @@ bool from_wire(wire::ShardAnswer& from, ShardAnswer* to) {
   to->epoch = from.epoch();
   to->recovering = from.recovering();
   to->beat = from.beat();
-  to->wants_strict = from.wants_strict();
+  to->from_witness = from.from_witness();
   return take_node(from.shard(), &to->shard) && take_config(from.config(), &to->config) &&
          take_mark(from, &to->log) && to->promised <= kMaxTerm && to->epoch <= kMaxEpoch;
 }

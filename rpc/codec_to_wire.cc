@@ -207,6 +207,7 @@ wire::ShardCall to_wire(const ShardCall& m) {
   out.set_beat(m.beat);
   out.set_yields(m.yields);
   out.set_committed(m.committed);
+  out.set_to_witness(m.to_witness);
   put_mark(m.log, &out);
   return out;
 }
@@ -219,7 +220,7 @@ wire::ShardAnswer to_wire(const ShardAnswer& m) {
   out.set_epoch(m.epoch);
   out.set_recovering(m.recovering);
   out.set_beat(m.beat);
-  out.set_wants_strict(m.wants_strict);
+  out.set_from_witness(m.from_witness);
   put_mark(m.log, &out);
   return out;
 }

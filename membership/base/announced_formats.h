@@ -1,37 +1,25 @@
-// How a node announces the format level that it reads, and how the others judge its record.
+// How a node announces the format level that it reads, so that a later version can tell when all
+// members read a newer one.
 //
-//   software := version "+formats." level          Check: "0.1.0+formats.2"
+//   software := version "+formats." level          Check: "2.0.0+formats.10"
 //
 // The level is part of EntryKey::kSoftware, because every version writes that entry when it starts.
-// So a node that goes back to an older version takes its announcement back. An entry of its own
-// would stay, because nodes keep the keys that they don't know.
 //
-// Two releases announce nothing. The later one reads kAllTypes, and is the first that writes
-// EntryKey::kClock. So a member without an announcement reads kAllTypes if its clock entry is newer
-// than its software entry. Otherwise it reads kStrings.
-//
-// Thread safety: pure functions.
+// Thread safety: a pure function.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <string_view>
 
-#include "membership/base/entry.h"
+#include "membership/base/facts.h"
 #include "storage/base/format_level.h"
 
 namespace syntropy {
 
-/// The text for MembershipOptions::software. A version that is too long for it is cut.
-std::string announce_formats(std::string_view version, FormatLevel level);
-
-/// Nothing if the member announces no level.
-std::optional<FormatLevel> announced_formats(const MemberRecord& member);
-
-/// Whether gossip has yet to bring the entries that the member wrote at its start.
-bool is_version_awaited(const MemberRecord& member);
-
-/// What the member has announced, or else what the rule above says.
-FormatLevel formats_read_by(const MemberRecord& member);
+/// The text for SoftwareFact. A version that is too long for it is cut.
+inline std::string announce_formats(std::string_view version) {
+  const std::string mark = "+formats." + std::to_string(static_cast<uint32_t>(kFormatLevel));
+  return std::string(version.substr(0, kMaxSoftwareBytes - mark.size())) + mark;
+}
 
 }  // namespace syntropy

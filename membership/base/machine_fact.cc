@@ -86,7 +86,7 @@ bool read_front(ByteReader* reader, FrontFact* front) {
 void put_node(std::string* out, const NodeFact& node) {
   assert(node.error.size() <= kMaxStepErrorBytes);
   put_flag_byte(out, {node.counts, node.holds_slots, node.is_archived});
-  out->push_back(static_cast<char>(node.mode));
+  out->push_back(0);
   put_varint64(out, node.store_bytes);
   put_varint64(out, node.rows);
   out->append(node.moving_to.bytes());
@@ -96,10 +96,11 @@ void put_node(std::string* out, const NodeFact& node) {
 }
 
 bool read_node(ByteReader* reader, NodeFact* node) {
+  uint8_t unused = 0;
   uint8_t length = 0;
   std::string_view error;
   if (!read_flag_byte(reader, {&node->counts, &node->holds_slots, &node->is_archived}) ||
-      !reader->read_u8(&node->mode) || !read_varints(reader, {&node->store_bytes, &node->rows}) ||
+      !reader->read_u8(&unused) || !read_varints(reader, {&node->store_bytes, &node->rows}) ||
       !read_node_ids(reader, {&node->moving_to}) || !read_slot_ranges(reader, &node->moving) ||
       !reader->read_u8(&length) || !reader->read_bytes(length, &error)) {
     return false;

@@ -5,7 +5,7 @@
 //   front   := flags:u8 folders shards lost_after_ms started_ms disk_bytes used_bytes count id* step
 //              flags: 1 founder, 2 stopping, 4 allows placement, 8 has a free port
 //   step    := kind:u8 shard:id machine:id node:id to_shard:id slots
-//   node    := flags:u8 mode:u8 store_bytes rows moving_to:id slots length:u8 error
+//   node    := flags:u8 unused:u8 store_bytes rows moving_to:id slots length:u8 error
 //              flags: 1 counts, 2 holds slots, 4 archived
 //   Other numbers are varints, and slots are as in storage/base/slot_ranges.h.
 //
@@ -72,7 +72,6 @@ struct NodeFact {
   bool counts = false;       // it has caught up, and votes in a shard of several members
   bool holds_slots = false;  // it serves slots, or has rows of slots that come or go
   bool is_archived = false;  // an archiver takes its commits, or has it stand by
-  uint8_t mode = 0;          // the Consistency of its shard
   uint64_t store_bytes = 0;
   uint64_t rows = 0;      // that its present copy or move has brought
   NodeId moving_to = {};  // the shard to which it moves slots; no node: it moves none

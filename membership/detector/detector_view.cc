@@ -18,13 +18,6 @@ constexpr TimeMs kMajorityCheckMs = 50;
 constexpr TimeMs kMinHoldMs = 150;
 constexpr TimeMs kMaxHoldMs = 1'000;
 
-// Whether the seat of this voter may be another node's by now. That node could be a part of a majority
-// on the other side of a partition. Of two voters, no other side has a majority.
-bool may_have_lost_seat(const Roster& roster, size_t rank, size_t voters, const NodeId& self) {
-  return voters > 2 && roster.votes(rank) && roster.id(rank) != self &&
-         roster.may_be_replaced(roster.id(rank));
-}
-
 }  // namespace
 
 Sight FailureDetector::sight(const NodeId& id) const {
@@ -244,15 +237,7 @@ void FailureDetector::check_majority(TimeMs now) {
   for (const Watch& watch : watches_) named += watch.silent;
   const bool few = named < config_.observers && roster_.size() > kLargeCluster;
   with_majority_ = (few && voters >= box_.majority() + lost) || reaches_majority();
-  if (with_majority_) return;
-  certain_until_ = 0;
-  // Nothing tells the detector when such a seat is certain again.
-  for (size_t rank = 0; rank < roster_.size(); ++rank) {
-    if (may_have_lost_seat(roster_, rank, voters, self_) && !box_.is_failed(roster_.id(rank))) {
-      majority_check_at_ = now + kMajorityCheckMs;
-      return;
-    }
-  }
+  if (!with_majority_) certain_until_ = 0;
 }
 
 bool FailureDetector::reaches_majority() const {
@@ -284,7 +269,7 @@ bool FailureDetector::reaches_majority() const {
     const size_t at = open.back();
     open.pop_back();
     const size_t rank = order[at].rank;
-    votes += roster_.votes(rank) && !may_have_lost_seat(roster_, rank, voters, self_);
+    votes += roster_.votes(rank) ? 1 : 0;
     const size_t side = std::min<size_t>(ring_.each_side(), order.size() - 1);
     for (size_t step = 1; step <= side; ++step) {
       for (const size_t next :
@@ -295,7 +280,8 @@ bool FailureDetector::reaches_majority() const {
       }
     }
   }
-  return votes >= box_.majority();
+  // Half is enough, because the other half can't declare a node dead. So one of two shards serves alone.
+  return 2 * votes >= voters;
 }
 
 TimeMs FailureDetector::leases_until(TimeMs since) const {

@@ -48,8 +48,6 @@ class Roster {
   /// Whether the member must not serve on our word: what it claims belongs, or may belong, to
   /// another, and it may not have heard of that.
   virtual bool lease_withheld(const NodeId& id) const = 0;
-  /// Whether this node has voted for a successor of the member, and doesn't know the result.
-  virtual bool may_be_replaced(const NodeId&) const { return false; }
 
   /// How many members have a lower id. By bisection, where nothing faster is known.
   virtual size_t members_below(const NodeId& id) const;

@@ -17,21 +17,10 @@ constexpr uint32_t kMaxDoublings = 5;
 
 }  // namespace
 
+// The members compare logs, so the age of the copy doesn't matter.
 bool Candidate::eligible() const {
-  const OwnReplication own = view_.own_replication();
-  if (options_.replica_no_failover || !own.complete || !view_.may_be_confirmed()) return false;
-  // The members compare logs, so the age of the copy doesn't matter.
-  if (options_.replica_validity_factor == 0 || view_.shard_confirms()) return true;
-  // Most members are in reach, and the best of them stands first. They may all have restarted, or never
-  // have heard from this primary, so that no age is known.
-  const bool has_age = own.data_age_ms != UINT64_MAX;
-  if (view_.shard_elects() || (!has_age && view_.has_shard_majority())) return true;
-  // The limit makes a shard wait for its primary's newer data. This primary has said not to wait.
-  if (view_.is_hollow(view_.primary_of(ownership_.self()))) return true;
-  const uint64_t timeout = options_.node_timeout_ms;
-  // The node timeout passes before anybody knows that the primary failed: it doesn't count.
-  const uint64_t age = own.data_age_ms > timeout ? own.data_age_ms - timeout : own.data_age_ms;
-  return age <= options_.repl_ping_period_ms + timeout * options_.replica_validity_factor;
+  return !options_.replica_no_failover && view_.own_replication().complete &&
+         view_.may_be_confirmed();
 }
 
 NodeId Candidate::target() const {
@@ -56,9 +45,8 @@ uint32_t Candidate::better_siblings() const {
   const OwnReplication own = view_.own_replication();
   const auto standing = [&](const NodeId& id, bool complete, const LineageId& of, uint64_t offset) {
     const auto [priority, primaries] = view_.preference_of(id);
-    // The members of a strict shard elect no replica that is behind, whatever its priority.
-    return std::tuple(complete, of == lineage, view_.shard_confirms() ? 0 : -priority, offset,
-                      -priority, -primaries);
+    // The members elect no replica that is behind, whatever its priority.
+    return std::tuple(complete, of == lineage, offset, -priority, -primaries);
   };
   const auto mine = standing(ownership_.self(), own.complete, own.lineage, own.offset);
   uint32_t better = 0;

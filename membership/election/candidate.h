@@ -21,7 +21,7 @@
 // Where too few primaries are left (ElectionView::shard_elects), the owner asks the members of the
 // shard for the same epoch, and their majority elects the replica (membership/shard/shard_group.h).
 //
-// In a strict shard (ElectionView::shard_confirms) the members always have the last word. They are asked
+// The members always have the last word (ElectionView::shard_confirms). They are asked
 // when the primaries' majority is there.
 //
 // A primary that others doubt (ElectionView::doubted) asks in the same way for its own slots, without

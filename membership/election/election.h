@@ -22,7 +22,7 @@
 // hear how that ended (membership/election/voter.h), asks for votes for its own slots.
 //
 // Where too few primaries are left, the members of the shard vote (membership/shard/shard_group.h).
-// The old primary may then serve on, on the other side of a partition, but its log commits no more.
+// The old primary has no lease from them by then.
 //
 // Invariants
 //   1. A voter votes once per epoch, across restarts; the same vote may be sent again to the same

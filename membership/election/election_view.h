@@ -16,8 +16,6 @@ namespace syntropy {
 
 struct ElectionOptions {
   uint32_t node_timeout_ms = 15000;       // cluster-node-timeout
-  uint32_t replica_validity_factor = 10;  // cluster-replica-validity-factor; 0: any age will do
-  uint32_t repl_ping_period_ms = 10000;   // repl-ping-replica-period
   bool replica_no_failover = false;       // cluster-replica-no-failover
   uint32_t manual_timeout_ms = 5000;      // of a manual failover, and of the primary's pause
   uint32_t standing_wait_ms = 40;         // for siblings that don't answer
@@ -64,19 +62,16 @@ class ElectionView {
   virtual NodeId primary_of(const NodeId& node) const = 0;
   /// FAIL, or no member any more.
   virtual bool failed(const NodeId& node) const = 0;
-  /// The node is a primary that runs, and asks to be replaced.
-  virtual bool is_hollow(const NodeId&) const { return false; }
   virtual bool is_member(const NodeId&) const { return true; }
   /// Others have withheld their leases from this node for a node timeout, though it is with the
   /// majority: they may have replaced it.
   virtual bool doubted() const = 0;
   /// The primaries can't replace this node's silent primary, and the members of its shard can.
   virtual bool shard_elects() const { return false; }
-  /// A majority of the members of this node's shard is in reach.
-  virtual bool has_shard_majority() const { return false; }
-  /// The shard is strict: a replica that the primaries have elected needs its members' votes too.
+  /// A replica that the primaries have elected needs its members' votes too. False only where nodes
+  /// have no log, as in `syntropy simulate`.
   virtual bool shard_confirms() const { return false; }
-  /// False if the members of a strict shard would refuse this replica for the state of its rows.
+  /// False if the members of the shard would refuse this replica for the state of its rows.
   virtual bool may_be_confirmed() const { return true; }
   /// The replicas of `primary`, without this node, ascending by id.
   virtual std::vector<ReplicaView> replicas_of(const NodeId& primary) const = 0;

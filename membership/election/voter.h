@@ -12,10 +12,8 @@
 // election has votes of a majority of its electorate, so any majority of that electorate shares a
 // voter with it. That voter either knows the new owner, and refuses candidates that don't
 // (kOtherElectorate), or it doesn't know how the election ended, and votes for nobody else (kBusy).
-// The latter is bounded by two node timeouts, as somebody has to go on when a candidate dies. After
-// that, the voter votes and serves only while it reaches a majority without the old owner
-// (Roster::may_be_replaced), unless all shards are strict. Two winners of one epoch would own
-// different slots, and resolve as any two of equal epoch do (ownership.h).
+// The latter is bounded by two node timeouts, as somebody has to go on when a candidate dies. Two winners
+// of one epoch would own different slots, and resolve as any two of equal epoch do (ownership.h).
 //
 // Neither does who is replaced serve on the strength of such a voter: until it knows how the
 // election ended it gives the old owner no lease (election_open; membership/detector/failure_detector.h),

@@ -1,7 +1,7 @@
 // KnownShard: what gossip and the failure detector say of a node's own shard.
 //
 // Quorums don't come from here (shard_config.h). This tells which members have left for good, and
-// which nodes are the members of a shard that has no config.
+// which nodes may join.
 //
 // Thread safety: a value and a pure function.
 #pragma once
@@ -37,16 +37,15 @@ struct KnownShard {
     bool is_hollow = false;  // it is silent only because it has lost its data
     bool is_witness = false;
     Seat seat = {};
+    NodeId host = {};  // that runs this witness (hosted_witnesses.h); no node: it is a node itself
     bool operator==(const Node&) const = default;
   };
 
   NodeId id;
   NodeId primary = {};           // that this node replicates; no node: it is a primary
   std::vector<Node> nodes = {};  // ascending by id, with this node, whether they are up or down
-  bool reads_terms = true;       // all of them read FormatLevel::kTerms
-  /// The primary is silent, and too few primaries are left to elect its successor. But most shards
-  /// have their primary or most of their nodes in reach, so a successor could serve. Or the
-  /// shard is strict, and its primary is hollow.
+  /// The primary is silent, and too few primaries are left to elect its successor. Or the primary is
+  /// hollow.
   bool must_elect_alone = false;
 
   /// Null if the node was forgotten, or has gone to another shard.
@@ -60,25 +59,22 @@ struct KnownShard {
 /// What the failure detector and gossip say of a node.
 enum class Presence : uint8_t { kInReach, kHollow, kSilent };
 
-/// Whether the node with the role `other` may hold rows of the shard of `self`, whose role is `own` and
-/// whose stored config is `config`.
-bool is_in_shard(const NodeId& self, const RoleFact& own, const NodeId& node, const RoleFact& other,
-                 const ShardConfig& config, const SlotMap& slots);
+/// The member id of the witness that `host` runs for `shard`. It differs from the host's own id, so the
+/// witness stays another member if its host joins that shard.
+NodeId witness_id(const NodeId& host, const NodeId& shard);
+/// The inverse of witness_id().
+inline NodeId host_of_witness(const NodeId& witness, const NodeId& shard) {
+  return witness_id(witness, shard);
+}
 
-/// `role` is that of `self`, whose record may not say so yet. In a strict shard, a node that can't read
-/// terms is silent. Takes time in proportion to `members`.
+/// Whether the node with the role `other` may hold rows of the shard of `self`, whose role is `own`.
+bool is_in_shard(const NodeId& self, const RoleFact& own, const NodeId& node,
+                 const RoleFact& other);
+
+/// `role` is that of `self`, whose record may not say so yet. The result also has the hosted witnesses of
+/// `config`, and the one at `witness_host` if that names a node. Takes time in proportion to `members`.
 KnownShard known_shard(const NodeId& self, const RoleFact& role, const ShardConfig& config,
-                       const MemberList& members, const SlotMap& slots,
+                       const NodeId& witness_host, const MemberList& members, const SlotMap& slots,
                        const std::function<Presence(const NodeId&)>& presence_of);
-
-/// Whether most nodes are silent in most shards that have slots. Takes time in proportion to `members`.
-bool are_most_shards_silent(const MemberList& members, const SlotMap& slots,
-                            const std::function<bool(const NodeId&)>& is_silent);
-
-/// Whether the silent nodes could elect a primary among themselves. That needs the votes of most shards,
-/// and a shard has one there if a silent node claims its slots, or if most of its nodes are silent.
-/// Takes time in proportion to `members`.
-bool may_elect_unseen(const MemberList& members, const SlotMap& slots,
-                      const std::function<bool(const NodeId&)>& is_silent);
 
 }  // namespace syntropy

@@ -8,16 +8,15 @@
 
 #include <compare>
 #include <cstdint>
-#include <string>
 #include <vector>
 
 #include "membership/shard/shard_config.h"
 
 namespace syntropy {
 
-/// How far a node's log has come. A strict shard elects no node whose mark is below a voter's.
+/// How far a node's log has come. A shard elects no node whose mark is below a voter's.
 struct LogMark {
-  Term term = 0;  // of the last lineage that the log has reached; 0: no strict leader began it
+  Term term = 0;  // of the last lineage that the log has reached; 0: no leader of a term began it
   uint64_t offset = 0;
   bool is_whole = false;  // the node's rows are those of its log, no more and no fewer
   auto operator<=>(const LogMark&) const = default;
@@ -25,30 +24,25 @@ struct LogMark {
 
 /// What a replica says with each acknowledgement. It must be stored first.
 struct Promise {
-  Term term = 0;           // 0: none, or a node of the shard can't read it
+  Term term = 0;           // 0: none
   bool recovering = true;  // ShardState::recovering
   bool operator==(const Promise&) const = default;
 };
 
 /// By which rule a primary's log commits. It must be stored before it is used.
 struct Leadership {
-  /// Only acknowledgements with this term count. 0: all do, and the members come from gossip.
+  /// Only acknowledgements with this term count. 0 with the empty config.
   Term term = 0;
   /// Empty: nothing commits, because this node is a replica or asks for a term.
   ShardConfig config = {};
-  bool has_commits = false;   // half of the members follow, so this node has every committed write
-  bool has_majority = false;  // `has_commits`, and a majority follows
-  bool has_all = false;       // `has_commits`, and every member follows
+  bool has_majority = false;         // a majority follows, and has given this node a lease
+  bool has_all = false;              // `has_majority`, and every member follows
   std::vector<NodeId> missing = {};  // members that don't follow, or don't count yet; ascending
-  /// Of the config, also on a replica. But kSwitching on a primary that waits for its shard to become
-  /// strict.
-  Consistency mode = Consistency::kMerge;
-  std::string obstacle = {};  // why the shard can't become strict; empty: `missing` says it
 
   bool operator==(const Leadership&) const = default;
 };
 
-/// A replica that has handed over what only it had, and gets this node's log.
+/// A replica that gets this node's log, or a witness that gets its marks.
 struct FollowerProgress {
   NodeId id;
   uint64_t session = 0;  // changes when the replica connects again

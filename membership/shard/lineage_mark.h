@@ -1,63 +1,48 @@
 // What the id of a lineage (storage/log/lineage.h) says about its start.
 //
 //   id := random:6 "strict" term:u64      (little-endian)
-//       | random:6 "merges" stamp:u64
-//       | random:6 "begins" stamp:u64
-//       | random:20                       of an older version
+//       | random:6 "resets" term:u64
+//       | other:20                        of a release that merged writes; its term is 0
 //
-// The leader of a strict shard names its term. So a log tells, with the same write that extends it,
-// whose log it is a prefix of. That stands for the entry with which a leader of Raft begins its term.
-// Other lineages have term 0.
+// A leader names its term. So a log tells, with the same write that extends it, whose log it is a
+// prefix of. That stands for the entry with which a leader of Raft begins its term.
 //
-// A promoted primary that merges names the greatest stamp that it had received. A node that hands over a
-// greater stamp has written apart from this lineage.
-//
-// A primary that has received nothing since it was the writer last names its clock. Its rows with
-// greater stamps were written in this lineage or a later one.
+// A leader that may lack committed writes begins a *reset* (ShardGroup::is_reset()). A node whose log
+// goes on beyond the start of a reset has that tail set aside before it discards it.
 //
 // Thread safety: pure functions.
 #pragma once
 
-#include <algorithm>
 #include <string>
 #include <string_view>
 
 #include "membership/shard/shard_config.h"
 #include "storage/base/coding.h"
-#include "storage/base/hlc.h"
 #include "storage/base/lineage_id.h"
 
 namespace syntropy {
 
 inline constexpr size_t kRandomLineageBytes = 6;
-inline constexpr std::string_view kStrictLineageMark = "strict";
-inline constexpr std::string_view kMergingLineageMark = "merges";
-inline constexpr std::string_view kRestartLineageMark = "begins";
+inline constexpr std::string_view kTermLineageMark = "strict";
+inline constexpr std::string_view kResetLineageMark = "resets";
 
-/// `drawn` is random. `mark` is one of those above.
-inline LineageId mark_lineage(const LineageId& drawn, std::string_view mark, uint64_t number) {
+/// `drawn` is random, and `term` is not 0.
+inline LineageId make_lineage(const LineageId& drawn, Term term, bool is_reset) {
   std::string bytes(drawn.bytes().substr(0, kRandomLineageBytes));
-  bytes.append(mark);
-  put_fixed64_le(&bytes, number);
+  bytes.append(is_reset ? kResetLineageMark : kTermLineageMark);
+  put_fixed64_le(&bytes, term);
   return *LineageId::from_bytes(bytes);
 }
 
-/// `term` 0: the shard merges. `received` 0: the node has received nothing.
-inline LineageId make_lineage(const LineageId& drawn, Term term, HlcStamp received,
-                              HlcStamp clock) {
-  if (term != 0) return mark_lineage(drawn, kStrictLineageMark, term);
-  if (received != 0) return mark_lineage(drawn, kMergingLineageMark, received);
-  return mark_lineage(drawn, kRestartLineageMark, std::max<HlcStamp>(clock, 1));
+inline bool is_reset(const LineageId& lineage) {
+  return lineage.bytes().substr(kRandomLineageBytes).starts_with(kResetLineageMark);
 }
 
-/// The number behind the mark. 0: the id doesn't have this mark.
-inline uint64_t marked_number(const LineageId& lineage, std::string_view mark) {
-  const std::string_view rest = lineage.bytes().substr(kRandomLineageBytes);
-  return rest.starts_with(mark) ? load_le<uint64_t>(rest.data() + mark.size()) : 0;
-}
-
+/// 0: the id names no term.
 inline Term term_of(const LineageId& lineage) {
-  const Term term = marked_number(lineage, kStrictLineageMark);
+  const std::string_view rest = lineage.bytes().substr(kRandomLineageBytes);
+  if (!rest.starts_with(kTermLineageMark) && !is_reset(lineage)) return 0;
+  const auto term = load_le<Term>(rest.data() + kTermLineageMark.size());
   return term <= kMaxTerm ? term : 0;
 }
 

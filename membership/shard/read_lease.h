@@ -1,4 +1,4 @@
-// The two sides of the lease by which the leader of a strict shard reads without asking anybody.
+// The two sides of the lease by which the leader of a shard reads without asking anybody.
 //
 //   1. Each call of the leader carries a *beat*: the time of sending, by the leader's clock.
 //   2. A member that keeps to the leader echoes the beat. For ShardConfig::lease_ms from then on, it

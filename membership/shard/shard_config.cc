@@ -7,6 +7,10 @@
 namespace syntropy {
 namespace {
 
+constexpr uint8_t kConfigFormat = 2;
+// A shard of 1.x stored this while it changed from merging writes or to it.
+constexpr uint8_t kSwitchingConfigFormat = 1;
+
 size_t count_in(const std::vector<NodeId>& nodes, const ShardConfig::NodeTest& test) {
   return static_cast<size_t>(std::ranges::count_if(nodes, std::cref(test)));
 }
@@ -30,12 +34,8 @@ bool decode_members(ByteReader* reader, std::vector<NodeId>* nodes) {
   return true;
 }
 
-bool decode_mode(ByteReader* reader, ShardConfig* config) {
-  uint8_t mode = 0;
-  if (!reader->read_u8(&mode)) return false;
-  config->mode = static_cast<Consistency>(mode);
-  return (config->mode == Consistency::kSwitching || config->mode == Consistency::kStrict) &&
-         reader->read_varint64(&config->lease_ms) && config->lease_ms != 0 &&
+bool decode_lease_and_slots(ByteReader* reader, ShardConfig* config) {
+  return reader->read_varint64(&config->lease_ms) && config->lease_ms != 0 &&
          config->lease_ms <= kMaxLeaseMs && decode_shard_slots(reader, &config->slots) &&
          reader->at_end();
 }
@@ -93,8 +93,8 @@ void encode(const ShardConfig& config, std::string* out) {
   put_varint64(out, config.stamp.version);
   encode_members(config.members, out);
   encode_members(config.former, out);
-  if (config.mode == Consistency::kMerge) return;
-  out->push_back(static_cast<char>(config.mode));
+  if (config.empty()) return;
+  out->push_back(static_cast<char>(kConfigFormat));
   put_varint64(out, config.lease_ms);
   encode(config.slots, out);
 }
@@ -102,11 +102,19 @@ void encode(const ShardConfig& config, std::string* out) {
 bool decode_shard_config(ByteReader* reader, ShardConfig* config) {
   if (!reader->read_varint64(&config->stamp.term) || config->stamp.term > kMaxTerm ||
       !reader->read_varint64(&config->stamp.version) || !decode_members(reader, &config->members) ||
-      !decode_members(reader, &config->former) ||
-      !(reader->at_end() || decode_mode(reader, config))) {
+      !decode_members(reader, &config->former)) {
     return false;
   }
-  return config->empty() ? *config == ShardConfig() : config->stamp.term != 0;
+  if (config->empty()) return reader->at_end() && *config == ShardConfig();
+  if (config->stamp.term == 0) return false;
+  uint8_t format = 0;  // a shard that merged wrote nothing behind its members
+  if (!reader->at_end()) {
+    const bool is_known =
+        reader->read_u8(&format) && (format == kConfigFormat || format == kSwitchingConfigFormat);
+    if (!is_known || !decode_lease_and_slots(reader, config)) return false;
+  }
+  if (format != kConfigFormat) *config = {};
+  return true;
 }
 
 }  // namespace syntropy

@@ -1,4 +1,4 @@
-// ShardConfig: the members and the consistency mode of a shard, as data, and the quorums that follow.
+// ShardConfig: the members, the lease and the slots of a shard, as data, and the quorums that follow.
 //
 // The members change in two steps (joint consensus: Ongaro and Ousterhout, USENIX ATC 2014, section
 // 6). In between, a config has two sets of members, and every quorum must hold in both.
@@ -10,7 +10,7 @@
 //         5          3      3
 //
 //   config := term:varint version:varint ids ids      the members, then the former members
-//             [mode:u8 lease_ms:varint slots]         unless the mode is kMerge; shard_slots.h
+//             [format:u8=2 lease_ms:varint slots]     unless it has no members; shard_slots.h
 //   ids    := count:varint id:20*                     ascending; count <= kMaxShardMembers
 //   Check: the empty config is 00 00 00 00.
 //
@@ -46,27 +46,8 @@ constexpr bool is_of_same_node(Term a, Term b) { return ((a ^ b) & UINT32_MAX) =
 /// The term of `node` in the round after that of `highest`.
 Term next_term(Term highest, const NodeId& node);
 
-/// A shard goes from kMerge to kStrict, and back, only through kSwitching (docs/internals/consistency.md).
-enum class Consistency : uint8_t {
-  kMerge,      // a node that returns hands over what only it has
-  kSwitching,  // as kMerge, but no request runs
-  kStrict,     // a node that returns discards what only it has
-};
-
-constexpr std::string_view consistency_name(Consistency mode) {
-  switch (mode) {
-    case Consistency::kMerge:
-      return "merge";
-    case Consistency::kSwitching:
-      return "switching";
-    case Consistency::kStrict:
-      break;
-  }
-  return "strict";
-}
-
-/// With fewer members, a shard doesn't become strict.
-inline constexpr size_t kMinStrictMembers = 3;
+/// A shard with exactly so many members takes in a hosted witness (hosted_witnesses.h) as a further one.
+inline constexpr size_t kMembersWithHostedWitness = 2;
 inline constexpr uint64_t kMaxLeaseMs = UINT32_MAX;
 
 /// Orders the configs of a shard. The greater one replaces the other.
@@ -82,9 +63,8 @@ struct ShardConfig {
   ConfigStamp stamp = {};
   std::vector<NodeId> members = {};  // ascending; empty: the shard has no config yet
   std::vector<NodeId> former = {};   // ascending; empty: no change is under way
-  Consistency mode = Consistency::kMerge;
-  uint64_t lease_ms = 0;  // for which a member binds itself to its leader; 0 with kMerge
-  ShardSlots slots = {};  // empty with kMerge
+  uint64_t lease_ms = 0;             // for which a member binds itself to its leader
+  ShardSlots slots = {};
 
   bool empty() const { return members.empty(); }
   bool is_joint() const { return !former.empty(); }
@@ -107,7 +87,8 @@ struct ShardConfig {
 };
 
 void encode(const ShardConfig& config, std::string* out);
-/// Reads to the end. False if the bytes are not what encode() writes.
+/// Reads to the end. False if the bytes are not what encode() writes, or what a release wrote. The
+/// config of a 1.x shard that merged writes reads as the empty one, because it names no slots.
 bool decode_shard_config(ByteReader* reader, ShardConfig* config);
 
 }  // namespace syntropy

@@ -2,17 +2,14 @@
 
 #include <algorithm>
 #include <cassert>
-#include <string>
-
-#include "membership/shard/mode_switch.h"
+#include <iterator>
 
 namespace syntropy {
 namespace {
 
 // A call that has no effect is sent again, after twice the time of the last one.
 constexpr TimeMs kFirstCallIntervalMs = 20;
-constexpr TimeMs kMaxCallIntervalMs = 500;
-constexpr TimeMs kMaxStrictCallIntervalMs = 40;  // a voter's grant may end at any moment
+constexpr TimeMs kMaxCallIntervalMs = 40;  // a voter's grant may end at any moment
 constexpr TimeMs kBeatsPerLease = 4;
 // A beat comes early, but no more often than this, to tell the members of a new commit point.
 constexpr TimeMs kCommitBeatMs = 50;
@@ -37,6 +34,7 @@ void ShardGroup::set_known(KnownShard known) {
   ready_.store = ready_.store || state_.promised != 0 || !state_.config.empty();
   state_ = ShardState{known_.id};
   highest_ = 0;
+  is_reset_ = false;
   leader_commit_ = {};
 }
 
@@ -66,8 +64,8 @@ bool ShardGroup::set_mark(const std::optional<LogMark>& mark) {
   const bool was_whole = own_mark().is_whole;
   mark_ = mark.value_or(LogMark());
   // It may have acknowledged what was in the log that it has dropped.
-  if (!mark && is_strict()) lose_data();
-  return ready_.store || (is_strict() && own_mark().is_whole != was_whole);
+  if (!mark && !state_.config.empty()) lose_data();
+  return ready_.store || own_mark().is_whole != was_whole;
 }
 
 bool ShardGroup::seek(uint64_t epoch) {
@@ -89,7 +87,7 @@ void ShardGroup::lose_time(TimeMs now) {
 }
 
 void ShardGroup::change_slots(ShardSlots slots) {
-  assert(role_ == Role::kLeader && is_strict());
+  assert(role_ == Role::kLeader);
   next_slots_ = std::move(slots);
 }
 
@@ -120,9 +118,8 @@ void ShardGroup::on(const NodeId& from, const ShardCall& call, TimeMs now) {
 }
 
 void ShardGroup::answer(const NodeId& to, uint64_t beat) {
-  ready_.send.emplace_back(
-      to, ShardAnswer{state_.shard, state_.promised, state_.config, state_.epoch, state_.recovering,
-                      beat, wishes_.wants_strict, own_mark()});
+  ready_.send.emplace_back(to, ShardAnswer{state_.shard, state_.promised, state_.config,
+                                           state_.epoch, state_.recovering, beat, own_mark()});
 }
 
 bool ShardGroup::may_promise(const NodeId& from, const ShardCall& call, TimeMs now) const {
@@ -132,24 +129,26 @@ bool ShardGroup::may_promise(const NodeId& from, const ShardCall& call, TimeMs n
   // Of two replicas that ask at once, the one with the lower term gives way.
   if (caller == nullptr || call.epoch <= state_.epoch || call.term <= term_) return false;
   const bool is_sibling = known_.primary && caller->primary == known_.primary;
-  if (!is_strict()) return is_sibling && !is_in_reach(known_.primary);
   const bool is_successor = caller->primary == self_ && wishes_.stance != Stance::kLeads &&
                             lease_until_ == 0 && (role_ == Role::kFollower || has_yielded_);
   return (is_sibling || is_successor) && call.log >= own_mark();
 }
 
 void ShardGroup::on(const NodeId& from, const ShardAnswer& answer, TimeMs now) {
-  adopt(answer.config);
+  // A primary that has promised a term and has no config has merged writes in that term. A config that is
+  // no newer is from before that time, and its slots are out of date.
+  if (!state_.config.empty() || answer.config.stamp.term > state_.promised) adopt(answer.config);
   highest_ = std::max(highest_, answer.promised);
   if (role_ == Role::kFollower) return;
+  if (has_left(from)) {
+    // A witness that was replaced while it was down goes only when it has heard of that.
+    if (role_ == Role::kLeader && answer.config.stamp < state_.config.stamp) call(from, 0, now);
+    if (!state_.config.contains(from)) return;
+  }
   marks_[from] = {answer.log, answer.recovering};
-  // Its disk is an older copy, and it follows no primary that merges until it is called again.
-  const bool lacks_mode = !is_strict() && answer.config.mode == Consistency::kStrict;
-  if (role_ == Role::kLeader && lacks_mode && promised_.erase(from) != 0) call_soon();
   if (answer.promised == term_) {
     Answered& answered = promised_[from];
-    answered = {std::max(answered.stamp, answer.config.stamp), answer.recovering,
-                answer.wants_strict};
+    answered = {std::max(answered.stamp, answer.config.stamp), answer.recovering};
     lease_.note_echo(from, answer.beat, now);
   } else if (role_ == Role::kCandidate && epoch_ != 0 && answer.epoch >= epoch_) {
     ready_.verdict = ShardReady::Verdict::kRefused;
@@ -169,12 +168,12 @@ void ShardGroup::tick(TimeMs now) {
   highest_ = std::max({highest_, state_.promised, state_.config.stamp.term, mark_.term});
   awaits_offsets_ = false;
   wake_at_ = UINT64_MAX;
-  if (!known_.reads_terms || (known_.primary && epoch_ == 0)) {
+  if (known_.primary && epoch_ == 0) {
     resign();
-    took_over_ = recovers_ = false;
+    took_over_ = recovers_ = is_reset_ = false;
   } else if (known_.primary) {
     count_for_slots(now);
-  } else if (progress_.leading || is_strict()) {
+  } else {
     lead(now);
   }
   if (role_ == Role::kCandidate && grant_.until() > now) {
@@ -182,33 +181,32 @@ void ShardGroup::tick(TimeMs now) {
   }
   renew_lease(now);
   send_calls(now);
-  const Promise promise{known_.reads_terms ? state_.promised : 0, state_.recovering};
+  const Promise promise{state_.promised, state_.recovering};
   Leadership leadership = make_leadership();
-  add_mode(&leadership);
+  assert(lease_until_ == 0 || role_ == Role::kLeader);
   ready_.changed = ready_.changed || promise != promise_ || leadership != leadership_;
   promise_ = promise;
   leadership_ = std::move(leadership);
 }
 
 std::optional<Term> ShardGroup::lineage_term() const {
-  if (role_ == Role::kLeader && (is_strict() || keeps_lineage_)) return term_;
-  return is_strict() ? std::nullopt : std::optional<Term>(0);
+  return role_ == Role::kLeader ? std::optional(term_) : std::nullopt;
 }
 
 const ShardSlots* ShardGroup::committed_slots() const {
-  return is_strict() && leadership_.has_commits && committed_slots_ ? &*committed_slots_ : nullptr;
+  const bool may_change = leadership_.has_majority || is_only_member();
+  return may_change && committed_slots_ ? &*committed_slots_ : nullptr;
 }
 
 // --- elections -----------------------------------------------------------------------------------
 
 bool ShardGroup::may_be_elected() const {
-  return !is_strict() || (mark_.is_whole && !state_.recovering) ||
+  return (mark_.is_whole && !state_.recovering) ||
          state_.config.has_all([this](const NodeId& n) { return may_answer(n) || has_left(n); });
 }
 
 bool ShardGroup::has_majority_in_reach() const {
-  return known_.reads_terms &&
-         state_.config.has_majority([this](const NodeId& node) { return may_answer(node); });
+  return state_.config.has_majority([this](const NodeId& node) { return may_answer(node); });
 }
 
 void ShardGroup::count_for_slots(TimeMs now) {
@@ -221,21 +219,28 @@ void ShardGroup::count_for_slots(TimeMs now) {
   const auto votes = [this](const NodeId& node) { return has_promised(node) && !is_ahead(node); };
   if (!state_.config.has_majority(votes) || !is_elected(state_.config, now)) return;
   state_.epoch = epoch_;
-  win(state_.config);
+  win(state_.config, /*is_reset=*/!counted_mark(self_).is_whole);
   ready_.verdict = ShardReady::Verdict::kElected;
 }
 
 void ShardGroup::lead(TimeMs now) {
-  if (stands_back() || (role_ == Role::kFollower && state_.config.empty() && !may_found())) return;
+  if (stands_back() || (state_.config.empty() && !wishes_.may_found && !took_over_)) return;
   if (role_ == Role::kFollower || is_outdated() ||
       (role_ == Role::kLeader && voters() != state_.config)) {
     campaign();
   }
   if (role_ == Role::kCandidate) count_for_term(now);
   if (role_ != Role::kLeader) return;
-  const auto counts = [this](const NodeId& node) { return follows(node); };
-  if (keeps_lineage_ && !state_.config.has_majority(counts)) keeps_lineage_ = false;
-  if (!writes_log() || !meets_all_majorities(state_.config, counts)) return;
+  // No other node has to agree, so a new node serves the slots that it is given at once.
+  if (is_only_member() && slots() != state_.config.slots) {
+    ShardConfig next = state_.config;
+    next.slots = slots();
+    ++next.stamp.version;
+    install(next);
+  }
+  if (!writes_log()) return;
+  is_reset_ = false;
+  if (!meets_all_majorities(state_.config, [this](const NodeId& n) { return follows(n); })) return;
   if (state_.recovering && is_vouched_for(self_, 0)) {
     state_.recovering = false;
     ready_.store = true;
@@ -246,12 +251,12 @@ void ShardGroup::lead(TimeMs now) {
   if (!state_.recovering) change_config(now);
 }
 
-// Whether this primary leaves its strict shard to a replica for now.
+// Whether this primary leaves its shard to a replica for now.
 bool ShardGroup::stands_back() {
-  if (!is_strict()) return false;
   if (wishes_.stance == Stance::kLeads) {
     // A role change that was under way has spoilt the rows since the election.
-    const bool is_spoilt = role_ == Role::kLeader && !writes_log() && !own_mark().is_whole;
+    const bool is_spoilt =
+        role_ == Role::kLeader && !is_reset_ && !writes_log() && !own_mark().is_whole;
     if (has_yielded_ || is_spoilt) resign();
     return false;
   }
@@ -270,47 +275,51 @@ bool ShardGroup::stands_back() {
 
 void ShardGroup::count_for_term(TimeMs now) {
   ShardConfig config = voters();
-  const bool is_reset = config != state_.config && !state_.config.empty();
-  if (recovers_) {
-    if (is_strict()) config.mode = Consistency::kSwitching;
-  } else if (is_behind(config) && config.slots.served.empty() && config.slots.leaving.empty()) {
-    // Without slots no replica can take this node's place, and no client has been told anything.
-    config.mode = Consistency::kSwitching;
-  } else if (is_behind(config)) {
-    ready_.is_behind = true;
-  } else if (is_strict() && defers_to_members(now)) {
-    return;
+  const bool is_born = state_.config.empty();
+  // Without slots no replica can take this node's place, and no client has been told anything.
+  const bool has_slots = !config.slots.served.empty() || !config.slots.leaving.empty();
+  const bool ignores_logs = recovers_ || (is_behind(config) && !has_slots);
+  if (ignores_logs) {
+    const auto votes = [this](const NodeId& node) { return has_promised(node); };
+    if (grant_.forbids(term_, state_.promised, now) || !meets_all_majorities(config, votes)) return;
+  } else {
+    if (is_behind(config)) {
+      ready_.is_behind = true;
+    } else if (defers_to_members(now)) {
+      return;
+    }
+    if (!is_elected(config, now)) return;
   }
-  if (!is_elected(config, now)) return;
-  ready_.reset = is_reset || (is_strict() && state_.recovering && !counted_mark(self_).is_whole);
-  win(std::move(config));
+  const bool has_other_members = !is_born && config != state_.config;
+  const bool is_whole = counted_mark(self_).is_whole;
+  ready_.reset = has_other_members || (state_.recovering && !is_whole && config.nodes().size() > 1);
+  win(std::move(config), /*is_reset=*/ignores_logs || has_other_members || !is_whole);
 }
 
 // A majority is enough, unless the disk is an older copy and nobody has noticed. So a primary that has
-// started gives a member with more of the log one chance to take its place.
+// started waits for the nodes that are in reach. They may know a newer config, and a member with more of
+// the log gets one chance to take the primary's place.
 bool ShardGroup::defers_to_members(TimeMs now) {
-  if (!defers_until_) defers_until_ = now + state_.config.lease_ms;
-  if (now >= *defers_until_ || state_.config.slots.served.empty()) return false;
+  if (!defers_until_) defers_until_ = now + wishes_.lease_ms;
+  const bool serves = !state_.config.slots.served.empty() || !wishes_.claimed.served.empty();
+  if (now >= *defers_until_ || !serves) return false;
   const auto has_more = [this](const auto& mark) {
-    return mark.second.mark.is_whole && is_ahead(mark.first);
+    return state_.config.contains(mark.first) && mark.second.mark.is_whole && is_ahead(mark.first);
   };
   if (std::ranges::any_of(marks_, has_more)) {
     defers_until_ = 0;
     return ready_.is_behind = true;
   }
   wake_at_ = *defers_until_;
-  return !state_.config.has_all([this](const NodeId& node) {
-    return node == self_ || !may_answer(node) || marks_.contains(node);
+  return std::ranges::any_of(known_.nodes, [this](const KnownShard::Node& node) {
+    return node.id != self_ && may_answer(node.id) && !marks_.contains(node.id);
   });
 }
 
 bool ShardGroup::is_elected(const ShardConfig& voters, TimeMs now) const {
   if (grant_.forbids(term_, state_.promised, now)) return false;
-  const bool compares = voters.mode == Consistency::kStrict;
-  const auto votes = [&](const NodeId& node) {
-    return has_promised(node) && !(compares && is_ahead(node));
-  };
-  if (!compares || counted_mark(self_).is_whole) return meets_all_majorities(voters, votes);
+  const auto votes = [this](const NodeId& node) { return has_promised(node) && !is_ahead(node); };
+  if (counted_mark(self_).is_whole) return meets_all_majorities(voters, votes);
   return voters.has_all([&](const NodeId& node) { return votes(node) || has_left(node); });
 }
 
@@ -322,14 +331,6 @@ bool ShardGroup::is_behind(const ShardConfig& voters) const {
     return may_answer(node) && !is_ahead(node) && may_count(node);
   };
   return !counted_mark(self_).is_whole || !voters.has_majority(may_vote);
-}
-
-// The first config waits for all nodes, so that a node which catches up after an upgrade stops no
-// write. A follower with a term may know of a config, which its answer brings.
-bool ShardGroup::may_found() const {
-  const auto has_term = [](const FollowerProgress& follower) { return follower.promise.term != 0; };
-  return std::ranges::any_of(progress_.followers, has_term) ||
-         known_nodes(false).has_all([this](const NodeId& node) { return follows(node); });
 }
 
 // The node promises its own term only when it wins. So a campaign that fails disturbs no leader.
@@ -356,13 +357,15 @@ void ShardGroup::resign() {
   inherited_.reset();
   lease_.clear();
   lease_until_ = 0;
-  has_yielded_ = keeps_lineage_ = false;
+  has_yielded_ = false;
   next_slots_.reset();
   committed_slots_.reset();
 }
 
 // The stored config, unless no majority of it can ever come together.
 ShardConfig ShardGroup::voters() const {
+  if (state_.config.empty())
+    return {.members = {self_}, .lease_ms = wishes_.lease_ms, .slots = wishes_.claimed};
   const auto can_vote = [this](const NodeId& node) {
     return took_over_ ? is_in_reach(node) : !has_left(node);
   };
@@ -371,19 +374,18 @@ ShardConfig ShardGroup::voters() const {
   config.members = known_nodes(took_over_).members;
   config.former.clear();
   // The config may be an old one, with slots that another shard has by now.
-  config.slots.served = config.slots.served.intersection(wishes_.claimed.served);
+  config.slots.orphan(config.slots.served.difference(wishes_.claimed.served));
   return config;
 }
 
-void ShardGroup::win(ShardConfig voters) {
+void ShardGroup::win(ShardConfig voters, bool is_reset) {
   assert(role_ == Role::kCandidate && term_ > state_.promised);
   role_ = Role::kLeader;
   took_over_ = recovers_ = false;
+  is_reset_ = is_reset_ || is_reset;
   defers_until_ = 0;
   state_.promised = term_;
   voters.stamp = {term_, 0};
-  // No member is sure to have all committed writes, so all hand over what they have.
-  if (is_strict() && !counted_mark(self_).is_whole) voters.mode = Consistency::kSwitching;
   install(voters);
 }
 
@@ -395,7 +397,6 @@ void ShardGroup::install(const ShardConfig& config) {
   adopt(config);
   inherited_.reset();
   next_slots_.reset();
-  if (!is_strict()) committed_slots_.reset();
 }
 
 void ShardGroup::find_caught_up(TimeMs now) {
@@ -435,23 +436,15 @@ void ShardGroup::change_config(TimeMs now) {
   next.slots = slots();
   if (!config.is_joint()) {
     next.members = next_members();
-    if (next.members != config.members) {
-      next.former = config.members;
-    } else if (!keeps_lineage_) {
-      change_mode(&next);
-    }
+    if (next.members != config.members) next.former = config.members;
   }
-  if (next.mode != Consistency::kMerge) next.lease_ms = wishes_.lease_ms;
-  const bool waits_for_all = config.mode == Consistency::kSwitching ||
-                             (config.mode == Consistency::kMerge) == wishes_.wants_strict;
-  if (next == config && !keeps_lineage_) {
+  next.lease_ms = wishes_.lease_ms;
+  if (next == config) {
     next_slots_.reset();
-    awaits_offsets_ = awaits_offsets_ || waits_for_all;
   } else if (!is_committed()) {
     awaits_offsets_ = true;
-  } else if (!std::exchange(keeps_lineage_, false)) {
-    keeps_lineage_ = is_strict() && next.mode != Consistency::kStrict;
-    if (is_strict()) committed_slots_ = config.slots;
+  } else {
+    committed_slots_ = config.slots;
     // The members were bound for the former time.
     if (next.lease_ms != config.lease_ms) lose_time(now);
     ++next.stamp.version;
@@ -462,49 +455,32 @@ void ShardGroup::change_config(TimeMs now) {
 std::vector<NodeId> ShardGroup::next_members() const {
   const std::vector<NodeId>& present = state_.config.members;
   std::vector<NodeId> members = present;
-  std::erase_if(members, [this](const NodeId& node) { return has_left(node); });
+  std::erase_if(members, [this](const NodeId& node) { return has_left(node) || is_hosted(node); });
   for (const KnownShard::Node& node : known_.nodes) {
-    // It must know that it has caught up. Or it would raise the majority, and might not count for the
-    // next leader, which needs that majority to vouch for it.
-    const bool joins = node.id == self_ ||
-                       (has_caught_up(node.id) && !progress_.find(node.id)->promise.recovering);
-    if (!joins || std::ranges::binary_search(present, node.id)) continue;
+    if (node.host || !may_join(node.id) || std::ranges::binary_search(present, node.id)) continue;
     // Beside the new id, an old one would raise the majority and never be part of it.
     for (const NodeId& old_id : known_.others_in_seat_of(node.id)) {
       if (!follows(old_id) && std::erase(members, old_id) != 0) break;
     }
     if (members.size() < kMaxShardMembers) members.push_back(node.id);
   }
+  if (members.size() == kMembersWithHostedWitness) add_hosted_witness(&members);
   std::ranges::sort(members);
   return members;
 }
 
-void ShardGroup::change_mode(ShardConfig* next) const {
-  const auto wants_strict = [this](const NodeId& node) {
-    const auto answered = promised_.find(node);
-    return node == self_ ? wishes_.wants_strict
-                         : answered != promised_.end() && answered->second.wants_strict;
-  };
-  const auto level = [this](const NodeId& node) { return is_level(node); };
-  const Consistency mode = next_mode(
-      {.mode = next->mode,
-       .members = next->members.size(),
-       .leader_wants_strict = wishes_.wants_strict,
-       .any_wants_strict = std::ranges::any_of(next->members, wants_strict),
-       .all_have_answered = next->has_all([this](const NodeId& n) { return has_promised(n); }),
-       .all_are_level =
-           !wishes_.has_open_slots && next->has_all(level) && known_nodes(false).has_all(level)});
-  if (std::exchange(next->mode, mode) == mode) return;
-  if (mode == Consistency::kMerge) {
-    next->lease_ms = 0;
-    next->slots = {};
-  } else if (mode == Consistency::kStrict) {
-    const std::vector<ShardSlots::Arrival> expected = next->slots.arriving;
-    next->slots = wishes_.claimed;
-    for (const ShardSlots::Arrival& arrival : expected) {
-      next->slots.expect(arrival.slots.difference(next->slots.served), arrival.from);
-    }
+// The present witness stays until the one that is to replace it has caught up.
+void ShardGroup::add_hosted_witness(std::vector<NodeId>* members) const {
+  if (wishes_.witness && may_join(wishes_.witness)) return members->push_back(wishes_.witness);
+  for (const NodeId& node : state_.config.members) {
+    if (is_hosted(node)) members->push_back(node);
   }
+}
+
+// A node must know that it has caught up. Or it would raise the majority, and might not count for the
+// next leader, which needs that majority to vouch for it.
+bool ShardGroup::may_join(const NodeId& node) const {
+  return node == self_ || (has_caught_up(node) && !progress_.find(node)->promise.recovering);
 }
 
 // Whether a majority has stored the present config in this term, and holds the inherited log.
@@ -515,8 +491,8 @@ bool ShardGroup::is_committed() const {
 // --- questions -----------------------------------------------------------------------------------
 
 bool ShardGroup::counts_departed() const {
-  return known_.reads_terms && std::ranges::any_of(state_.config.nodes(),
-                                                   [this](const NodeId& n) { return has_left(n); });
+  return std::ranges::any_of(state_.config.nodes(),
+                             [this](const NodeId& n) { return has_left(n); });
 }
 
 bool ShardGroup::is_in_reach(const NodeId& node) const {
@@ -524,13 +500,21 @@ bool ShardGroup::is_in_reach(const NodeId& node) const {
   return known != nullptr && !known->silent;
 }
 
-// A primary that has lost data still votes in a strict shard.
+// A primary that has lost data still votes.
 bool ShardGroup::may_answer(const NodeId& node) const {
-  return is_in_reach(node) || (is_strict() && !has_left(node) && known_.find(node)->is_hollow);
+  return is_in_reach(node) || (!has_left(node) && known_.find(node)->is_hollow);
 }
 
 bool ShardGroup::is_witness(const NodeId& node) const {
   return !has_left(node) && known_.find(node)->is_witness;
+}
+
+bool ShardGroup::is_hosted(const NodeId& node) const {
+  return !has_left(node) && known_.find(node)->host;
+}
+
+bool ShardGroup::is_only_member() const {
+  return state_.config.has_all([this](const NodeId& node) { return node == self_; });
 }
 
 // The mark by which a candidate compares a log, also its own. It is empty if the node hasn't answered.
@@ -556,9 +540,9 @@ bool ShardGroup::awaits_witness() const {
 
 bool ShardGroup::is_ahead(const NodeId& node) const {
   // A recovering candidate that has lost commits needs the votes of all members. If the others with
-  // rows have lost commits too, only their merged rows can go on: a witness has none to offer.
+  // rows have lost commits too, only their rows can go on: a witness has none to offer.
   if (state_.recovering && is_witness(node)) return false;
-  return is_strict() && counted_mark(node) > counted_mark(self_);
+  return counted_mark(node) > counted_mark(self_);
 }
 
 // Also true of a node that hasn't answered.
@@ -618,60 +602,37 @@ ShardConfig ShardGroup::known_nodes(bool only_in_reach) const {
   ShardConfig config;
   for (const KnownShard::Node& node : known_.nodes) {
     if (config.members.size() == kMaxShardMembers) break;
-    if (!only_in_reach || !node.silent) config.members.push_back(node.id);
+    if (!node.host && (!only_in_reach || !node.silent)) config.members.push_back(node.id);
   }
   return config;
 }
 
 Leadership ShardGroup::make_leadership() const {
   Leadership leadership;
-  if (known_.primary || (!progress_.leading && !is_strict())) return leadership;
-  const auto counts = [this](const NodeId& node) { return follows(node); };
-  const bool has_terms = known_.reads_terms && !state_.config.empty();
-  if (has_terms && (role_ != Role::kLeader || !writes_log())) {
+  if (known_.primary) return leadership;
+  if (role_ != Role::kLeader || !writes_log()) {
     for (const NodeId& node : voters().nodes()) {
       if (!has_promised(node)) leadership.missing.push_back(node);
     }
     return leadership;
   }
-  leadership.term = has_terms ? term_ : 0;
-  leadership.config = has_terms ? state_.config : known_nodes(false);
-  const ShardConfig& config = leadership.config;
-  leadership.has_commits = has_terms ? !state_.recovering && meets_all_majorities(config, counts)
-                                     : config.has_half(counts, self_);
-  leadership.has_majority = leadership.has_commits && config.has_majority(counts);
-  leadership.has_all = leadership.has_commits && config.has_all(counts);
-  for (const NodeId& node : config.nodes()) {
-    if (!follows(node)) leadership.missing.push_back(node);
+  const ShardConfig& config = leadership.config = state_.config;
+  leadership.term = term_;
+  const auto counts = [this](const NodeId& node) { return follows(node); };
+  // Half of the members meet every majority, so this node then has every committed write.
+  const bool has_commits = !state_.recovering && meets_all_majorities(config, counts);
+  leadership.has_majority =
+      has_commits && config.has_majority(counts) && lease_until_ != 0 && committed_slots_;
+  leadership.has_all = leadership.has_majority && config.has_all(counts);
+  const std::vector<NodeId> nodes = config.nodes();
+  std::ranges::remove_copy_if(nodes, std::back_inserter(leadership.missing), counts);
+  if (leadership.has_majority || !leadership.missing.empty()) return leadership;
+  // All members follow, so those that withhold the lease are the missing ones.
+  const TimeMs since = beat_at_ - std::min(beat_at_, config.lease_ms);
+  for (const NodeId& node : nodes) {
+    if (node != self_ && !lease_.has_echoed(node, since)) leadership.missing.push_back(node);
   }
   return leadership;
-}
-
-void ShardGroup::add_mode(Leadership* leadership) const {
-  const ShardConfig& config = state_.config;
-  leadership->mode = config.mode;
-  if (known_.primary) return;
-  if (config.mode == Consistency::kMerge) {
-    if (!wishes_.wants_strict || wishes_.serves_until_strict) return;
-    leadership->mode = Consistency::kSwitching;
-    if (known_.nodes.size() < kMinStrictMembers) {
-      leadership->obstacle = "the shard has " + std::to_string(known_.nodes.size()) + " of the " +
-                             std::to_string(kMinStrictMembers) + " nodes that it needs";
-    } else if (!known_.reads_terms) {
-      leadership->obstacle = "a node of the shard runs an older version";
-    }
-  }
-  if (!is_strict() && wishes_.has_open_slots) {
-    leadership->obstacle = "a slot is open for MIGRATE";
-  }
-  if (is_strict() && lease_until_ != 0 && committed_slots_ && leadership->has_majority) return;
-  leadership->has_commits = leadership->has_majority = leadership->has_all = false;
-  if (!is_strict() || !leadership->missing.empty() || role_ != Role::kLeader) return;
-  for (const NodeId& node : config.nodes()) {
-    if (node != self_ && !lease_.has_echoed(node, beat_at_ - std::min(beat_at_, config.lease_ms))) {
-      leadership->missing.push_back(node);
-    }
-  }
 }
 
 // --- calls ---------------------------------------------------------------------------------------
@@ -693,6 +654,13 @@ bool ShardGroup::needs_call(const NodeId& node) const {
          (follower->promise.term != term_ || (follower->promise.recovering && has_caught_up(node)));
 }
 
+void ShardGroup::call(const NodeId& node, uint64_t committed, TimeMs now) {
+  ready_.send.emplace_back(
+      node, ShardCall{state_.shard, term_, state_.config, epoch_, has_caught_up(node),
+                      role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_,
+                      own_mark(), committed});
+}
+
 void ShardGroup::call_soon() {
   call_at_ = 0;
   call_interval_ms_ = kFirstCallIntervalMs;
@@ -700,7 +668,7 @@ void ShardGroup::call_soon() {
 
 void ShardGroup::send_calls(TimeMs now) {
   const ShardConfig& config = state_.config;
-  const bool has_beats = role_ == Role::kLeader && config.mode != Consistency::kMerge;
+  const bool has_beats = role_ == Role::kLeader;
   if (!has_beats) remind_primary(now);
   const uint64_t committed = has_beats && progress_.term == term_ ? progress_.committed : 0;
   if (committed > sent_commit_) beat_at_ = std::min(beat_at_, last_beat_at_ + kCommitBeatMs);
@@ -717,20 +685,14 @@ void ShardGroup::send_calls(TimeMs now) {
     if (node.id == self_ || !may_answer(node.id)) continue;
     const bool is_needed = is_due && needs_call(node.id);
     if (is_needed) call_at_ = now + call_interval_ms_;
-    if (!is_needed && !beats) continue;
-    ready_.send.emplace_back(
-        node.id, ShardCall{state_.shard, term_, config, epoch_, has_caught_up(node.id),
-                           role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_,
-                           own_mark(), committed});
+    if (is_needed || beats) call(node.id, committed, now);
   }
-  if (!is_due) return;
-  call_interval_ms_ =
-      std::min(2 * call_interval_ms_, is_strict() ? kMaxStrictCallIntervalMs : kMaxCallIntervalMs);
+  if (is_due) call_interval_ms_ = std::min(2 * call_interval_ms_, kMaxCallIntervalMs);
 }
 
-// A primary that sends no beats may have lost its disk, and not know that its shard is strict.
+// A primary that sends no beats may have lost its disk, and not know that its shard has a config.
 void ShardGroup::remind_primary(TimeMs now) {
-  if (!is_strict() || !known_.primary) {
+  if (state_.config.empty() || !known_.primary) {
     beat_at_ = UINT64_MAX;
     return;
   }
@@ -742,12 +704,11 @@ void ShardGroup::remind_primary(TimeMs now) {
 
 void ShardGroup::renew_lease(TimeMs now) {
   lease_until_ = 0;
-  if (role_ != Role::kLeader || !is_strict() || wishes_.stance != Stance::kLeads) return;
+  if (role_ != Role::kLeader || wishes_.stance != Stance::kLeads) return;
   const ShardConfig& config = state_.config;
   const auto counts = [this](const NodeId& node) { return !is_recovering(node); };
-  if (config.has_majority([&](const NodeId& n) { return has_stored_config(n) && counts(n); })) {
-    committed_slots_ = config.slots;
-  }
+  const auto has_stored = [&](const NodeId& n) { return has_stored_config(n) && counts(n); };
+  if (is_only_member() || config.has_majority(has_stored)) committed_slots_ = config.slots;
   const TimeMs until = lease_.until(config, self_, counts);
   if (until > now) wake_at_ = lease_until_ = until;
 }

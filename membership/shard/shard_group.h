@@ -2,13 +2,14 @@
 //
 // Slots decide which node serves (election/election.h). A term decides whose log commits.
 //
-//   1. A primary asks the members for a term above all that it has seen. A member *promises* the
-//      term to its own primary. From then on its acknowledgements carry that term, and no other
-//      leader counts them.
-//   2. With the promises of half of the members, the primary is the leader. It has learnt the newest
-//      config from their answers, and writes that config anew under its term.
-//   3. A replica hands over what only it has before it follows. So once half of the members follow
-//      in this term, the leader has every write that a majority has ever acknowledged.
+//   1. A candidate asks the members for a term above all that it has seen. A member *promises* the
+//      term to its own primary, or to a replica that stands for the primary's slots. From then on its
+//      acknowledgements carry that term, and no other leader counts them.
+//   2. A promise is a vote only if the member's log is not ahead of the candidate's (LogMark). With the
+//      votes of a majority, the candidate is the leader. It has learnt the newest config from their
+//      answers, and writes that config anew under its term. A primary that can't win steps aside.
+//   3. The leader begins a lineage that names its term. Only members that have reached it count. The
+//      leader admits requests only during its lease (read_lease.h).
 //   4. The leader adds the replicas that have caught up and recover no more, and removes the members
 //      that have left the shard. A replica that joins takes the place of an absent member with the same
 //      Seat. The leader takes each step of a change only when a majority has stored the present config,
@@ -17,33 +18,22 @@
 // The config is not in the log (Schultz, Zhou, Dardik, Tripakis, "Design and Analysis of a Logless
 // Dynamic Reconfiguration Protocol", OPODIS 2021). tests/model has a model of these steps.
 //
-// A replica asks for a term too, when the primaries can't elect it (KnownShard::must_elect_alone).
-// It needs a majority of the members, which must find their primary silent as well.
+// A shard is born with one member, its primary. While it has two members with data, it also takes in the
+// hosted witness that its leader has chosen (hosted_witnesses.h). shard_slots.h says how it keeps its slots.
 //
-// A *recovering* member (ShardState) commits nothing. It counts in steps 2 and 3 only if all members
-// take part. It may have forgotten a promise of a higher term. So it counts again only when a majority
-// without it has since kept to the leader (Liskov and Cowling, "Viewstamped Replication Revisited",
-// 2012, section 4.3).
+// A *recovering* member (ShardState) commits nothing. It counts in step 2 only if all members take part.
+// It names its mark too, because what is left of its log is a true prefix. So the most complete log then wins
+// (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). It may have forgotten
+// a promise of a higher term. So it counts again only when a majority without it has since kept to the
+// leader (Liskov and Cowling, "Viewstamped Replication Revisited", 2012, section 4.3).
 //
-// In a *strict* shard nothing is handed over, so step 3 gives way to Raft's rules:
-//
-//   a. A promise counts only if the member's log is not ahead of the candidate's (LogMark). A replica
-//      always needs such a majority. A primary that can't get one steps aside.
-//   b. The leader begins a lineage that names its term. Only members that have reached it count.
-//   c. The leader admits requests only during its lease (read_lease.h).
-//   d. A recovering member names its mark too, because what is left of its log is a true prefix. So if
-//      all members must take part, the most complete log wins (Alagappan et al., "Protocol-Aware Recovery
-//      for Consensus-Based Storage", FAST 2018).
-//
-// mode_switch.h says how a shard becomes strict, and shard_slots.h how it keeps its slots.
-//
-// Three cases start from the nodes that gossip knows of, and may lose what only other nodes hold:
-// a shard without a config, a config of which half has left, and an operator's take_over() without
-// a majority or recover(). While a node of the shard can't read terms, there is no term at all.
+// A *reset* is a term whose leader may lack committed writes: half of the members have left, an operator
+// has called take_over() without a majority or recover(), or no member has a whole log.
 //
 // Invariants
 //   1. The promised term and the stamp of the config never fall while the node stays in its shard.
 //   2. A leader's config has the leader's term.
+//   3. Only a leader has a lease.
 //
 // Thread safety: belongs to one thread. No clock, no I/O.
 #pragma once
@@ -80,33 +70,29 @@ struct ShardReady {
 
 /// What the rest of the node wants and has.
 struct ShardWishes {
-  /// What a primary does about its term. Only a strict shard looks at it.
+  /// What a primary does about its term.
   enum class Stance : uint8_t {
     kLeads,
     kHandsOver,  // for a manual failover: it gives up its lease, and votes for its replicas
     kStepsAside,  // it has lost data, or its disk is unfit: it asks for no term, and votes for its replicas
   };
 
-  bool wants_strict = false;  // cluster-consistency
-  uint64_t lease_ms = 1;      // 1 to kMaxLeaseMs
+  uint64_t lease_ms = 1;  // 1 to kMaxLeaseMs
   Stance stance = Stance::kLeads;
-  /// What this node claims. A shard that becomes strict begins with these slots.
+  /// What this node claims. A shard is born with these slots.
   ShardSlots claimed = {};
-  bool has_open_slots = false;  // by CLUSTER SETSLOT
-  /// The primary brings data, so it merges while its first replicas copy. Otherwise requests wait.
-  bool serves_until_strict = false;
+  /// False while this primary may have been replaced without knowing it. It then founds no shard.
+  bool may_found = true;
+  NodeId witness = {};  // the member id of the hosted witness to take in; no node: there is none
 
   bool operator==(const ShardWishes&) const = default;
 };
 
 class ShardGroup {
  public:
-  /// `stored` is what state() was when it was stored last. `awaits_strict`: the node is a primary that
-  /// must not merge, also before the first tick().
-  ShardGroup(const NodeId& self, ShardState stored, TimeMs now, bool awaits_strict = false)
-      : self_(self), state_(std::move(stored)), grant_(now + state_.config.lease_ms) {
-    leadership_.mode = awaits_strict && !is_strict() ? Consistency::kSwitching : state_.config.mode;
-  }
+  /// `stored` is what state() was when it was stored last.
+  ShardGroup(const NodeId& self, ShardState stored, TimeMs now)
+      : self_(self), state_(std::move(stored)), grant_(now + state_.config.lease_ms) {}
 
   // tick() must follow each of these.
 
@@ -121,8 +107,8 @@ class ShardGroup {
   /// This replica asks for its primary's place under `epoch`. 0: it doesn't. Returns false if that is
   /// no change.
   bool seek(uint64_t epoch);
-  /// An operator has chosen this primary to go on with the nodes that are in reach. They all hand over
-  /// what they have before the shard is strict again, so it doesn't matter whose log is ahead.
+  /// An operator has chosen this primary to go on with the nodes that are in reach, whichever log is
+  /// ahead.
   void recover() {
     resign();
     took_over_ = recovers_ = true;
@@ -133,7 +119,7 @@ class ShardGroup {
   void lose_data();
   /// The node's clock has stood still.
   void lose_time(TimeMs now);
-  /// Of the leader of a strict shard: the next config is to have these slots.
+  /// Of the leader: the next config is to have these slots.
   void change_slots(ShardSlots slots);
   void step(const NodeId& from, const ShardMessage& message, TimeMs now);
 
@@ -144,16 +130,19 @@ class ShardGroup {
 
   const ShardState& state() const { return state_; }
   const KnownShard& known() const { return known_; }
+  /// What set_mark() has said.
+  const LogMark& mark() const { return mark_; }
   const Promise& promise() const { return promise_; }
   const Leadership& leadership() const { return leadership_; }
-  bool is_strict() const { return state_.config.mode == Consistency::kStrict; }
   /// Whether the config still counts a node that was forgotten, or has gone to another shard. The other
   /// members may not know that, and elect it.
   bool counts_departed() const;
   /// The term that the lineage of this primary's log must name (LogMark::term). Unset: it must not
   /// begin one yet.
   std::optional<Term> lineage_term() const;
-  /// Up to where the log of a strict leader is committed, as that leader has said last. Term 0: none has.
+  /// Whether that lineage begins a reset.
+  bool is_reset() const { return is_reset_; }
+  /// Up to where the log of a leader is committed, as that leader has said last. Term 0: none has.
   const LogMark& leader_commit() const { return leader_commit_; }
   /// When this node's lease ends. 0: it has none.
   TimeMs lease_until() const { return lease_until_; }
@@ -163,11 +152,11 @@ class ShardGroup {
   }
   /// Of the config, with the changes that wait for the next one.
   const ShardSlots& slots() const { return next_slots_ ? *next_slots_ : state_.config.slots; }
-  /// Those that a majority has stored last. Null unless this node leads a strict shard with a lease.
+  /// Those that a majority has stored last. Null unless this node leads with a lease, or alone.
   const ShardSlots* committed_slots() const;
   /// Whether the members could elect this replica, as far as its own log tells.
   bool may_be_elected() const;
-  /// Of the stored config. False without terms.
+  /// Of the stored config.
   bool has_majority_in_reach() const;
   /// Whether seek() is this replica's way to its primary's place, and enough members are in reach.
   bool can_elect_alone() const { return known_.must_elect_alone && has_majority_in_reach(); }
@@ -179,7 +168,6 @@ class ShardGroup {
   struct Answered {
     ConfigStamp stamp;
     bool recovering = true;
-    bool wants_strict = false;
   };
   /// What a node has answered about its log.
   struct LogStanding {
@@ -206,17 +194,17 @@ class ShardGroup {
   bool defers_to_members(TimeMs now);
   bool is_elected(const ShardConfig& voters, TimeMs now) const;
   bool is_behind(const ShardConfig& voters) const;
-  bool may_found() const;
   void campaign();
   bool is_outdated() const;
   void resign();
   ShardConfig voters() const;
-  void win(ShardConfig voters);
+  void win(ShardConfig voters, bool is_reset);
   void find_caught_up(TimeMs now);
   bool is_vouched_for(const NodeId& node, TimeMs since) const;
   void change_config(TimeMs now);
   std::vector<NodeId> next_members() const;
-  void change_mode(ShardConfig* next) const;
+  void add_hosted_witness(std::vector<NodeId>* members) const;
+  bool may_join(const NodeId& node) const;
   void install(const ShardConfig& config);
 
   bool has_left(const NodeId& node) const { return known_.find(node) == nullptr; }
@@ -231,6 +219,8 @@ class ShardGroup {
   LogMark own_mark() const { return state_.recovering && !mark_.is_whole ? LogMark() : mark_; }
   LogMark counted_mark(const NodeId& node) const;
   bool is_witness(const NodeId& node) const;
+  bool is_hosted(const NodeId& node) const;
+  bool is_only_member() const;
   bool awaits_witness() const;
   bool follows(const NodeId& node) const;
   bool has_caught_up(const NodeId& node) const;
@@ -241,12 +231,12 @@ class ShardGroup {
   ShardConfig known_nodes(bool only_in_reach) const;
 
   bool needs_call(const NodeId& node) const;
+  void call(const NodeId& node, uint64_t committed, TimeMs now);
   void call_soon();
   void send_calls(TimeMs now);
   void renew_lease(TimeMs now);
   void remind_primary(TimeMs now);
   Leadership make_leadership() const;
-  void add_mode(Leadership* leadership) const;
 
   const NodeId self_;
   ShardState state_;
@@ -261,6 +251,7 @@ class ShardGroup {
   Role role_ = Role::kFollower;
   bool took_over_ = false;               // from take_over() or recover() until the node has won
   bool recovers_ = false;                // from recover() until the node has won
+  bool is_reset_ = false;                // from a win without proof until a lineage says so
   Term term_ = 0;                        // that this node asks for or leads in; 0: it is a follower
   Term highest_ = 0;                     // that it has heard of
   uint64_t epoch_ = 0;                   // of seek()
@@ -274,14 +265,12 @@ class ShardGroup {
   TimeMs call_at_ = UINT64_MAX;
   TimeMs call_interval_ms_ = 0;
 
-  // Unless the mode is kMerge.
   LeaseGrant grant_;
   ReadLease lease_;
   TimeMs lease_until_ = 0;
   /// A primary that has started waits until then for all answers. Unset: it hasn't asked yet.
   std::optional<TimeMs> defers_until_;
-  bool has_yielded_ = false;    // in this term
-  bool keeps_lineage_ = false;  // until the last strict writes are committed
+  bool has_yielded_ = false;  // in this term
   std::optional<ShardSlots> next_slots_;
   std::optional<ShardSlots> committed_slots_;
   TimeMs beat_at_ = UINT64_MAX;  // of a leader's next beat, or a replica's next reminder

@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "membership/base/announced_formats.h"
 #include "membership/lost_data.h"
 #include "rpc/codec.h"
 #include "server/cluster/holds_keys.h"
 #include "server/cluster/make_routing.h"
 #include "server/cluster/membership_log.h"
 #include "server/cluster/node_name.h"
-#include "server/cluster/replication/oldest_reader.h"
 #include "server/system/logger.h"
 
 namespace syntropy {
@@ -34,21 +32,7 @@ StateStore::Keep joining_after_load(const StateStore::Stored& stored, const Memb
   }
   const auto was = decode_fact<RoleFact>(stored.membership.own->value(EntryKey::kRole));
   const bool moved = was.ok() && was->shard && was->shard != now.shard();
-  return moved ? StateStore::Keep::kForeignRows : stored.joining;
-}
-
-// Only a standalone node does. Any disk of a member may be an old copy, whose set is strict by now.
-bool brings_keys(const ClusterNodeOptions& options, const MembershipState& stored,
-                 Keyspace& keyspace) {
-  return options.formation.shape.is_set() && stored.others.empty() &&
-         stored.ownership.slots.empty() && holds_keys(keyspace);
-}
-
-MembershipOptions announcing(const ClusterNodeOptions& options, bool has_brought_keys) {
-  MembershipOptions membership = options.membership;
-  membership.serves_until_strict = has_brought_keys;
-  membership.software = announce_formats(membership.software, options.formats);
-  return membership;
+  return moved ? StateStore::Keep::kRows : stored.joining;
 }
 
 }  // namespace
@@ -72,16 +56,15 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
       random_(parts.random),
       options_(options),
       states_(parts.keyspace.engine()),
-      has_brought_keys_(brings_keys(options, stored.membership, parts.keyspace)),
-      membership_(std::make_unique<Membership>(announcing(options, has_brought_keys_),
-                                               stored.membership, random_, transport_.now())),
+      membership_(std::make_unique<Membership>(options.membership, stored.membership, random_,
+                                               transport_.now())),
       replication_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.random,
                    options.replication,
                    {.locate = [this](const NodeId& node) { return locate(node); },
                     .name = [this](const NodeId& node) { return node_name(*membership_, node); },
                     .others_of_shard =
                         [this] {
-                          const bool is_known = !membership_->may_elect_forgotten();
+                          const bool is_known = !membership_->group().counts_departed();
                           return is_known ? others_of_shard(*membership_, now()) : std::nullopt;
                         },
                     .leaving = [this] { return mover_.leaving(); },
@@ -89,6 +72,15 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                     .pumped = [this] { obey_membership(); },
                     .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); },
                     .shipping = [this] { relay_.send_marks(log(), gate(), true); }}),
+      witness_marks_(
+          parts.keyspace.engine(), parts.transport, parts.work, parts.random.next(),
+          {.promise =
+               [this](const NodeId& shard) {
+                 const bool is_stored = !unstored_ && !membership_->is_listening();
+                 return is_stored ? membership_->hosted_witnesses().promise(shard) : std::nullopt;
+               },
+           .synced = [this](const NodeId& shard,
+                            const LogMark& mark) { membership_->set_witness_mark(shard, mark); }}),
       mover_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.clock, parts.random,
              options.mover,
              {.membership = [this]() -> Membership& { return *membership_; },
@@ -116,18 +108,20 @@ Status ClusterNode::start() {
   membership_->set_wall_ms(clock_.wall_ms());
   const AddressFact before = membership_->address();
   membership_->set_address(options_.address, now);
+  for (const ShardState& witness : membership_->hosted_witnesses().states()) {
+    if (Status loaded = witness_marks_.load(witness.shard); !loaded.ok()) return loaded;
+  }
   const Status stored = store();
   if (!stored.ok()) return stored;
   auto nobody = std::make_shared<Routing>();
   nobody->self = membership_->self();
   nobody->primary = membership_->primary();
-  nobody->is_set = options_.formation.shape.is_set();
+  nobody->forwards_requests = options_.formation.shape.is_set();
   nobody->has_copy = false;
   nobody->owner.fill(Routing::kNobody);
   gate().publish(std::move(nobody));
   keyspace_.feeds().set_claim({}, 0);
-  lead_due_ = !membership_->primary();
-  if (!lead_due_) replication_.follow(membership_->primary(), joining_);
+  if (membership_->primary()) replication_.follow(membership_->primary(), joining_);
   const Status begun = transport_.start(*this);
   if (!begun.ok()) return begun;
   transport_.post([this, before] {
@@ -152,7 +146,7 @@ void ClusterNode::set_options(const ClusterNodeOptions& options) {
     replication_.set_options(options.replication);
     mover_.set_options(options.mover);
     seeding_.formation().set_options(options.formation);
-    membership_->set_options(announcing(options, has_brought_keys_), now());
+    membership_->set_options(options.membership, now());
     membership_->set_address(options.address, now());
     routing_due_ = true;
     obey_membership();
@@ -181,13 +175,28 @@ Status ClusterNode::take_message(const Remote& from, uint8_t type, std::string_v
   if (type == kUsersType) return settings_.on_message(*membership_, from.id, payload);
   if (type == kSuccessionType) return succession_.on_message(*membership_, from.id, payload);
   if (type == kWitnessMarkType || type == kWitnessAckType)
-    return replication_.on_witness_message(from.id, type, payload);
+    return take_witness_message(from.id, type, payload);
   Result<Message> message = decode_message(type, payload);
   if (!message.ok()) return message.status();
   if (std::holds_alternative<Meet>(*message) && !seeding_.formation().may_meet(from.id)) return {};
   membership_->step(from.id, *message, from.address.host, now());
   standing_.note_message(*membership_, from.id, *message, now());
   return Status();
+}
+
+// A set's witness is a node of its shard. Any other node sends and gets these messages as a witness's host.
+Status ClusterNode::take_witness_message(const NodeId& from, uint8_t type,
+                                         std::string_view payload) {
+  if (type == kWitnessMarkType && !options_.membership.place.is_witness)
+    return witness_marks_.on_mark(locate(from), membership_->shard_of(from), payload);
+  const bool is_hosted = type == kWitnessAckType && !membership_->place_of(from).is_witness;
+  return replication_.on_witness_message(is_hosted ? witness_id(from, membership_->shard()) : from,
+                                         type, payload);
+}
+
+Peer ClusterNode::locate(const NodeId& node) const {
+  const bool is_hosted = membership_->is_hosted_witness(node);
+  return locate_member(*membership_, is_hosted ? host_of_witness(node, membership_->shard()) : node);
 }
 
 void ClusterNode::on_unreachable(const Peer& peer, Unreachable kind, const Status& why) {
@@ -201,6 +210,10 @@ void ClusterNode::on_unreachable(const Peer& peer, Unreachable kind, const Statu
     return obey_membership();
   }
   logger().debug("node {} at {}: {}", peer.id.hex(), to_text(peer.address), why.message());
+  if (kind == Unreachable::kOtherVersion) {
+    if (const auto line = meet_log_.note_member(node_name(*membership_, peer.id), why, now()))
+      logger().warn("{}", *line);
+  }
   // Its host is there, and its process isn't.
   if (kind == Unreachable::kRefused) membership_->unreachable(peer.id, now());
   if (kind == Unreachable::kOtherNode) membership_->displaced(peer.id, now());
@@ -225,17 +238,9 @@ void ClusterNode::on_stranger(const PeerAddress& address, const Status& why) {
 
 // Nobody copies from a node that has lost its data. Who is no member, or not yet, doesn't follow:
 // what is acknowledged or purged would depend on a node that doesn't count.
-std::string ClusterNode::refusal_of(const NodeId& replica, uint8_t purpose) const {
+std::string ClusterNode::refusal_of(const NodeId& replica) const {
   if (membership_->has_lost_data()) return "the primary has lost its data";
-  if (const MemberRecordPtr* const member = membership_->members().find(replica)) {
-    // As a follower it would count as the oldest version, and clients' writes would be refused.
-    if (purpose == kReplicationStream && is_version_awaited(**member))
-      return "the primary has just met it, and doesn't know its version yet";
-    // A node that announces nothing may try, because its level is only inferred.
-    const FormatLevel level = announced_formats(**member).value_or(kNewestFormatLevel);
-    if (level >= keyspace_.formats().held()) return {};
-    return "its version can't read the data of this shard: upgrade it";
-  }
+  if (membership_->members().find(replica) != nullptr) return {};
   if (membership_->has_forgotten(replica)) {
     return "CLUSTER FORGET has removed it from the cluster; use CLUSTER MEET to add it again";
   }
@@ -245,7 +250,7 @@ std::string ClusterNode::refusal_of(const NodeId& replica, uint8_t purpose) cons
 void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) {
   // Nor is the wrong process copied from.
   bool taken = !membership_->yields_to_twin();
-  std::string refusal = remote.outbound ? std::string() : refusal_of(remote.id, purpose);
+  std::string refusal = remote.outbound ? std::string() : refusal_of(remote.id);
   if (taken && refusal.empty()) {
     taken = relay_.on_open(stream, remote, purpose) ||
             replication_.on_open(stream, remote, purpose) ||
@@ -254,7 +259,6 @@ void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t 
     taken = replication_.refuse(stream, remote, purpose, std::move(refusal));
   }
   if (!taken) transport_.close_stream(stream);
-  limit_formats();  // a replica may connect before gossip brings its role
   obey_membership();
 }
 
@@ -318,8 +322,7 @@ void ClusterNode::on_alarm(TimeMs now) {
   if (replication_.next_deadline() <= now) replication_.tick(now);
   if (mover_.next_deadline() <= now) mover_.tick(now);
   if (standing_.is_due(now) &&
-      standing_.review(*membership_, replication_.own(now), replication_.status(now).primary,
-                       relay_.can_relay(), node_timeout_ms(), now)) {
+      standing_.review(*membership_, replication_.own(now), relay_.can_relay(), node_timeout_ms(), now)) {
     // A stream has no TCP timeout: it would resume long after the cut has ended.
     replication_.drop(membership_->primary());
   }
@@ -370,8 +373,8 @@ void ClusterNode::obey_membership() {
   if (unstored_) replication_.expect_config(membership_->group().leadership().config);
   if (unstored_ && quorum_.lose_lease(membership_->self(), at + options_.write_acks_timeout_ms))
     routing_due_ = true;
-  if (!membership_->primary()) lead_if_due(at);
-  const bool has_settled = membership_->has_settled_slots();
+  lead_if_due();
+  const bool has_settled = membership_->custodian().is_settled();
   if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
   if (relay_.review(*membership_, node_timeout_ms())) routing_due_ = true;
   if (settings_.review(*membership_, options_.formation.shape.is_set(), node_timeout_ms()))
@@ -386,22 +389,11 @@ void ClusterNode::obey_membership() {
   rearm();
 }
 
-void ClusterNode::lead_if_due(TimeMs at) {
-  // Its log may have begun before it was told what it lost: it begins anew, above its former clock.
-  if (membership_->has_lost_data()) lead_due_ = true;
+// Each term that this node wins begins a lineage, once the term is stored.
+void ClusterNode::lead_if_due() {
   const std::optional<Term> term = membership_->group().lineage_term();
-  if (!term || duplicates_.pending() || membership_->yields_to_twin()) return;
-  if (lead_due_ && *term == 0) {
-    // A primary that comes back takes up its log when the others have let it serve: by then they have
-    // told it if they remember more of it than its disk does, and it has told where that stands.
-    if (membership_->health(at) == ClusterHealth::kCutOff) return;
-    lead_due_ = false;
-    replication_.lead(membership_->lost_clock());
-  } else if (!unstored_ && *term != replication_.lineage_term()) {
-    // A write that was admitted without a majority must not run in a strict term.
-    if (replication_.lineage_term() == 0) fence_.depose();
-    change_role(NodeId());
-  }
+  if (!term || membership_->primary() || unstored_ || *term == replication_.lineage_term()) return;
+  if (!duplicates_.pending() && !membership_->yields_to_twin()) change_role(NodeId());
 }
 
 Status ClusterNode::commit_membership() {
@@ -414,9 +406,7 @@ Status ClusterNode::commit_membership() {
 
 void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   for (const SlotMove& move : ready.moves) {
-    if (move.from != membership_->self()) continue;
-    mover_.note_lost(SlotRanges{move.range}.difference(membership_->epochs().spare));
-    fence_.note_lost(move.range, *gate().routing());
+    if (move.from == membership_->self()) fence_.note_lost(move.range, *gate().routing());
   }
   if (ready.follow) joining_ = what_to_keep(ready);
   if (ready.store || (unstored_ && at >= store_retry_at_)) {
@@ -431,14 +421,10 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   if (!unstored_ && !membership_->yields_to_twin()) send_ready(*membership_, transport_, ready);
   duplicates_.on_ready(*membership_, ready, at);
   log_membership(ready, *membership_, gate().routing().get());
-  if (ready.routing_changed || !ready.moves.empty()) routing_due_ = true;
+  // A stored state may have another config, whose members and witness clients are told.
+  if (ready.routing_changed || ready.store || !ready.moves.empty()) routing_due_ = true;
   if (!ready.moves.empty()) wake_mover();
-  const auto is_proved = [this](const NodeId& node) { return replication_.proved(node); };
-  if (peers_.may_bring_rows(*membership_, ready, now(), is_proved)) replication_.expect_unheard();
-  if (ready.follow) {
-    keyspace_.set_writers_overlap(ready.has_rival && !*ready.follow);
-    change_role(*ready.follow);
-  }
+  if (ready.follow) change_role(*ready.follow);
   if (ready.pause_writes_until != 0) pause_writes(ready.pause_writes_until, at);
   if (ready.resume_writes) resume_writes();
   for (const NodeId& node : ready.removed) {
@@ -459,13 +445,8 @@ void ClusterNode::wake_mover() {
 // Only with what is stored. Returns whether the log commits by another rule now.
 bool ClusterNode::obey_group(TimeMs at) {
   const Leadership& decided = membership_->group().leadership();
-  replication_.set_shard(membership_->self(), membership_->promise(), decided,
-                         has_outsiders(*membership_));
-  if (decided.mode != std::exchange(logged_mode_, decided.mode)) {
-    logger().warn("cluster: the consistency mode of this shard is {}",
-                  consistency_name(decided.mode));
-  }
-  // A strict primary names the members that are missing before it has begun its log.
+  replication_.set_shard(membership_->self(), membership_->promise(), decided);
+  // A primary names the members that are missing before it has begun its log.
   const bool is_shown = replication_.leading() || decided.config.empty();
   if (!is_shown || !quorum_.set(decided, at + options_.write_acks_timeout_ms)) return false;
   return routing_due_ = true;
@@ -480,28 +461,22 @@ Status ClusterNode::store() {
 
 // --- roles ---------------------------------------------------------------------------------------
 
-// A node of the same shard has the same log, up to some point. Who lost slots to another shard may
-// have rows that nobody else has; who was made a replica by an operator had to be empty.
+// A node of the same shard has the same log, up to some point. A primary whose last slots have moved to
+// another shard has only copies, but for its set-aside entries. A node that an operator makes a replica had
+// to be empty.
 StateStore::Keep ClusterNode::what_to_keep(const MembershipReady& ready) const {
   if (!*ready.follow) return StateStore::Keep::kLog;
   const std::optional<MemberView> primary = membership_->member(*ready.follow);
   if (primary && primary->role.shard && primary->role.shard == shard_) return joining_;
-  const NodeId& self = membership_->self();
-  SlotRanges lost;
-  for (const SlotMove& move : ready.moves) {
-    if (move.from == self) lost.add(move.range);
-  }
-  if (lost.empty()) return StateStore::Keep::kNothing;
-  // What was given away was proved to be there. What was lost before may not be handed over yet.
-  const bool given = !mover_.may_have_lost_rows() && keyspace_.set_aside().entries == 0;
-  return given ? StateStore::Keep::kCopies : StateStore::Keep::kForeignRows;
+  const bool has_lost_slots = std::ranges::contains(ready.moves, membership_->self(), &SlotMove::from);
+  const bool has_set_aside = has_lost_slots && keyspace_.set_aside().entries != 0;
+  return has_set_aside ? StateStore::Keep::kRows : StateStore::Keep::kNothing;
 }
 
 void ClusterNode::change_role(const NodeId& primary) {
   mover_.leave_role();
   shard_ = membership_->shard();
   routing_due_ = true;
-  lead_due_ = false;
   if (primary) {
     // What was judged before is executed no more, though a failing disk may keep the log open.
     fence_.depose();
@@ -515,10 +490,10 @@ void ClusterNode::change_role(const NodeId& primary) {
     const HlcStamp limit = hlc_stamp(std::min(clock_.wall_ms() + kMaxLeadMs, kHlcMaxMs), 0);
     const HlcStamp published =
         highest_published_clock(membership_->members(), membership_->progress().clocks(), limit);
-    replication_.lead(std::max(membership_->lost_clock(), published), /*emptied=*/false, *term);
+    replication_.lead(std::max(membership_->lost_clock(), published), *term,
+                      membership_->group().is_reset());
   } else {
     replication_.stop();  // until the members have elected it
-    lead_due_ = true;     // the shard may have left strict mode by then
   }
   quorum_.begin(now() + options_.write_acks_timeout_ms);
   // Not before: what is under way would be executed where the log was to stand still.
@@ -539,27 +514,17 @@ void ClusterNode::on_settled() {
 
 // --- for clients ---------------------------------------------------------------------------------
 
-void ClusterNode::limit_formats() {
-  target_shard_ = mover_.target_shard();
-  const NodeId shards[] = {membership_->shard(), target_shard_};
-  const OldestReader oldest = oldest_reader(*membership_, shards, replication_.followers());
-  keyspace_.formats().set_limit(oldest.level, node_name(*membership_, oldest.node));
-}
-
 void ClusterNode::publish() {
   standing_.note_shard(membership_->shard());  // before the routing names the new primary
-  if (routing_due_ || target_shard_ != mover_.target_shard()) limit_formats();
   // Who has given all its slots away is still the writer for a moment.
   keyspace_.set_gives_slots(!membership_->epochs().given.empty() ||
                             membership_->epochs().slots.empty());
   const OwnershipState& own = membership_->epochs();
   keyspace_.feeds().set_claim(own.slots.difference(own.given), own.config_epoch);
-  const bool holds_requests = quorum_.mode() != Consistency::kMerge;
-  if (!routing_due_ || !(membership_->primary() || replication_.leading() || holds_requests))
-    return;
+  if (!routing_due_) return;
   routing_due_ = false;
   replication_.set_foreign(SlotRanges::all().difference(membership_->epochs().slots));
-  const bool fences = fence_.next_routing(gate().routing(), membership_->epochs().given);
+  const bool fences = fence_.next_routing(gate().routing(), membership_->custodian().withheld());
   ShardPlaces places = shard_places(*membership_);
   replication_.set_places(places.witnesses, std::move(places.in_other_zones));
   const RoutingOptions shown{options_.membership.require_full_coverage, options_.prefers_hostnames,
@@ -591,7 +556,6 @@ void ClusterNode::publish_lease(TimeMs at) {
   health_log_.note(*membership_, health, gate().routing().get(), at, node_timeout_ms());
   if (health == ClusterHealth::kCutOff || duplicates_.pending() || !settings_.is_current())
     until = 0;
-  if (health == ClusterHealth::kCutOff) replication_.postpone_purge(at);
   const LeaseEnd end = lease_end(until);
   gate().set_serve_until(end.lease_ms, end.wall_ms);
 }
@@ -682,7 +646,7 @@ Status ClusterNode::reset(bool hard) {
   const Status stored = states_.save(fresh.membership, joining_);
   if (!stored.ok()) return stored;
   if (fresh.membership.id != membership_->self()) transport_.set_self(fresh.membership.id);
-  membership_ = std::make_unique<Membership>(announcing(options_, has_brought_keys_),
+  membership_ = std::make_unique<Membership>(options_.membership,
                                              fresh.membership, random_, now());
   membership_->set_wall_ms(clock_.wall_ms());
   membership_->set_address(options_.address, now());
@@ -692,7 +656,8 @@ Status ClusterNode::reset(bool hard) {
   shard_ = membership_->shard();
   routing_due_ = true;
   mover_.leave_role();
-  if (was_replica || yielded) replication_.lead(0, was_replica);
+  // The node leads again when its new shard has elected it.
+  was_replica ? replication_.empty_store() : replication_.stop();
   obey_membership();
   return Status();
 }
@@ -732,18 +697,14 @@ void ClusterNode::release_slots() {
   replication_.release();
 }
 
-void ClusterNode::await_shard(SlotMover::Copy copy, TimeMs most_ms,
-                              std::function<void(const Status&)> done) {
+void ClusterNode::await_shard(TimeMs most_ms, std::function<void(const Status&)> done) {
   const Status away = Status::unavailable(
       "a node of this shard is away: wait for it, or remove it with CLUSTER FORGET");
   const std::optional<std::vector<NodeId>> others = others_of_shard(*membership_, now());
   if (!others || !replication_.followed_by(*others)) return done(away);
   if (most_ms == 0) return done(Status());
   const auto finish = [done, away](bool met, uint64_t) { done(met ? Status() : away); };
-  if (copy == SlotMover::Copy::kSynced && replication_.replicas_report_syncs()) {
-    return replication_.wait_for_syncs(log().offset(), others->size(), now() + most_ms, finish);
-  }
-  replication_.wait(log().offset(), others->size(), now() + most_ms, finish);
+  replication_.wait_for_syncs(log().offset(), others->size(), now() + most_ms, finish);
 }
 
 // True when what was given is stored, told to those who serve clients, and all that they have
@@ -758,14 +719,13 @@ void ClusterNode::secure(std::function<void(const Status&)> done) {
     const Status synced = keyspace_.engine().sync();
     post([this, synced, done] {
       if (!synced.ok()) return done(synced);
-      await_shard(SlotMover::Copy::kSynced, kSecureMs, done);
+      await_shard(kSecureMs, done);
       obey_membership();
     });
   });
 }
 
 void ClusterNode::await_commit(std::function<void(const Status&)> done) {
-  if (!membership_->group().is_strict()) return done(Status());
   await({WriteAcks::kMajority, replication_.lineage_term(), log().offset()},
         options_.write_acks_timeout_ms, [this, done = std::move(done)](const Status& committed) {
           post([done, committed] { done(committed); });

@@ -14,13 +14,13 @@
 //                                        +--> SlotMover: slots that come and go
 //                                        +--> Seeding, Succession, DiskWatch, RelayLinks (sets/)
 //                                        +--> SettingsDriver: users and options
+//                                        +--> WitnessMarks: of the witnesses for other shards
 //
 // Invariants
 //   1. Nothing leaves before what membership had to remember is durable. While that can't be
 //      stored, nothing leaves at all.
-//   2. Clients are sent here for writes only once the log is this node's to write: a Routing with
-//      this node as primary is published after ReplicationDriver has settled, and one without it
-//      before the log stops. A strict shard's Routing comes earlier, and its Quorum admits nothing.
+//   2. A primary's Routing has a Quorum that admits nothing until the log is this node's to write. A
+//      Routing that names another primary is published before the log stops.
 //   3. A member of a replica set serves no data, and passes no client on, until its settings are current.
 //
 // Thread safety: as Cluster says; open(), start() and stop() by the thread that owns the node.
@@ -48,6 +48,7 @@
 #include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/replication/set_aside_watch.h"
 #include "server/cluster/replication/store_work.h"
+#include "server/cluster/replication/witness_marks.h"
 #include "server/cluster/sets/disk_watch.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/cluster/sets/seeding.h"
@@ -66,11 +67,9 @@ struct ClusterNodeOptions {
   MembershipOptions membership;
   ReplicationDriver::Options replication;
   SlotMover::Options mover;
-  TimeMs write_acks_timeout_ms = 1000;  // cluster-write-acks-timeout
+  TimeMs write_acks_timeout_ms = 10'000;  // cluster-write-acks-timeout
   /// What others are told. An empty host: what they see.
   AddressFact address;
-  /// What this node announces that it reads.
-  FormatLevel formats = kNewestFormatLevel;
   /// OwnAddress::doubt.
   std::vector<std::string> listening;
   /// Makes the writes of clients wait for so long, and ends that (manual failover).
@@ -151,6 +150,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
 
   /// For tests: the log is what the role demands.
   bool settled() const { return replication_.settled(); }
+  const WitnessMarks& witness_marks() const { return witness_marks_; }
 
  private:
   // TransportHandler
@@ -161,19 +161,21 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void on_stranger(const PeerAddress& address, const Status& why) override;
   void on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) override;
   /// Why that node isn't replicated to; empty: it is.
-  std::string refusal_of(const NodeId& replica, uint8_t purpose) const;
+  std::string refusal_of(const NodeId& replica) const;
   Status on_stream_frame(StreamId stream, uint8_t type, std::string_view payload) override;
   void on_stream_writable(StreamId stream) override;
   void on_stream_closed(StreamId stream, const Status& why) override;
   void on_alarm(TimeMs now) override;
 
   ReplicationLog& log() const { return *keyspace_.replication_log(); }
-  Peer locate(const NodeId& node) const { return locate_member(*membership_, node); }
+  /// A hosted witness is found at its host.
+  Peer locate(const NodeId& node) const;
+  Status take_witness_message(const NodeId& from, uint8_t type, std::string_view payload);
   void refresh(TimeMs at);
   void report_progress();
   void obey(const MembershipReady& ready, TimeMs at);
   bool obey_group(TimeMs at);
-  void lead_if_due(TimeMs at);
+  void lead_if_due();
   void wake_mover();
   StateStore::Keep what_to_keep(const MembershipReady& ready) const;
   void change_role(const NodeId& primary);
@@ -182,12 +184,11 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void stop_log();
   void hold_slots(const SlotRanges& slots, std::function<void(const Status&)> held);
   void release_slots();
-  void await_shard(SlotMover::Copy copy, TimeMs most_ms, std::function<void(const Status&)> done);
+  void await_shard(TimeMs most_ms, std::function<void(const Status&)> done);
   bool persist_for_move();
   void secure(std::function<void(const Status&)> done);
   void await_commit(std::function<void(const Status&)> done);
   void resume_writes();
-  void limit_formats();
   void publish();
   void publish_lease(TimeMs at);
   LeaseEnd lease_end(TimeMs until) const;
@@ -201,13 +202,12 @@ class ClusterNode final : public Cluster, private TransportHandler {
   Random& random_;
   ClusterNodeOptions options_;
   StateStore states_;
-  const bool has_brought_keys_;  // into a replica set, with this start
   std::unique_ptr<Membership> membership_;
   ReplicationDriver replication_;
+  WitnessMarks witness_marks_;
   SlotMover mover_;
   WriteFence fence_;
   QuorumWatch quorum_;
-  ShardPeers peers_;
   StandingWatch standing_;
   Seeding seeding_{transport_, keyspace_, random_};
   Succession succession_{transport_};
@@ -220,15 +220,12 @@ class ClusterNode final : public Cluster, private TransportHandler {
 
   StateStore::Keep joining_;          // until the log has changed its role
   NodeId shard_;                      // when the role changed last
-  NodeId target_shard_;               // of a move, when the formats were limited last
   MembershipReady ready_;
-  bool lead_due_ = false;  // a primary since the start, that hasn't served yet
   bool started_ = false;
   bool unstored_ = false;  // what membership wanted stored isn't
   TimeMs store_retry_at_ = 0;
   bool routing_due_ = true;
   bool has_settled_slots_ = true;  // when membership was obeyed last
-  Consistency logged_mode_ = Consistency::kMerge;
   std::atomic<bool> paused_{false};
   HealthLog health_log_;
   ClockWatch clock_watch_;

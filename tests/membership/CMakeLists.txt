@@ -15,7 +15,7 @@ syntropy_test(
           detector/failure_ballot_test.cc
           detector/failure_detector_test.cc
           gossip/flow_control_test.cc
-          slots/given_slots_test.cc
+          slots/slot_custodian_test.cc
           gossip/gossip_hostile_test.cc
           gossip/gossip_message_test.cc
           gossip/gossip_rounds_test.cc
@@ -44,6 +44,7 @@ syntropy_test(
           joining_test.cc
     older_disk_test.cc
     stale_lease_test.cc
+    hosted_witness_test.cc
     machines/planner_test.cc
   LINK syntropy_membership)
 syntropy_lump_apart(detector/detector_serves_test.cc gossip/flow_control_test.cc)

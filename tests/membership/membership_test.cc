@@ -81,10 +81,6 @@ TEST_F(MembershipTest, PrimaryThatIsCutOffStopsServingAndIsReplaced) {
   const TimeMs cut = cluster.now();
   ASSERT_TRUE(cluster.run_until([&] { return cluster.node(3).slots().owner(0) == cluster.id(3); }));
   EXPECT_EQ(cluster.node(0).health(cluster.now()), ClusterHealth::kCutOff);
-  const NodeId self = cluster.node(0).self();
-  EXPECT_TRUE(cluster.node(0).set_slot_owner(kSlotCount - 1, self, cluster.now()).is(
-      StatusCode::kUnavailable))
-      << "its other slots would come with it, and may be another's";
   EXPECT_LE(cluster.node(0).serve_until(), cut + 1000) << "before anyone else was elected";
   cluster.heal();
   EXPECT_TRUE(cluster.run_until([&] { return cluster.node(0).primary() == cluster.id(3); }));
@@ -332,19 +328,16 @@ TEST_F(GivenSlotsTest, StayWhenTheirOwnerHearsOnlyAfterARestartThatNoNodeIsLeft)
 }
 
 // Requests for the slots wait at the giver until it hears of the claim.
-// Nobody is told of it, so nothing else gives a reason to store.
-TEST_F(MembershipTest, SlotsThatAreToMoveAreStored) {
-  ASSERT_TRUE(cluster.node(0).set_slot_migrating(7, cluster.id(1), cluster.now()).ok());
-  cluster.settle(0);
-  EXPECT_EQ(cluster.stored(0).ownership.migrating.size(), 1u);
-}
-
 TEST_F(MembershipTest, WhoTakesSlotsTellsTheGiverBeforeRumoursBegin) {
   const SlotRanges moved = {{0, 99}};
+  ASSERT_TRUE(cluster.node(1).expect_slots(moved, cluster.id(0), cluster.now()).ok());
+  cluster.settle(1);
+  cluster.run_for(100);
   ASSERT_TRUE(cluster.node(0).give_slots(moved, cluster.node(1).shard(), cluster.now()).ok());
   cluster.settle(0);
   ASSERT_TRUE(cluster.node(1).take_slots(moved, cluster.id(0), 0, cluster.now()).ok());
   cluster.settle(1);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(1).slots().owner(0) == cluster.id(1); }));
   const TimeMs patience = GossipOptions().rumour_delay_ms - 1;
   EXPECT_TRUE(cluster.run_until(
       [&] { return cluster.node(0).slots().owner(0) == cluster.id(1); }, patience));
@@ -495,7 +488,10 @@ TEST(Membership, WhoWasAwayCountsItsVotersRightWhateverItHearsAtOnce) {
     ASSERT_TRUE(cluster.node(0).forget(cluster.id(5), cluster.now()).ok());
     cluster.settle(0);
     for (const size_t from : {2, 3}) {
-      ASSERT_TRUE(cluster.node(from).del_slots({quarters[from]}, cluster.now()).ok());
+      const auto remove = [&](SlotCustodian& custodian) {
+        return custodian.remove({quarters[from]}, cluster.now());
+      };
+      ASSERT_TRUE(cluster.node(from).change_slots(remove, cluster.now()).ok());
       cluster.settle(from);
     }
     cluster.run_for(6000);

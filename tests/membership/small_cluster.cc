@@ -77,8 +77,45 @@ void SmallCluster::handle(const Event& event) {
   settle(event.to);
 }
 
+bool SmallCluster::are_linked(size_t a, size_t b) const {
+  return nodes_[a].alive && nodes_[b].alive && nodes_[b].membership && !cuts_.contains({a, b});
+}
+
+LogProgress SmallCluster::progress_of(size_t leader, Term term) {
+  const Membership& own = node(leader);
+  const uint64_t offset = nodes_[leader].replication.offset;
+  LogProgress progress{true, own.group().leadership().config.stamp, offset, {}, term};
+  for (size_t i = 0; i < nodes_.size(); ++i) {
+    if (!are_linked(leader, i)) continue;
+    if (node(i).primary() == id(leader) && nodes_[i].replication.term == term)
+      progress.followers.push_back({id(i), nodes_[i].life, node(i).promise(), true, offset});
+    const NodeId witness = witness_id(id(i), own.shard());
+    const std::optional<Promise> promise = node(i).hosted_witnesses().promise(own.shard());
+    if (!promise || !own.is_hosted_witness(witness)) continue;
+    node(i).set_witness_mark(own.shard(), {term, 0, true});
+    progress.followers.push_back({witness, nodes_[i].life, *promise, true, offset});
+  }
+  return progress;
+}
+
+// The node's log reaches the lineage of its leader, and a leader hears of its followers.
+void SmallCluster::replicate(size_t i) {
+  const std::optional<size_t> leader = node(i).primary() ? index_of(node(i).primary()) : i;
+  const std::optional<Term> term =
+      leader && are_linked(i, *leader) ? node(*leader).group().lineage_term() : std::nullopt;
+  OwnReplication& replication = nodes_[i].replication;
+  if (term && (replication.term != *term || (leader == i && !replication.complete))) {
+    replication.term = *term;
+    replication.complete = true;
+    node(i).set_replication(replication, now());
+  }
+  node(i).set_progress(term && leader == i ? progress_of(i, *term) : LogProgress(), now());
+}
+
 void SmallCluster::settle(size_t i) {
   Node& node = nodes_[i];
+  // A step of the shard's group may wait for the log to commit by the config of the step before.
+  for (int step = 0; step < 4; ++step) replicate(i);
   node.membership->take_ready(ready_);
   MembershipReady ready;
   std::swap(ready, ready_);
@@ -87,6 +124,8 @@ void SmallCluster::settle(size_t i) {
     if (!state.ok()) std::abort();  // what is stored is always readable
     node.stored = *state;
     node.stored->lost_clock = node.membership->lost_clock();
+    node.stored->shard = node.membership->group().state();
+    node.stored->witnesses = node.membership->hosted_witnesses().states();
   }
   for (MembershipSend& out : ready.sends) {
     if (const auto to = index_of(out.to)) send(i, *to, std::move(out.message));
@@ -155,6 +194,7 @@ void SmallCluster::set_clock(size_t i, HlcStamp clock) {
 void SmallCluster::cut(size_t a, size_t b) {
   network_.cut(a, b);
   network_.cut(b, a);
+  cuts_.insert({{a, b}, {b, a}});
 }
 
 bool SmallCluster::agreed() {

@@ -1,11 +1,13 @@
 // SmallCluster: a handful of Memberships that begin as strangers, in virtual time, over a network
 // that delays; for tests of what the cores do together. What a node stores is kept, so that it can
-// be restarted with its disk, with an older one, or with none.
+// be restarted with its disk, with an older one, or with none. No rows travel: a replica that
+// reaches its primary has the whole log at once.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,6 +34,7 @@ class SmallCluster {
   void meet(size_t from, size_t to);
   void meet_all();
   void kill(size_t i);
+  bool is_alive(size_t i) const { return nodes_[i].alive; }
   /// With the state stored last, or with `state`; the copy of the data as before.
   void restart(size_t i);
   void restart_with(size_t i, const MembershipState& state);
@@ -42,7 +45,10 @@ class SmallCluster {
   void set_clock(size_t i, HlcStamp clock);
   /// From now on no message passes between the two, in either direction.
   void cut(size_t a, size_t b);
-  void heal() { network_.heal(); }
+  void heal() {
+    network_.heal();
+    cuts_.clear();
+  }
 
   bool agreed();
   /// Every living node sees `owner` as the owner of `slot`.
@@ -71,6 +77,9 @@ class SmallCluster {
 
   void begin(size_t i, const MembershipState& state);
   void handle(const Event& event);
+  void replicate(size_t i);
+  LogProgress progress_of(size_t leader, Term term);
+  bool are_linked(size_t a, size_t b) const;
   void send(size_t from, size_t to, Message message);
   std::optional<size_t> index_of(const NodeId& id) const;
 
@@ -78,6 +87,7 @@ class SmallCluster {
   TimeWheel<Event> wheel_;
   LossyNetwork<Event> network_;
   std::vector<Node> nodes_;
+  std::set<std::pair<size_t, size_t>> cuts_;
   MembershipReady ready_;
 };
 

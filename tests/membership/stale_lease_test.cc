@@ -55,20 +55,23 @@ TEST(StaleLease, ForgottenVoterThatReturnsGetsNoGracePeriod) {
 
 class ReshardTest : public testing::ThreePrimaries {};
 
-// The target claims each slot before the source gives it up, so the source's claim is never current.
+// The target claims each slot before the source gives it up, so the source's claim is often outdated.
 TEST_F(ReshardTest, SourceKeepsItsLeasesWhileSlotsMoveOneByOne) {
-  const auto assign = [&](size_t node, int slot) {
-    ASSERT_TRUE(cluster.node(node)
-                    .set_slot_owner(static_cast<uint16_t>(slot), cluster.id(1), cluster.now())
-                    .ok());
+  Membership& source = cluster.node(0);
+  Membership& target = cluster.node(1);
+  const auto change = [&](size_t node, const Status& begun) {
+    ASSERT_TRUE(begun.ok()) << begun.message();
     cluster.settle(node);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.node(node).custodian().is_settled(); }));
   };
-  for (int slot = 0; slot < 5'000; ++slot) {
-    assign(1, slot);
-    cluster.run_for(2);
-    assign(0, slot);
-    assign(2, slot);
-    ASSERT_EQ(cluster.node(0).health(cluster.now()), ClusterHealth::kOk) << "at slot " << slot;
+  for (uint16_t slot = 0; slot < 500; ++slot) {
+    const SlotRanges moved{{slot, slot}};
+    change(1, target.expect_slots(moved, cluster.id(0), cluster.now()));
+    change(0, source.give_slots(moved, target.shard(), cluster.now()));
+    change(1, target.take_slots(moved, cluster.id(0), 0, cluster.now()));
+    ASSERT_TRUE(cluster.run_until(
+        [&] { return source.epochs().given.empty() && source.custodian().is_settled(); }));
+    ASSERT_EQ(source.health(cluster.now()), ClusterHealth::kOk) << "at slot " << slot;
   }
 }
 

@@ -70,23 +70,15 @@ TEST(Takeover, SurvivorThatWasRestartedBeforeServes) {
   EXPECT_TRUE(cluster.run_until([&] { return cluster.node(0).primary() == cluster.id(1); }));
 }
 
-TEST(Takeover, WithTwoPrimariesTheOtherOneIsNeeded) {
+TEST(TwoShards, EachElectsByItsWitnessAndServesWithoutTheOther) {
   SmallCluster cluster(4);
   set_up(cluster, 2);
   cluster.kill(0);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.all_see_owner(0, 2); }, 3000));
+  cluster.kill(2);
   cluster.run_for(5000);
-  for (size_t i = 1; i < 4; ++i) EXPECT_FALSE(serves(cluster, i)) << "one of two is no majority";
-  take_over(cluster, 2);
-  const auto all_serve = [&] {
-    return serves(cluster, 1) && serves(cluster, 2) && serves(cluster, 3);
-  };
-  EXPECT_TRUE(cluster.run_until(all_serve, 3000));
-
-  cluster.kill(1);
-  cluster.run_for(5000);
-  EXPECT_FALSE(serves(cluster, 2));
-  take_over(cluster, 3);
-  EXPECT_TRUE(cluster.run_until([&] { return serves(cluster, 2) && serves(cluster, 3); }, 3000));
+  EXPECT_NE(cluster.node(1).health(cluster.now()), ClusterHealth::kCutOff);
+  EXPECT_TRUE(cluster.node(1).group().leadership().has_majority);
 }
 
 }  // namespace

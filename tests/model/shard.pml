@@ -9,7 +9,7 @@
  * leader of a higher term admits requests without it, whichever of the two comes first. A leader that
  * only half of the members follow can acknowledge nothing. So what it has admitted ends with its disk.
  *
- * With STRICT, nothing is handed over. Votes compare logs, and a follower discards what its leader lacks.
+ * Votes compare logs, and a follower discards what its leader lacks.
  *
  * NODES  nodes              TERMS    terms in all         LOSSES  disks that are lost
  * FIRST  first members,     CHANGES  changes of the       BUG     a deliberate bug; 0 is none
@@ -34,18 +34,18 @@
 byte promised[NODES], config_term[NODES], version[NODES], former[NODES];
 byte members[NODES] = FIRST;
 bool has[NODES], recovering[NODES];
-byte log_term[NODES]; /* STRICT: that of the last lineage whose start its log has reached */
+byte log_term[NODES]; /* that of the last lineage whose start its log has reached */
 
 /* A candidate or a leader. The sets are of nodes, and hold the node itself. */
 byte term[NODES];
 bool leads[NODES];
 byte votes[NODES];      /* have promised the term */
-byte following[NODES];  /* have handed over, and acknowledge in the term */
+byte following[NODES];  /* acknowledge in the term */
 byte holding[NODES];    /* have acknowledged the write in the term */
 byte stored[NODES];     /* have stored the present config in the term */
 byte vouched[NODES];    /* have kept to the term, without a campaign, since a disk was lost */
 bool inherited[NODES];  /* the write was in the log when the present config took effect */
-bool began_with[NODES]; /* STRICT: the write was in the log when the leader's lineage began */
+bool began_with[NODES]; /* the write was in the log when the leader's lineage began */
 
 hidden byte each;
 byte used_terms, changes, losses;
@@ -100,7 +100,7 @@ inline win() {
   leads[SELF] = true; promised[SELF] = term[SELF];
   votes[SELF] = 0; following[SELF] = BIT(SELF); stored[SELF] = BIT(SELF);
   inherited[SELF] = has[SELF] && MAY_CHANGE(SELF);
-  log_term[SELF] = STRICT * term[SELF]; began_with[SELF] = STRICT && has[SELF];
+  log_term[SELF] = term[SELF]; began_with[SELF] = has[SELF];
   config_term[SELF] = term[SELF]; version[SELF] = 0
 }
 
@@ -124,7 +124,7 @@ inline call(v) {
      :: else
      fi;
      if
-     :: !leads[SELF] && (!STRICT || MARK(v) <= MARK(SELF) || BUG == 11) ->
+     :: !leads[SELF] && (MARK(v) <= MARK(SELF) || BUG == 11) ->
         votes[SELF] = votes[SELF] | BIT(v)
      :: leads[SELF] && STAMP(v) == STAMP(SELF) && MAY_CHANGE(SELF) ->
         stored[SELF] = stored[SELF] | BIT(v)
@@ -133,16 +133,11 @@ inline call(v) {
   fi
 }
 
-/* Node v hands over, follows and acknowledges. It may not have got the whole log yet. */
+/* Node v discards its tail, follows and acknowledges. It may not have got the whole log yet. */
 inline serve(v, whole_log) {
   resign(v);
-  if
-  :: STRICT ->
-     has[v] = has[SELF] && (has[v] || began_with[SELF]);
-     log_term[v] = (BUG == 12 && began_with[SELF] -> log_term[v] : term[SELF])
-  :: !STRICT && has[v] && !has[SELF] -> has[SELF] = true; inherited[SELF] = MAY_CHANGE(SELF)
-  :: else
-  fi;
+  has[v] = has[SELF] && (has[v] || began_with[SELF]);
+  log_term[v] = (BUG == 12 && began_with[SELF] -> log_term[v] : term[SELF]);
   has[v] = has[v] || (whole_log && has[SELF]);
   if
   :: (promised[v] == term[SELF] || BUG == 2) && !recovering[v] ->
@@ -160,8 +155,7 @@ inline lose_disk() {
 }
 
 #define STORED (BUG == 5 -> 15 : stored[SELF])
-#define FOLLOWING (STRICT -> following[SELF] : 15)
-#define HOLDING (BUG == 6 || !inherited[SELF] -> FOLLOWING : holding[SELF] | BIT(SELF))
+#define HOLDING (BUG == 6 || !inherited[SELF] -> following[SELF] : holding[SELF] | BIT(SELF))
 #define IS_COMMITTED (ADMITS(SELF) && MAJORITY(STORED & HOLDING, SELF))
 /* Whoever has a promise that v has forgotten is among these nodes, or has one of theirs too. */
 #define VOUCHERS(v) ((vouched[SELF] | BIT(SELF)) & ~BIT(v))

@@ -3,7 +3,6 @@
 SYNTROPY_SOAK=1 adds larger settings and most of the bugs, which take some minutes.
 """
 
-import itertools
 import os
 import re
 import shutil
@@ -31,18 +30,16 @@ BUGS = {
     8: ("half of the members elect a node that is no member", (3, 0b111, 2, 1, 1)),
     9: ("half of the members vouch for a node with an empty disk", (4, 0b1111, 2, 0, 1)),
     10: ("a candidate vouches for a node with an empty disk", (3, 0b111, 2, 1, 1)),
-}
-STRICT_BUGS = {
     11: ("a vote doesn't compare logs", (3, 0b111, 2, 0, 0)),
     12: ("a follower counts before it has reached the leader's lineage", (3, 0b111, 4, 0, 0)),
 }
-QUICK_BUGS = (1, 11)  # they show for each mode that a search can fail
+QUICK_BUGS = (11,)  # it shows that a search can fail
 
 
-def search(setting, is_strict, bug=0):
+def search(setting, bug=0):
     """Returns the number of counterexamples and the number of states."""
-    names = ("NODES", "FIRST", "TERMS", "CHANGES", "LOSSES", "STRICT", "BUG")
-    defines = [f"-D{name}={value}" for name, value in zip(names, (*setting, int(is_strict), bug))]
+    names = ("NODES", "FIRST", "TERMS", "CHANGES", "LOSSES", "BUG")
+    defines = [f"-D{name}={value}" for name, value in zip(names, (*setting, bug))]
     with tempfile.TemporaryDirectory() as folder:
         def run(*command):
             return subprocess.run(command, cwd=folder, check=True, capture_output=True, text=True)
@@ -57,19 +54,18 @@ def search(setting, is_strict, bug=0):
 
 class Shard(unittest.TestCase):
     def test_no_leader_lacks_a_committed_write(self):
-        settings = QUICK + (LARGE if SOAK else ())
-        for setting, is_strict in itertools.product(settings, (False, True)):
-            with self.subTest(setting, is_strict=is_strict):
-                errors, states = search(setting, is_strict)
-                print(f"{setting}, strict={is_strict}: {states:,} states", flush=True)
+        for setting in QUICK + (LARGE if SOAK else ()):
+            with self.subTest(setting):
+                errors, states = search(setting)
+                print(f"{setting}: {states:,} states", flush=True)
                 self.assertEqual(errors, 0)
 
     def test_each_deliberate_bug_is_found(self):
-        for bug, (name, setting) in {**BUGS, **STRICT_BUGS}.items():
+        for bug, (name, setting) in BUGS.items():
             if not SOAK and bug not in QUICK_BUGS:
                 continue
             with self.subTest(name):
-                self.assertEqual(search(setting, bug in STRICT_BUGS, bug)[0], 1)
+                self.assertEqual(search(setting, bug)[0], 1)
 
 
 if __name__ == "__main__":

@@ -38,7 +38,7 @@ MemberRecordPtr make_record(const NodeId& id, const RoleFact& role, const SlotsF
   add(EntryKey::kRole, encode(role));
   add(EntryKey::kSlots, encode(slots));
   add(EntryKey::kIncarnation, encode(IncarnationFact{1}));
-  add(EntryKey::kSoftware, encode(SoftwareFact{announce_formats("1", FormatLevel::kTerms)}));
+  add(EntryKey::kSoftware, encode(SoftwareFact{announce_formats("1")}));
   add(EntryKey::kReplication, encode(ReplicationFact{lineage_of(role.shard), 1000, true}));
   add(EntryKey::kClock, encode(ClockFact{hlc_stamp(kStartUnixMs, 0)}));
   return record;

@@ -13,6 +13,30 @@ constexpr TimeMs kLazyMarkMs = 20;  // while no majority waits for the witness
 
 }  // namespace
 
+Result<WitnessMark> decode_witness_mark(std::string_view payload) {
+  ByteReader reader(payload);
+  WitnessMark mark;
+  const bool has_head =
+      reader.read_fixed64_le(&mark.serial) && reader.read_fixed64_le(&mark.position.offset);
+  Result<History> history = decode_history(reader.rest());
+  if (!has_head || !history.ok() || history->empty())
+    return Status::corruption("a mark for a witness is ill-formed");
+  mark.position.history = std::move(*history);
+  return mark;
+}
+
+std::string encode_witness_ack(const WitnessMark& mark, uint64_t life, const Promise& promise) {
+  std::string ack;
+  ack.reserve(4 * sizeof(uint64_t) + LineageId::kBytes + 1);
+  put_fixed64_le(&ack, mark.serial);
+  put_fixed64_le(&ack, mark.position.offset);
+  ack.append(mark.position.history.back().id.bytes());
+  put_fixed64_le(&ack, life);
+  put_fixed64_le(&ack, promise.term);
+  ack.push_back(promise.recovering ? 1 : 0);
+  return ack;
+}
+
 // --- the primary's side --------------------------------------------------------------------------
 
 void WitnessFeed::set_witnesses(const std::vector<NodeId>& nodes) {
@@ -70,29 +94,18 @@ std::optional<uint64_t> WitnessFeed::offset_of_replicas(const LogProgress& progr
 }
 
 std::vector<std::pair<NodeId, std::string>> WitnessFeed::take_marks(const LogPosition& position,
-                                                                    std::optional<uint64_t> synced,
+                                                                    uint64_t synced,
                                                                     const LogProgress& progress,
                                                                     const Leadership& leadership,
                                                                     TimeMs now) {
   next_deadline_ = now + kMarkRepeatMs;
-  if (const TimeMs lease_ms = leadership.config.lease_ms; synced && lease_ms != 0)
-    watch_lags(*synced, progress, lease_ms, now);
+  if (const TimeMs lease_ms = leadership.config.lease_ms; lease_ms != 0)
+    watch_lags(synced, progress, lease_ms, now);
   const std::optional<uint64_t> replicated = offset_of_replicas(progress, leadership);
-  // After a recovery, the primary may be the only member with data. The shard becomes strict again only
-  // when the witness follows. No request runs until then, and the switch syncs the log.
-  const auto has_data = [this](const NodeId& node) { return !witnesses_.contains(node); };
-  if (!synced && leadership.config.mode == Consistency::kSwitching &&
-      std::ranges::count_if(leadership.config.nodes(), has_data) == 1) {
-    synced = position.offset;
-  }
-  if (!replicated && !synced) {
-    forget_acks();
-    return {};
-  }
   in_sync_since_ = replicated ? std::optional(in_sync_since_.value_or(now)) : std::nullopt;
   if (in_sync_since_) grace_until_ = now + std::min(kGraceMs, now - *in_sync_since_);
   if (!replicated && now < grace_until_) return {};
-  const uint64_t offset = std::min(replicated.value_or(UINT64_MAX), synced.value_or(UINT64_MAX));
+  const uint64_t offset = std::min(replicated.value_or(UINT64_MAX), synced);
   lineage_ = position.history.back().id;
   std::vector<std::pair<NodeId, std::string>> marks;
   for (auto& [node, witness] : witnesses_) {
@@ -151,25 +164,20 @@ void WitnessFeed::add_followers(std::vector<FollowerProgress>* followers) const 
 
 // --- the witness's side --------------------------------------------------------------------------
 
-Status WitnessLog::on_mark(const Peer& primary, std::string_view payload, bool is_strict,
+Status WitnessLog::on_mark(const Peer& primary, std::string_view payload,
                            const std::function<void()>& stored) {
-  ByteReader reader(payload);
-  uint64_t serial = 0;
-  LogPosition mark;
-  const bool has_head = reader.read_fixed64_le(&serial) && reader.read_fixed64_le(&mark.offset);
-  Result<History> history = decode_history(reader.rest());
-  if (!has_head || !history.ok() || history->empty())
-    return Status::corruption("a mark for a witness is ill-formed");
-  mark.history = std::move(*history);
+  Result<WitnessMark> decoded = decode_witness_mark(payload);
+  if (!decoded.ok()) return decoded.status();
+  LogPosition& mark = decoded->position;
   const LogPosition own = keyspace_.replication_log()->position();
   // A mark that comes late, or from a replaced leader, must not take an acknowledged one back.
   if (own.contains({mark.history.back().id, mark.offset}) && own.history != mark.history) return {};
-  if (is_storing_ || (is_strict && term_of(mark) < term_of(own))) return {};
+  if (is_storing_ || term_of(mark) < term_of(own)) return {};
   if (own.history == mark.history) mark.offset = std::max(mark.offset, own.offset);
-  const auto end = [this, primary, serial, mark, stored](const Status& done) {
+  const auto end = [this, primary, answered = *decoded, stored](const Status& done) {
     transport_.post([=, this] {
       is_storing_ = false;
-      if (done.ok()) acknowledge(primary, serial, mark);
+      if (done.ok()) acknowledge(primary, answered);
       stored();
     });
   };
@@ -182,18 +190,10 @@ Status WitnessLog::on_mark(const Peer& primary, std::string_view payload, bool i
   return {};
 }
 
-void WitnessLog::acknowledge(const Peer& primary, uint64_t serial, const LogPosition& mark) {
-  synced_ = mark;
+void WitnessLog::acknowledge(const Peer& primary, const WitnessMark& mark) {
+  synced_ = mark.position;
   stored_at_ = transport_.now();
-  std::string ack;
-  ack.reserve(4 * sizeof(uint64_t) + LineageId::kBytes + 1);
-  put_fixed64_le(&ack, serial);
-  put_fixed64_le(&ack, mark.offset);
-  ack.append(mark.history.back().id.bytes());
-  put_fixed64_le(&ack, life_);
-  put_fixed64_le(&ack, promise_.term);
-  ack.push_back(promise_.recovering ? 1 : 0);
-  transport_.send(primary, kWitnessAckType, std::move(ack));
+  transport_.send(primary, kWitnessAckType, encode_witness_ack(mark, life_, promise_));
 }
 
 }  // namespace syntropy

@@ -1,10 +1,11 @@
 // A *witness* is a member that stores how far the log has come, and no rows. To its shard it is a replica
-// like any other, which is never promoted. It votes only for a node whose log has reached its mark.
+// like any other, which is never promoted. It votes only for a node whose log has reached its mark. A set's
+// witness keeps the mark as the position of its own log. A hosted one keeps it in witness_marks.h.
 //
 //   1. While a replica with data is in sync, the primary marks no more than that replica has acknowledged.
 //      So a write commits when both data nodes have it, and either can be elected.
-//   2. Without such a replica, a strict primary marks all that it has synced. Writes then commit with one
-//      copy, and the replica can't be elected until it has caught up. A merging primary marks nothing.
+//   2. Without such a replica, the primary marks all that it has synced. Writes then commit with one
+//      copy, and the replica can't be elected until it has caught up.
 //
 // A replica is in sync by its progress, not by its answers. It *lags* if it hasn't acknowledged what the
 // primary synced two leases ago, as when its disk hangs or its link is cut. It is in sync again when it holds
@@ -35,6 +36,16 @@
 
 namespace syntropy {
 
+struct WitnessMark {
+  uint64_t serial = 0;
+  LogPosition position;  // its history is not empty
+};
+
+/// kCorruption: the mark is ill-formed.
+Result<WitnessMark> decode_witness_mark(std::string_view payload);
+/// `life` is random for each start of the witness, so that the primary notices a restart.
+std::string encode_witness_ack(const WitnessMark& mark, uint64_t life, const Promise& promise);
+
 /// The primary's side. No I/O.
 class WitnessFeed {
  public:
@@ -50,13 +61,13 @@ class WitnessFeed {
   void forget_acks();
 
   /// The marks to send now, by the two rules. `position` is the primary's, and `synced` how much of its
-  /// log is on its disk; unset in a shard that merges.
+  /// log is on its disk.
   std::vector<std::pair<NodeId, std::string>> take_marks(const LogPosition& position,
-                                                         std::optional<uint64_t> synced,
+                                                         uint64_t synced,
                                                          const LogProgress& progress,
                                                          const Leadership& leadership, TimeMs now);
   TimeMs next_deadline() const { return next_deadline_; }
-  /// As of the last take_marks(). False in a shard that merges, or has no witness.
+  /// As of the last take_marks(). False in a shard that has no witness.
   bool is_lagging(const NodeId& replica) const;
   /// kCorruption: it is ill-formed.
   Status on_ack(const NodeId& from, std::string_view payload, TimeMs now);
@@ -92,7 +103,7 @@ class WitnessFeed {
   TimeMs next_deadline_ = UINT64_MAX;
 };
 
-/// The witness's side.
+/// The side of a set's witness.
 class WitnessLog {
  public:
   /// The references outlive this and its jobs. `promise` is what the node has stored at any time.
@@ -101,19 +112,19 @@ class WitnessLog {
       : keyspace_(keyspace), transport_(transport), work_(work), promise_(promise), life_(life) {}
 
   /// Of this node's primary. `stored` is called on the loop. kCorruption: the mark is ill-formed.
-  Status on_mark(const Peer& primary, std::string_view payload, bool is_strict,
+  Status on_mark(const Peer& primary, std::string_view payload,
                  const std::function<void()>& stored);
   /// When it has stored a mark last. 0: never.
   TimeMs stored_at() const { return stored_at_; }
 
  private:
-  void acknowledge(const Peer& primary, uint64_t serial, const LogPosition& mark);
+  void acknowledge(const Peer& primary, const WitnessMark& mark);
 
   Keyspace& keyspace_;
   Transport& transport_;
   StoreWork& work_;
   const Promise& promise_;
-  const uint64_t life_;  // random, so that the primary notices a restart
+  const uint64_t life_;  // encode_witness_ack()
   LogPosition synced_;
   bool is_storing_ = false;
   TimeMs stored_at_ = 0;

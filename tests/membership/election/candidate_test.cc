@@ -218,25 +218,6 @@ TEST_F(CandidateTest, SiblingThatMayNotStandIsNoBetter) {
   EXPECT_EQ(sent<VoteRequest>().size(), 4u);
 }
 
-TEST_F(CandidateTest, WithDataTooOldDoesNotStand) {
-  view_.own.data_age_ms = 1000 + 10'000 + 10'000 + 1;
-  fail_primary(1000);
-  run(100'000);
-  EXPECT_TRUE(sent_.empty());
-  view_.own.data_age_ms -= 1;
-  tick(100'000);
-  EXPECT_EQ(sent<Standing>().size(), 2u);
-}
-
-TEST_F(CandidateTest, WithValidityFactorZeroStandsHoweverOldItsData) {
-  ElectionOptions any_age = options();
-  any_age.replica_validity_factor = 0;
-  election_.set_options(any_age);
-  view_.own.data_age_ms = 1'000'000'000;
-  fail_primary(1000);
-  EXPECT_EQ(sent<Standing>().size(), 2u);
-}
-
 TEST_F(CandidateTest, WithNoFailoverOrWithoutAFirstSyncDoesNotStand) {
   ElectionOptions never = options();
   never.replica_no_failover = true;

@@ -30,7 +30,7 @@ struct Node {
                            {{static_cast<uint16_t>(100 * i), static_cast<uint16_t>(100 * i + 9)}}};
       if (i == number) {
         EXPECT_TRUE(ownership.set_config_epoch(i, false).ok());
-        EXPECT_TRUE(ownership.add_slots(fact.slots).ok());
+        ownership.assume(fact.slots, {}, {});
       } else {
         ownership.set_claim(node(i), fact, kLinger);
       }
@@ -262,7 +262,6 @@ TEST(ManualFailover, ForceDoesNotMindOldDataNorNoFailover) {
   ElectionOptions never;
   never.replica_no_failover = true;
   replica.election.set_options(never);
-  replica.view.own.data_age_ms = 1'000'000'000;
   ASSERT_TRUE(replica.election.start_manual(FailoverMode::kForce, 0).ok());
   EXPECT_EQ(requests(replica.take()), 3u);
 }

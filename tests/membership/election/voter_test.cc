@@ -249,7 +249,7 @@ TEST_F(VoterTest, RepeatsItsVoteForALostAnswer) {
 }
 
 TEST_F(VoterTest, RefusesWithoutSlots) {
-  ownership_.flush_slots();
+  ownership_.assume({}, {}, {});
   EXPECT_EQ(answer(11, request(4)), reason(RefusalReason::kNotAVoter));
 }
 
