@@ -25,7 +25,6 @@
 #include "rpc/tls_context.h"
 #include "server/config/eviction_policy.h"
 #include "server/config/write_acks.h"
-#include "server/protocol/resp/dialect.h"
 #include "storage/engine/rocks/rocks_options.h"  // WalRecovery
 
 namespace syntropy {
@@ -152,7 +151,6 @@ struct GeneralConfig {
   std::string pid_file;         // empty = none, or kDaemonPidFile for a daemon
   Supervision supervised = Supervision::kNone;
   bool daemonize = false;  // has no effect under a supervisor
-  Dialect dialect = Dialect::kRedis74;
   std::uint64_t stream_idmp_duration_s = 100;  // for streams without XCFGSET
   std::uint64_t stream_idmp_max_size = 100;    // messages of each producer
 
@@ -291,7 +289,7 @@ struct ClusterTls {
 struct ClusterConfig {
   bool enabled = false;
   int port = 0;  // of the bus; 0 = the client port + kClusterPortDistance
-  std::uint64_t node_timeout_ms = 15000;
+  std::uint64_t node_timeout_ms = 2000;
   std::string secret;  // empty = peers are taken as what they say
   std::string secret_file;
   ClusterTls tls;  // all empty = no TLS
@@ -303,19 +301,17 @@ struct ClusterConfig {
   ClusterRouting routing = ClusterRouting::kRedirect;  // of clients on `port`
   int proxy_port = 0;                                  // whose clients are always kProxy; 0 = none
   bool proxy_splits = false;                           // requests with keys of several slots
-  bool require_full_coverage = true;
+  bool require_full_coverage = false;
   bool allow_reads_when_down = false;
   bool slot_stats = false;
   std::int64_t slot_migration_log_max_len = 1000;
   std::int64_t slot_migration_percent = 12;
   bool allow_pubsubshard_when_down = true;
   std::string sentinel_master_name;  // empty = primaries are known by their shard ids alone
-  std::uint64_t replica_validity_factor = 10;  // 0 = any replica may stand for election
   bool replica_no_failover = false;
   bool allow_replica_migration = true;
-  WriteAcks write_acks = WriteAcks::kOne;
-  std::uint64_t write_acks_timeout_ms = 1000;
-  bool strict = false;  // cluster-consistency
+  WriteAcks write_acks = WriteAcks::kMajority;
+  std::uint64_t write_acks_timeout_ms = 10000;
   bool tls_optional = false;
   bool prefers_hostnames = false;  // cluster-preferred-endpoint-type
   int databases = 1;               // that clients of a cluster may select
@@ -331,6 +327,8 @@ struct ClusterConfig {
   int shards = 0;     // 0 = the cluster is made by hand
   int replicas = 2;   // of each primary
 
+  /// Whether the node is a member of a replica set: a cluster of one shard, whose members pass
+  /// requests on to their primary.
   bool is_set() const { return !replica_set.empty() && !enabled; }
   /// Whether the node has a bus, and a log for other nodes.
   bool has_peers() const { return enabled || is_set(); }

@@ -165,10 +165,6 @@ void add_general(TableBuilder& table) {
 }
 
 void add_compatibility(TableBuilder& table) {
-  table.add("redis-compatibility", kAtStart | kOfSet,
-            "The Redis version that the node reports, and whose forms of replies it gives.",
-            enum_option(SYNTROPY_FIELD(int, general.dialect),
-                        {{"7.4", number(Dialect::kRedis74)}, {"7.0", number(Dialect::kRedis70)}}));
   table.add("stream-idmp-duration", kChangeable | kOfSet,
             "How long a stream remembers a message of XADD with IDMP, unless XCFGSET has set that.",
             integer_option(SYNTROPY_FIELD(std::int64_t, general.stream_idmp_duration_s), "seconds",

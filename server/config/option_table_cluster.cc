@@ -125,9 +125,8 @@ Option seeds_option() {
 void add_formation(TableBuilder& table) {
   table.add("replica-set", kAtStart,
             "Run as a member of the replica set with this name. Clients see one standalone server. "
-            "It changes these defaults: strict consistency, a node timeout of 2 s, a write-acks "
-            "timeout of 10 s, and the name for Sentinel clients. With cluster-shards or "
-            "cluster-enabled, the set becomes a cluster that keeps these and its databases.",
+            "The name is also the default of sentinel-master-name. With cluster-shards or "
+            "cluster-enabled, the set becomes a cluster that keeps its databases.",
             string_option(SYNTROPY_FIELD(std::string, cluster.replica_set), "<name>",
                           check_declared_name));
   table.add("replica-set-port", kChangeable,
@@ -290,13 +289,6 @@ void add_failover(TableBuilder& table) {
   table.add("cluster-allow-pubsubshard-when-down", kChangeable | kOfSet,
             "Serve shard channels even while the cluster is down.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_pubsubshard_when_down)));
-  Option& validity =
-      table.add("cluster-replica-validity-factor", kChangeable,
-                "A replica that lost its primary more than this many node timeouts ago is not "
-                "promoted; 0 is no limit.",
-                integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replica_validity_factor),
-                               "factor", 0, kMaxInt));
-  validity.alias = "cluster-slave-validity-factor";
   Option& no_failover = table.add("cluster-replica-no-failover", kChangeable,
                                   "Promote this replica only by CLUSTER FAILOVER.",
                                   bool_option(SYNTROPY_FIELD(bool, cluster.replica_no_failover)));
@@ -305,14 +297,10 @@ void add_failover(TableBuilder& table) {
             "A primary that loses its last slot becomes a replica of the new owner. A spare "
             "replica moves to a primary that has none.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_replica_migration)));
-  table.add("cluster-consistency", kChangeable | kOfSet,
-            "After a failover, merge what only the old primary has. Or be strict: every reply is "
-            "linearizable, and a shard needs three nodes.",
-            enum_option(SYNTROPY_FIELD(int, cluster.strict), {{"merge", 0}, {"strict", 1}}));
   table.add("cluster-write-acks", kChangeable | kOfSet,
-            "How many nodes of a shard must hold a write before the reply: this one, a majority, "
-            "a majority with a second zone, or all. CLIENT WRITE-ACKS "
-            "overrides it for a connection.",
+            "How many nodes of a shard must hold a write before the reply: only the primary, a "
+ "majority, a majority with a second zone, or all. With 1, a failover can lose the last "
+ "writes. CLIENT WRITE-ACKS overrides it for a connection.",
             enum_option(SYNTROPY_FIELD(int, cluster.write_acks),
                         {{"1", static_cast<int>(WriteAcks::kOne)},
                          {"majority", static_cast<int>(WriteAcks::kMajority)},

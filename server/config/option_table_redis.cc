@@ -1,4 +1,4 @@
-// The options of Redis that aren't options here: those of which only one value is true, and those
+// The names that aren't options here: those of which only one value is true, and those of Redis
 // that have no effect, which a redis.conf may hold all the same. See option_table.cc.
 //
 // An option has no effect here when nobody loses by that: it tunes how Redis works, or asks for less
@@ -76,6 +76,20 @@ void add_fixed(TableBuilder& table) {
                          "argument must be \"\": the system chooses the address that this node "
                          "connects from",
                          as_text));
+  table.add(
+      "cluster-consistency", kChangeable, "Every shard is linearizable.",
+      fixed_option("strict", "strict",
+                   "argument must be 'strict': shards don't merge, so remove this option. For "
+                   "replies that don't wait for replicas, write 'cluster-write-acks 1'. For "
+                   "writes on both sides of a cut network, link sites (see 'syntropy site')",
+                   as_name));
+  table.add(
+      "redis-compatibility", kChangeable, "Replies have the forms of Redis 7.4.",
+      fixed_option("7.4", "7.4",
+                   "argument must be '7.4': remove this option, or write 'redis-compatibility "
+                   "7.4'. The changelog of 2.0 lists the replies that differ from those of "
+                   "Redis 7.0, and how to find keys such as 3.2999999999999998",
+                   as_text));
 }
 
 // --- no effect -----------------------------------------------------------------------------------
@@ -146,6 +160,7 @@ constexpr WithoutEffect kWithoutEffect[] = {
     {"maxmemory-eviction-tenacity", "", as_integer, "10"},
     {"replica-ignore-maxmemory", "slave-ignore-maxmemory", as_bool, "yes"},
     // Its replication.
+    {"cluster-replica-validity-factor", "cluster-slave-validity-factor", as_integer, "10"},
     {"repl-diskless-sync", "", as_bool, "yes"},
     {"repl-diskless-sync-delay", "", as_integer, "5"},
     {"repl-diskless-sync-max-replicas", "", as_integer, "0"},

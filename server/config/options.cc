@@ -50,7 +50,7 @@ std::string_view group_title(OptionGroup group) {
     case OptionGroup::kCluster:
       return "Cluster";
     case OptionGroup::kFixed:
-      return "Options of Redis with only one value here";
+      return "Options with only one value";
     case OptionGroup::kWithoutEffect:
       return "Options of Redis without effect here";
   }

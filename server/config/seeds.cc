@@ -11,9 +11,6 @@
 namespace syntropy {
 namespace {
 
-constexpr uint64_t kSetNodeTimeoutMs = 2000;
-constexpr uint64_t kSetWaitMs = 10'000;
-
 // Takes the number behind `at` off the text. False: it is no port.
 bool take_port(std::string_view* text, size_t at, uint16_t* port) {
   if (at == std::string_view::npos) return true;
@@ -74,12 +71,9 @@ void apply_declared_defaults(Config& config,
     config.cluster.enabled = true;
   if (is_front && !is_named("cluster-routing")) config.cluster.routing = ClusterRouting::kProxy;
   if (declared.replica_set.empty() && !is_front) return;
-  // A set that has grown into a cluster keeps its databases, and all its other defaults.
+  // A set that has grown into a cluster keeps its databases, and its name for Sentinel clients.
   if (declared.enabled && !is_named("cluster-databases"))
     config.cluster.databases = config.general.databases;
-  if (!is_named("cluster-consistency")) config.cluster.strict = true;
-  if (!is_named("cluster-node-timeout")) config.cluster.node_timeout_ms = kSetNodeTimeoutMs;
-  if (!is_named("cluster-write-acks-timeout")) config.cluster.write_acks_timeout_ms = kSetWaitMs;
   if (!is_named("sentinel-master-name")) config.cluster.sentinel_master_name = declared.replica_set;
 }
 

@@ -8,8 +8,9 @@
 
 namespace syntropy {
 
+/// A later level waits for all that an earlier one does.
 enum class WriteAcks : uint8_t {
-  kOne,       // this node's own, as appendfsync says
+  kOne,       // the primary's own: an early reply (server/execution/copies.h)
   kMajority,  // of the shard: this node and its replicas
   kZones,  // a majority, and a copy in a second zone
   kAll,

@@ -15,7 +15,6 @@ syntropy_library(
           spool_runner.cc
           spooled_command.cc
           transaction_copies.cc
-          unit_scope.cc
           relay.cc
           relay_message.cc
           resumption.cc

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "server/dispatch/resolve.h"
-#include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
 #include "server/services/clients/key_watch.h"
 
@@ -71,10 +70,9 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   stand_in.db = waiter->db;
   stand_in.protocol = waiter->protocol;
   stand_in.authenticated = true;
-  stand_in.asking = 1;
   stand_in.write_acks = waiter->write_acks;
   stand_in.shared.readonly = waiter->readonly;
-  stand_in.served_key = key;
+  stand_in.has_waited = true;
   const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
   Request request = resolve(server_, stand_in, args, turn);
   if (deny(waiter, stand_in, request, turn)) return true;
@@ -98,7 +96,6 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   ReplyWriter writer(&reply, waiter->protocol, &budget);
   const RunTerms terms{.now_ms = turn.now_ms, .lock = RunLock::kExclusive, .budget = &budget};
   tick.release_savepoints();
-  UnitScope unit(stand_in, request, turn);
   const Turn::Clock::time_point began = Turn::Clock::now();
   const RunOutcome outcome = run_command(tick, terms, [&] {
     CommandRunner(server_).call(stand_in, {*request.spec, args}, writer, turn);
@@ -106,13 +103,13 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   const std::chrono::nanoseconds elapsed = Turn::Clock::now() - began;
   waiter->served_ns = static_cast<uint64_t>(elapsed.count());
   turn.last += elapsed;  // or the time would also count for the next command
-  if (outcome == RunOutcome::kDone) unit.finish(reply);
   if (outcome != RunOutcome::kDone) reply = waiter->refusal(tick_error(tick.error()));
   turn.stats.add(kChanges, tick.take_changes());
-  const Guarantee guarantee = turn.guarantee(stand_in, request);
-  turn.read_offset = std::max(turn.read_offset, copies_for(guarantee, server_).offset);
+  const Guarantee guarantee = turn.promise(stand_in, request);
+  const Copies copies = copies_for(guarantee, server_);
+  turn.read_offset = std::max(turn.read_offset, copies.offset);
   turn.reply_bytes += reply.size();
-  turn.served.push_back({waiter, std::move(reply), guarantee.acks});
+  turn.served.push_back({waiter, std::move(reply), std::max(guarantee.acks, copies.acks)});
   return true;
 }
 

@@ -9,7 +9,6 @@
 #include "server/dispatch/pipeline.h"
 #include "server/dispatch/resolve.h"
 #include "server/dispatch/transaction_copies.h"
-#include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/key_positions.h"
 #include "server/execution/watch_check.h"
@@ -131,15 +130,12 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
                         request.is_exec() ? std::nullopt : request.keys.only_slot()};
   const RunTerms terms{turn.now_ms, lock_of(request), tier, may_spool,
                        budget_for(*request.spec, &budget)};
-  UnitScope unit(client, request, turn);
   const RunOutcome outcome = run_command(turn.tick, terms, [&] {
     if (request.is_exec()) return call_transaction(client, request, tier, output, turn);
     ReplyWriter reply(output, client.protocol, terms.budget);
     call(client, command, reply, turn);
   });
-  if (outcome == RunOutcome::kDone) {
-    unit.finish(std::string_view(*output).substr(mark));
-  } else {
+  if (outcome != RunOutcome::kDone) {
     drop_reply(output, mark);
     client.waiter.reset();
     if (outcome == RunOutcome::kMissed) {
@@ -176,7 +172,6 @@ void CommandRunner::reject(Client& client, const Request& request, const Admissi
 void CommandRunner::call(Client& client, const Command& command, ReplyWriter& reply,
                          Turn& turn) const {
   (void)turn.tick.take_changes();  // of a first try that was rolled back
-  if (turn.unit != nullptr) turn.unit->note_command(client.db, command.spec, command.args);
   Call call{command.args, command.spec, client, turn.tick, reply, server_, turn.now_ms};
   RequestBudget& budget = RequestBudget::current();
   if (client.attempt != nullptr && client.attempt->in_script) budget.renew_steps();
@@ -228,8 +223,6 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
       reply.error(denied);
     } else if (turn.copies == nullptr || !turn.copies->commit(place, turn.tick, reply)) {
       call(client, command, reply, turn);
-    } else if (turn.unit != nullptr) {
-      turn.unit->note_command(client.db, command.spec, args);
     }
     if (budget.is_exceeded()) break;
     account(client, command, std::string_view(*output).substr(mark), turn.lap(), turn);

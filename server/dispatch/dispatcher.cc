@@ -86,7 +86,7 @@ void Dispatcher::run(Session& session, std::string_view fresh, Turn& turn) {
 Session::Wait Dispatcher::execute(Session& session, Turn& turn) {
   Client& client = session.client();
   --turn.commands_left;
-  if (server_.is_set) {
+  if (server_.forwards_requests) {
     if (const std::optional<Wait> wait = relay(session, turn)) return *wait;
   }
   if (client.reply_mode == Client::ReplyMode::kSkipNext) {
@@ -111,7 +111,7 @@ std::optional<Session::Wait> Dispatcher::relay(Session& session, Turn& turn) {
   Client& client = session.client();
   const Relay& relay = session.relay();
   if (const Term term = session.guest().term; term != 0 && !routing.leads_set_in(term)) {
-    const bool is_electing = !routing.primary && routing.quorum.reads == Quorum::State::kAwaited;
+    const bool is_electing = !routing.primary && routing.quorum.majority == Quorum::State::kAwaited;
     return is_electing || relay.is_stranded(client, routing) ? Wait::kPause : Wait::kRelease;
   }
   if ((relay.is_bypassed() && routing.leads_set()) || session.is_link()) return std::nullopt;
@@ -176,10 +176,10 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
   request.is_proxied = client.proxied || session.is_link();
   request.waited_for_room = tries.waited_for_room;
   request.waited_for_slot = tries.has_waited_for_owner(
-      server_.is_set ? turn.config.cluster.write_acks_timeout_ms : kSlotWaitMs, turn.now_ms);
+      server_.forwards_requests ? turn.config.cluster.write_acks_timeout_ms : kSlotWaitMs,
+      turn.now_ms);
   std::string error;
-  const Admission admission =
-      admit_now(server_, client, request, session.read_tier(), turn, &error);
+  const Admission admission = admit_now(server_, client, request, turn, &error);
   if (admission.action != Action::kWaitForSlot) tries.unserved_since_ms = 0;
   switch (admission.action) {
     case Action::kRun:
@@ -189,8 +189,6 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
       client.transaction.add(request.spec, request.flags, request.args);
       ReplyWriter(&session.output(), client.protocol).simple_string("QUEUED");
       return Wait::kNone;
-    case Action::kLookUp:
-      return session.await_rows(turn);
     case Action::kWaitForSlot:
       return await_owner(tries, turn.now_ms);
     case Action::kWaitForRoom:
@@ -331,12 +329,15 @@ std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& tur
     session.tries().locked_key = turn.locked_key;
     return std::nullopt;
   }
+  const Guarantee guarantee = turn.promise(client, request);
   const Commit commit = commit_tick(turn.tick, server_.durability);
   scripts_.finish();
   if ((request.all_flags & kSpools) != 0 && server_.apply_spools) server_.apply_spools();
   // What made an XREAD long is gone, and only the I/O thread can let it wait.
   if (std::exchange(client.waiter, nullptr)) return std::nullopt;
-  const ReplyGate gate = wait_for_gate(commit, server_, turn.guarantee(client, request));
+  // The command waits without a worker, and end_wait() ends its request.
+  if (client.replica_wait) return output;
+  const ReplyGate gate = wait_for_gate(commit, server_, guarantee);
   if (!gate.is_open()) {
     if (!output.starts_with('-')) {
       server_.stats.record_late_error(turn.stats, command_index(*request.spec), gate.error());

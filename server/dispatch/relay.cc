@@ -77,7 +77,7 @@ bool are_sentinel_events(std::span<const std::string_view> channels) {
 }
 
 // What goes to the primary in place of a password of AUTH or HELLO.
-std::string hashed_password(Client& client, const std::string& password, const Routing& routing) {
+std::string hashed_password(Client& client, const std::string& password) {
   constexpr size_t kMaxRemembered = 16;
   std::vector<std::string>& made = client.hashed_passwords;
   if (std::ranges::count(made, password) != 0) return password;  // the request is passed on again
@@ -85,7 +85,6 @@ std::string hashed_password(Client& client, const std::string& password, const R
   const bool looks_hashed = password.starts_with(kRelayedHashPrefix);
   if (password.size() > User::kMaxPasswordBytes)
     return looks_hashed ? password.substr(1) : password;
-  if (routing.has_version_1 && !looks_hashed) return password;
   if (made.size() == kMaxRemembered) made.erase(made.begin());
   return made.emplace_back(std::string(kRelayedHashPrefix) + sha256_hex(password));
 }
@@ -93,7 +92,7 @@ std::string hashed_password(Client& client, const std::string& password, const R
 // The request with hashes in place of its passwords. Nullopt if it is to be passed on as it is.
 template <class Args>
 std::optional<std::string> with_hashed_passwords(Client& client, const CommandSpec* command,
-                                                 const Args& args, const Routing& routing) {
+                                                 const Args& args) {
   // The member of a guest has done this already.
   if (command == nullptr || client.is_guest || args.size() < 2) return std::nullopt;
   if ((command->flags & kNoAuth) == 0 && command->subcommands.empty()) return std::nullopt;
@@ -103,12 +102,12 @@ std::optional<std::string> with_hashed_passwords(Client& client, const CommandSp
   if (name != "auth" && name != "hello" && name != "acl|setuser") return std::nullopt;
   std::vector<std::string> words(args.begin(), args.end());
   if (name == "auth") {
-    words.back() = hashed_password(client, words.back(), routing);
+    words.back() = hashed_password(client, words.back());
   } else if (name == "hello") {
     // As hello_command() reads the options: SETNAME has one argument, and AUTH two.
     for (size_t i = 2; i + 2 < words.size(); i += 2) {
       if (!equals_ignoring_case(words[i], "auth")) continue;
-      words[i + 2] = hashed_password(client, words[i + 2], routing);
+      words[i + 2] = hashed_password(client, words[i + 2]);
       ++i;
     }
   } else {
@@ -262,8 +261,8 @@ Relay::Route Relay::pass_on(Client& client, const CommandSpec* command,
     open(client, routing.relay_link, {});
   }
   if (!std::exchange(uses_guest_, true) && client.transaction.is_queueing())
-    pass_transaction(client, routing);
-  const std::optional<std::string> hashed = with_hashed_passwords(client, command, args, routing);
+    pass_transaction(client);
+  const std::optional<std::string> hashed = with_hashed_passwords(client, command, args);
   if (hashed) bytes = *hashed;
   output_.requests.append(bytes);
   if (command != nullptr) follow_transaction(*command);
@@ -284,13 +283,13 @@ void Relay::follow_transaction(const CommandSpec& command) {
 }
 
 // None of its commands has run.
-void Relay::pass_transaction(Client& client, const Routing& routing) {
+void Relay::pass_transaction(Client& client) {
   assert(output_.requests.empty() && !is_busy());
   append_request(&output_.requests, {"MULTI"});
   repeated_ = "+OK\r\n";
   for (const QueuedCommand& queued : client.transaction.take().queue) {
     if (const std::optional<std::string> hashed =
-            with_hashed_passwords(client, find_command(queued.args[0]), queued.args, routing)) {
+            with_hashed_passwords(client, find_command(queued.args[0]), queued.args)) {
       output_.requests += *hashed;
     } else {
       append_request(&output_.requests, queued.args);

@@ -115,7 +115,7 @@ class Relay {
                                           const Routing& routing);
   Route pass_on(Client& client, const CommandSpec* command, std::span<const std::string_view> args,
                 std::string_view bytes, const Routing& routing);
-  void pass_transaction(Client& client, const Routing& routing);
+  void pass_transaction(Client& client);
   void follow_transaction(const CommandSpec& command);
 
   /// What has been passed on since the last MULTI, up to its end.

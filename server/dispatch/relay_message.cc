@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "server/execution/access_checks.h"
+#include "storage/base/text_coding.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/row/unit.h"
 
 namespace syntropy {
 namespace {
@@ -56,11 +56,6 @@ void apply_login(const ServerContext& server, const std::string& name, uint8_t l
 
 void append_message(uint16_t lane, const RelayMessage& message, std::string* batch) {
   if (batch->empty()) put_fixed16_le(batch, lane);
-  if (message.kind >= RelayMessage::Kind::kReport) {
-    assert(message.number == 0);
-    const std::string note = std::string(1, static_cast<char>(message.kind)).append(message.bytes);
-    return append_message(lane, {RelayMessage::Kind::kCredit, message.channel, 0, note}, batch);
-  }
   batch->push_back(static_cast<char>(message.kind));
   put_varint64(batch, message.channel);
   put_varint64(batch, message.number);
@@ -70,20 +65,11 @@ void append_message(uint16_t lane, const RelayMessage& message, std::string* bat
 bool read_message(ByteReader* reader, RelayMessage* message) {
   uint8_t kind = 0;
   uint64_t size = 0;
-  if (!reader->read_u8(&kind) || kind > static_cast<uint8_t>(RelayMessage::Kind::kRelease))
+  if (!reader->read_u8(&kind) || kind > static_cast<uint8_t>(RelayMessage::Kind::kPause))
     return false;
   message->kind = static_cast<RelayMessage::Kind>(kind);
-  if (!reader->read_varint64(&message->channel) || !reader->read_varint64(&message->number) ||
-      !reader->read_varint64(&size) || !reader->read_bytes(size, &message->bytes)) {
-    return false;
-  }
-  if (message->kind != RelayMessage::Kind::kCredit || message->bytes.empty()) return true;
-  // The note of a newer node stays a credit of 0.
-  const auto note = static_cast<RelayMessage::Kind>(message->bytes.front());
-  if (note < RelayMessage::Kind::kReport || note > RelayMessage::Kind::kPause) return true;
-  message->kind = note;
-  message->bytes.remove_prefix(1);
-  return true;
+  return reader->read_varint64(&message->channel) && reader->read_varint64(&message->number) &&
+         reader->read_varint64(&size) && reader->read_bytes(size, &message->bytes);
 }
 
 bool is_bound(const Client& client) {

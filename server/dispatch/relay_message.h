@@ -2,7 +2,7 @@
 // (relay.h). At the primary, that client is a *guest*. Its *channel* is its id at the member.
 //
 //   batch   := lane:u16 message*                 lane: the member's I/O thread (little-endian)
-//   message := kind:u8 channel:varint number:varint bytes:text         text: as in storage/row/unit.h
+//   message := kind:u8 channel:varint number:varint bytes:text         text: as in storage/base/text_coding.h
 //
 //   state   := hold:u8 login:u8 protocol:u8 replies:u8 acks:u8 flags:u8 db:u16 text*4 ties:text
 //   origin  := network:u64 address:text local_address:text state
@@ -43,12 +43,11 @@ struct RelayMessage {
     /// The next request can't run in a tick of its term, so the member is to send the term 0. `number` 1:
     /// this node is a replica, and the member may close the channel instead.
     kRelease,
-    // Notes (server/network/relay_notes.h). On the wire, each is a kCredit of 0 whose bytes begin with
-    // its kind. An older node ignores that, whereas an unknown kind would cost it the rest of the batch.
-    kReport = 64,  // from the member: right before kOpen, and later when something has changed
-    kDenials,      // from the member, without a channel: entries for the primary's ACL LOG
-    kDenialLog,    // from the primary, without a channel: its ACL LOG
-    kPause,        // from the primary, without a channel: what is left of CLIENT PAUSE
+    // Notes (server/network/relay_notes.h).
+    kReport,     // from the member: right before kOpen, and later when something has changed
+    kDenials,    // from the member, without a channel: entries for the primary's ACL LOG
+    kDenialLog,  // from the primary, without a channel: its ACL LOG
+    kPause,      // from the primary, without a channel: what is left of CLIENT PAUSE
   };
 
   Kind kind = Kind::kOpen;

@@ -4,7 +4,6 @@
 #include "server/commands/scripting/script_rules.h"
 #include "server/commands/table.h"
 #include "server/execution/access_checks.h"
-#include "server/proxy/proxy_plan.h"
 #include "server/services/scripts/scripting.h"
 #include "server/services/upkeep/disk_reserve.h"
 #include "server/services/upkeep/evictor.h"
@@ -59,17 +58,6 @@ void for_each_key_of(const Request& request, const Client& client, const Visit& 
   });
 }
 
-// Returns false if it missed rows.
-bool look_up_keys(const Client& client, Request& request, ReadTier tier, Turn& turn) {
-  const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, RunLock::kNone, tier}, [&] {
-    for_each_key_of(request, client, [&](std::string_view key) {
-      request.keys.note_lookup(turn.tick.get(client.db, key).has_value());
-    });
-  });
-  (void)turn.tick.take_lookups();  // these are no hits or misses of the client
-  return outcome != RunOutcome::kMissed;
-}
-
 // The arguments stand for what a request adds. Returns 0 if it adds nothing.
 uint64_t added_bytes(const Request& request, const Client& client) {
   uint64_t bytes = 0;
@@ -80,7 +68,7 @@ uint64_t added_bytes(const Request& request, const Client& client) {
   return bytes;
 }
 
-// With histories, that removes each element of a collection, and so it may be a long write.
+// In a site, that removes each element of a collection, and so it may be a long write.
 bool deletes_one_key(const Request& request) {
   return request.args.size() == 2 &&
          (request.spec->name == "del" || request.spec->name == "unlink");
@@ -130,8 +118,7 @@ Request resolve(const ServerContext& server, const Client& client,
     if (request.denial) return request;
   }
 
-  if (server.keyspace.site().has_histories() && deletes_one_key(request))
-    request.all_flags |= kSpools;
+  if (server.keyspace.site().is_linked() && deletes_one_key(request)) request.all_flags |= kSpools;
   request.writes = request.may_write = (request.all_flags & kWrite) != 0;
   request.needs_room = (request.all_flags & kDenyOom) != 0;
   const bool is_aborted = request.is_exec() && transaction.state == Transaction::State::kAborted;
@@ -142,21 +129,14 @@ Request resolve(const ServerContext& server, const Client& client,
   for_each_key_of(request, client, [&](std::string_view key) {
     request.keys.add(key, server.keyspace.feeds(), client.db);
   });
-  // The proxy of an older version forwards such commands. A node has logged in by the secret.
-  request.changes_link = client.transaction.is_queueing() && !client.user && !client.is_program &&
-                         !leaves_connection_unchanged(*request.spec) &&
-                         server.cluster->node_login() != nullptr;
   return request;
 }
 
-Admission admit_now(const ServerContext& server, Client& client, Request& request, ReadTier tier,
-                    Turn& turn, std::string* error) {
+Admission admit_now(const ServerContext& server, Client& client, Request& request, Turn& turn,
+                    std::string* error) {
   using Action = Admission::Action;
   const NodeState node = state_in_turn(server, client, request, turn);
-  Admission admission = admit(request, client, node);
-  if (admission.action == Action::kLookUp && look_up_keys(client, request, tier, turn)) {
-    admission = admit(request, client, node);
-  }
+  const Admission admission = admit(request, client, node);
   if (admission.action == Action::kRun && server.disk->is_near()) {
     if (const uint64_t bytes = added_bytes(request, client); bytes != 0) server.disk->charge(bytes);
   }
@@ -172,7 +152,7 @@ Admission admit_again(const ServerContext& server, Client& client, Request& requ
                       std::string* error) {
   request.needs_room = false;
   request.waited_for_room = true;
-  return admit_now(server, client, request, ReadTier::kDisk, turn, error);
+  return admit_now(server, client, request, turn, error);
 }
 
 bool names_locked_key(const ServerContext& server, const Request& request) {

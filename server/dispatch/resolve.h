@@ -18,14 +18,12 @@ namespace syntropy {
 Request resolve(const ServerContext& server, const Client& client,
                 std::span<const std::string_view> args, Turn& turn);
 
-/// admit() with the node's present state. It looks up the keys of a moving slot, so kLookUp means
-/// that their rows are the tick's misses(), which happens only with kMemory. With kForward,
-/// kRedirect and kRefuse, `error` gets the reply.
-Admission admit_now(const ServerContext& server, Client& client, Request& request, ReadTier tier,
-                    Turn& turn, std::string* error);
+/// admit() with the node's present state. With kForward, kRedirect and kRefuse, `error` gets the reply.
+Admission admit_now(const ServerContext& server, Client& client, Request& request, Turn& turn,
+                    std::string* error);
 
 /// The same for a request that was admitted before, and is about to run on a worker or for a blocked
-/// client. Such a request has had its room. It may read the disk.
+/// client. Such a request has had its room.
 Admission admit_again(const ServerContext& server, Client& client, Request& request, Turn& turn,
                       std::string* error);
 

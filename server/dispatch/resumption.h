@@ -1,10 +1,11 @@
-// Resumption: how a member of a strict replica set learns the outcome of the requests that were open when
+// Resumption: how a member of a replica set learns the outcome of the requests that were open when
 // its primary failed. Without it, a pop could commit while its reply dies with the primary.
 //
 //   1. The member *binds* the open requests to the primary's term. They run in a tick of that term, or not
 //      at all. For anything else, the primary first asks the member to release them.
 //   2. For each tick in which they write, the primary sends a *receipt*: the offset of the commit, and the
-//      replies. The replies themselves follow when a majority has the commit.
+//      replies. The replies themselves follow when a majority has the commit, or at once if they are early
+//      (server/execution/copies.h). A request whose early reply has come is not open, and never runs again.
 //   3. With the receipts, and before its log goes to a replica, the primary sends a mark
 //      (server/cluster/sets/leader_mark.h). The mark says up to where the member has all receipts.
 //   4. The mark of the next leader says where the former log ends for good. A commit below that has

@@ -19,7 +19,7 @@ using Mode = ScriptAttempt::Mode;
 constexpr int kMaxWorkerFetches = 256;
 
 // Whether the command is short, and a first try of it does no harm.
-bool is_repeatable(const QueuedCommand& queued) {
+bool is_safe_to_try(const QueuedCommand& queued) {
   constexpr std::array<std::string_view, 8> kKeyless = {
       "echo", "ping", "publish", "script|exists", "script|load", "select", "spublish", "time"};
   const CommandSpec& spec = *queued.spec;
@@ -28,7 +28,7 @@ bool is_repeatable(const QueuedCommand& queued) {
 }
 
 bool may_try_twice(const Client& client) {
-  return std::ranges::all_of(client.transaction.contents().queue, is_repeatable);
+  return std::ranges::all_of(client.transaction.contents().queue, is_safe_to_try);
 }
 
 uint32_t seed_of(const Turn& turn) {

@@ -39,8 +39,8 @@ std::optional<Answer> SeriesRunner::run(Session& session, const Request& request
 // Whether the admission of this request holds for those like it, and no client can tell what
 // happens between two of them.
 bool SeriesRunner::may_begin(const Client& client, const Request& request, const Turn& turn) const {
-  return client.reply_mode == Client::ReplyMode::kOn && client.asking == 0 && client.caching == 0 &&
-         !client.proxied && !server_.evictor->is_over_limit() && !server_.disk->is_low() &&
+  return client.reply_mode == Client::ReplyMode::kOn && client.caching == 0 && !client.proxied &&
+         !server_.evictor->is_over_limit() && !server_.disk->is_low() &&
          !is_lfu(turn.config.eviction.policy) && !turn.tick.wants_events() &&
          !turn.tick.feeds().watches(client.db, request.args[1]) &&
          !server_.watch->waiters().awaits(request.args[1]);

@@ -79,10 +79,12 @@ size_t Session::other_bytes() const {
 // `is_pending`: the request has used writes of this turn, which have no offset yet.
 bool Session::await_copies(const ServerContext& server, const Request& request, bool is_pending,
                            Turn& turn) {
-  const Guarantee guarantee = turn.guarantee(*client_, request);
+  const Guarantee guarantee = turn.promise(*client_, request);
   const Copies copies = copies_for(guarantee, server);
   if (copies.acks == WriteAcks::kOne && !is_pending) return false;
-  awaited_acks_ = std::max(awaited_acks_, guarantee.acks);
+  const WriteAcks acks = std::max(guarantee.acks, copies.acks);
+  if (acks != WriteAcks::kOne || guarantee.is_early_write)
+    awaited_acks_ = std::max(awaited_acks_.value_or(acks), acks);
   turn.read_offset = std::max(turn.read_offset, copies.offset);
   return true;
 }
@@ -103,8 +105,7 @@ void Session::replace_replies(const std::vector<ReplySpan>& spans, std::string_v
 }
 
 void end_request(Client& client, std::string* output, size_t mark) {
-  // Each goes for one command, or for one transaction.
-  if (client.asking != 0 && !client.transaction.is_queueing()) --client.asking;
+  // It goes for one command, or for one transaction.
   if (client.caching != 0 && !client.transaction.is_queueing()) --client.caching;
   if (is_silent(client)) withhold_reply(client, output, mark);
 }

@@ -110,15 +110,14 @@ class Session {
   /// dependents if it rests on writes that aren't committed, here or at the replicas.
   void note_reply(const ServerContext& server, const Request& request, ReplySpan span, Turn& turn) {
     const bool is_pending = turn.tick.touched_uncommitted();
-    const bool wants_copies =
-        client_->write_acks.value_or(turn.config.cluster.write_acks) != WriteAcks::kOne ||
-        (turn.known_routing != nullptr && turn.known_routing->quorum.is_strict());
-    if ((wants_copies && await_copies(server, request, is_pending, turn)) || is_pending) {
+    const bool is_routed = turn.known_routing != nullptr;
+    if ((is_routed && await_copies(server, request, is_pending, turn)) || is_pending) {
       turn.dependents.push_back({this, span, request.spec});
     }
   }
-  /// The copies that this turn's replies wait for. The ReplySender takes it.
-  WriteAcks& awaited_acks() { return awaited_acks_; }
+  /// The copies that this turn's replies wait for. kOne: they wait for none, but one of them
+  /// acknowledges a write early. Unset: neither is so. The ReplySender takes it.
+  std::optional<WriteAcks>& awaited_acks() { return awaited_acks_; }
 
   /// Replaces replies, in ascending order, by an error. `undone`: nothing of their commands was
   /// applied.
@@ -137,13 +136,13 @@ class Session {
   std::string output_;
   bool is_link_ = false;
   Wait wait_ = Wait::kNone;
-  WriteAcks awaited_acks_ = WriteAcks::kOne;
+  std::optional<WriteAcks> awaited_acks_;
   Tries tries_;
   std::vector<std::string> misses_;
   HeldRequest worker_request_;
 };
 
-/// Every request ends here, on whichever thread. Uses up ASKING and CLIENT CACHING, and applies
+/// Every request ends here, on whichever thread. Uses up CLIENT CACHING, and applies
 /// CLIENT REPLY to the request's reply, which begins at `mark` in `output`.
 void end_request(Client& client, std::string* output, size_t mark);
 

@@ -6,7 +6,6 @@
 #include "server/dispatch/resolve.h"
 #include "server/dispatch/spooled_command.h"
 #include "server/dispatch/transaction_copies.h"
-#include "server/dispatch/unit_scope.h"
 #include "server/execution/key_positions.h"
 #include "server/services/upkeep/background_pace.h"
 #include "storage/keyspace/spool/spool_applier.h"
@@ -111,10 +110,6 @@ SpoolRunner::Try SpoolRunner::commit(SpoolWriter& spool, Client& client, const R
   } else if (written == SpoolWriter::Outcome::kStale) {
     (void)turn.tick.commit();  // releases the lock
     return Try::kStale;
-  } else {
-    UnitScope unit(client, request, turn);
-    unit.note_command(client.db, *request.spec, request.args);
-    unit.finish(*reply);
   }
   return Try::kAnswered;
 }

@@ -9,8 +9,8 @@
 #include "server/execution/access_checks.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/clients/pubsub.h"
+#include "storage/base/text_coding.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/row/unit.h"
 
 namespace syntropy {
 namespace {
@@ -170,9 +170,6 @@ bool take_up_ties(const ServerContext& server, std::string_view ties,
   for (ByteReader reader(ties.substr(1)); !reader.at_end();) {
     if (!take_up_record(server, &reader, transaction, &all)) return false;
   }
-  // An older version doesn't say which keys its client watches.
-  if (ties.front() != kNoWatch && transaction.contents().watched.empty())
-    go_on_watching(server, {}, WatchVerdict::kUnknown, transaction);
   return all.empty() ||
          (may_subscribe(server, *client, all) && server.pubsub.resubscribe(client, all));
 }

@@ -11,9 +11,6 @@
 //            | 04 count:varint word:text*count                               a queued command
 //            | 05                                                            the transaction is aborted
 //
-// An older version sends no record of a watched key, which counts as kUnknown. When it gets such a record,
-// it closes the connection.
-//
 // Thread safety: on the client's thread.
 #pragma once
 

@@ -20,7 +20,6 @@ namespace syntropy {
 
 class Session;
 class TransactionCopies;
-class UnitScope;
 
 /// Where a reply lies in a session's output: the bytes [begin, end).
 struct ReplySpan {
@@ -79,7 +78,6 @@ struct Turn {
   /// Replies that wait for copies have read the log up to here (Session::awaited_acks()).
   uint64_t read_offset = 0;
   std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()
-  UnitScope* unit = nullptr;            // of the request that runs; null: it is no unit
   TransactionCopies* copies = nullptr;  // of the transaction that runs on this worker; may be null
   size_t reply_bytes = 0;               // of all clients so far
 
@@ -88,10 +86,14 @@ struct Turn {
     if (known_routing == nullptr) known_routing = cluster.gate().routing();
     return known_routing.get();
   }
-  /// Of a request of `client` that this turn has admitted.
-  Guarantee guarantee(const Client& client, const Request& request) const {
+  /// What the reply to a request of `client` must wait for. Call it after the request has run in this
+  /// turn, and before the commit: it also notes an early reply in the tick.
+  Guarantee promise(const Client& client, const Request& request) {
+    if (known_routing == nullptr) return {};
     const WriteAcks acks = client.write_acks.value_or(config.cluster.write_acks);
-    return known_routing != nullptr ? guarantee_of(request, acks, *known_routing) : Guarantee();
+    const Guarantee guarantee = guarantee_of(request, acks, *known_routing);
+    if (guarantee.is_early_write) tick.note_early_reply();
+    return guarantee;
   }
   /// The time since `last`, which moves to the present.
   Clock::duration lap() {

@@ -301,25 +301,14 @@ std::string denial_error(Denial::Reason reason, std::string_view user, std::stri
     if (reason == Denial::Reason::kCommand) return std::string(of_command);
     return std::string(reason == Denial::Reason::kKey ? of_key : of_channel);
   };
-  constexpr std::string_view kOfChannels = "access one of the channels used as arguments";
-  if (!answers_as_redis_7_0() && path != AccessPath::kExec) {
-    return code + by_reason(fmt::format("User {} has no permissions to run the '{}' command", user,
-                                        command),
-                            "No permissions to access a key", "No permissions to access a channel");
-  }
-  if (path == AccessPath::kScript) {
-    return "ERR The user executing the script can't " +
-           by_reason("run this command or subcommand",
-                     "access at least one of the keys mentioned in the command arguments",
-                     "publish to the channel mentioned in the command");
-  }
   if (path == AccessPath::kExec) {
     return std::string(kChanged) + " to " +
-           by_reason("execute the command or subcommand", "touch the specified keys", kOfChannels);
+           by_reason("execute the command or subcommand", "touch the specified keys",
+                     "access one of the channels used as arguments");
   }
-  return "NOPERM this user has no permissions to " +
-         by_reason(fmt::format("run the '{}' command", command),
-                   "access one of the keys used as arguments", kOfChannels);
+  return code +
+         by_reason(fmt::format("User {} has no permissions to run the '{}' command", user, command),
+                   "No permissions to access a key", "No permissions to access a channel");
 }
 
 void log_denial(const ServerContext& server, Client& client, const Denial& denial) {

@@ -21,10 +21,10 @@ bool is_allowed_while_listening(const Request& request) {
 // A command that waits for the cluster's loop must not hold the lock that a transaction's rows
 // need, so it is queued only with its like. MIGRATE waits for another node, and is never queued.
 bool fits_transaction(const Request& request, const Transaction::Contents& transaction) {
-  if ((request.flags & (kNoMulti | kStaysWhereItMoves)) != 0) return false;
+  if ((request.flags & (kNoMulti | kAsksPeer)) != 0) return false;
   if ((request.flags & kNotQueued) != 0) return true;
   const bool is_alike = (transaction.flags & kAsksLoop) == (request.flags & kAsksLoop);
-  return !request.changes_link && (transaction.queue.empty() || is_alike);
+  return transaction.queue.empty() || is_alike;
 }
 
 // Of the commands that Redis allows beside a script, WATCH reads rows.
@@ -37,39 +37,35 @@ bool runs_beside_script(const Request& request) {
 }
 
 Admission route(const Request& request, const Client& client, const NodeState& node) {
-  const bool is_set = node.routing != nullptr && node.routing->is_set;
-  if (request.keys.empty() && !request.may_write && !(is_set && client.shared.takes_redirects))
+  const bool forwards = node.routing != nullptr && node.routing->forwards_requests;
+  if (request.keys.empty() && !request.may_write && !(forwards && client.shared.takes_redirects))
     return {Action::kRun};
   // Such a client would take one shard's changes for all.
-  if (request.keys.names_feed() && request.is_proxied && !is_set)
+  if (request.keys.names_feed() && request.is_proxied && !forwards)
     return {Action::kRefuse, RefusalCode::kFeedOfOneShard};
   Redirect to{Redirect::Kind::kClusterDown};
   if (node.routing != nullptr) {
     // The keys of a shard channel are no rows, and any node of the shard serves them.
     const bool of_channels = (request.flags & kPubSub) != 0;
-    if (!of_channels && !request.keys.were_looked_up() && moves_here(*node.routing, request.keys)) {
-      return {Action::kLookUp};
-    }
     // Where writes wait for a slot to move, so does a script that may write.
     const bool writes = node.routing->held.empty() ? request.writes : request.may_write;
     to = redirect(*node.routing, request.keys,
                   {.writes = writes,
-                   .stays = (request.flags & kStaysWhereItMoves) != 0,
                    .readonly = of_channels || client.shared.readonly,
-                   .asking = client.asking != 0 || (request.flags & kAsking) != 0,
                    .may_serve = node.may_serve,
                    .reads_when_down = node.reads_when_down});
   }
   if (!to) return {Action::kRun};
   // In a replica set, the request then goes to the new primary (server/dispatch/relay.h).
   const bool awaits_primary =
-      is_set && (to.kind == Redirect::Kind::kNoPrimary || !client.shared.takes_redirects);
+      forwards && (to.kind == Redirect::Kind::kNoPrimary || !client.shared.takes_redirects);
   if ((to.kind == Redirect::Kind::kSlotInTransit || awaits_primary) && !request.waited_for_slot) {
     return {Action::kWaitForSlot, RefusalCode::kNone, to};
   }
   // A client that knows no cluster would not try again.
-  const bool forwards = client.proxied && to.is_temporary();
-  return {forwards ? Action::kForward : Action::kRedirect, RefusalCode::kNone, to, client.uses_tls};
+  const bool goes_to_proxy = client.proxied && to.is_temporary();
+  return {goes_to_proxy ? Action::kForward : Action::kRedirect, RefusalCode::kNone, to,
+          client.uses_tls};
 }
 
 RefusalCode check_node(const Request& request, const Client& client, const NodeState& node) {
@@ -89,7 +85,7 @@ bool is_paused(const Request& request, NodeState::Pause pause) {
 
 Admission check_quorum(const Request& request, const Client& client, const NodeState& node) {
   const WriteAcks acks = client.write_acks.value_or(node.write_acks);
-  if (node.routing == nullptr || !wants_copies(request, acks, *node.routing)) return {Action::kRun};
+  if (node.routing == nullptr || !needs_quorum(request, *node.routing)) return {Action::kRun};
   switch (node.routing->quorum.state_for(acks, request.may_write, node.has_lease)) {
     case Quorum::State::kMet:
       break;

@@ -13,7 +13,7 @@
 //   5. room         the stored data are over their limit, or disks are down to their reserve
 //   6. MULTI        the command is queued
 //   7. pauses       CLIENT PAUSE, and the pause of a manual failover
-//   8. the quorum   enough members of the shard follow for the client's write-acks
+//   8. the quorum   the primary has its lease, and enough members follow for the client's write-acks
 //
 // The result is a value. Its text is made last, by admission_error(), and nothing branches on that.
 //
@@ -67,8 +67,6 @@ struct Request {
   RefusalCode malformed = RefusalCode::kNone;  // an unknown command or subcommand, or a wrong arity
   uint32_t flags = 0;                          // CommandFlag of `spec`
   Denial denial = {};                          // the right that the client's user lacks
-  /// The client is a node, and this would change the connection that its own clients share.
-  bool changes_link = false;
   bool is_proxied = false;  // its client knows no cluster, whether that is here or at another node
 
   // For EXEC, the following cover the queue.
@@ -96,11 +94,11 @@ struct NodeState {
   std::string_view busy_error = {};  // empty until that script has run for busy-reply-threshold
 
   bool in_cluster = false;
-  const Routing* routing = nullptr;        // null until the node has one
-  bool may_serve = false;                  // ClusterGate::may_serve()
-  bool has_lease = false;                  // ClusterGate::has_lease(), if the shard is strict
-  bool reads_when_down = false;            // the option for this kind of request
-  WriteAcks write_acks = WriteAcks::kOne;  // cluster-write-acks
+  const Routing* routing = nullptr;             // null until the node has one
+  bool may_serve = false;                       // ClusterGate::may_serve()
+  bool has_lease = false;                       // ClusterGate::has_lease()
+  bool reads_when_down = false;                 // the option for this kind of request
+  WriteAcks write_acks = WriteAcks::kMajority;  // cluster-write-acks
 
   Upstream upstream = Upstream::kNone;
   bool is_joining = false;      // its site has yet to copy the rows that the request needs
@@ -116,8 +114,7 @@ struct NodeState {
 struct Admission {
   enum class Action : uint8_t {
     kRun,
-    kQueue,   // for EXEC
-    kLookUp,  // its slot is moving: call RequestKeys::note_lookup() for each key, and ask again
+    kQueue,  // for EXEC
     kWaitForScript,
     kWaitForSlot,  // the slot's new owner will be known in a moment
     kWaitForRoom,
@@ -144,11 +141,12 @@ RefusalCode check_write(const NodeState& node);
 RefusalCode check_room(const Client& client, const NodeState& node);
 /// Whether admit() looks at the cluster's part of the NodeState for this request.
 bool is_routed(const Request& request, const Client& client);
-/// Whether the request needs the shard's quorum, if its client's level is `acks`.
-inline bool wants_copies(const Request& request, WriteAcks acks, const Routing& routing) {
-  if (routing.quorum.level_for(acks) == WriteAcks::kOne || routing.primary) return false;
-  if (request.may_write || (!request.keys.empty() && (request.flags & kPubSub) == 0)) return true;
-  return routing.quorum.is_strict() && request.reads();
+/// Whether the request uses a primary's rows, so that it needs the lease and the quorum of the shard.
+inline bool needs_quorum(const Request& request, const Routing& routing) {
+  if (routing.primary) return false;
+  // The keys of a shard channel are no rows.
+  const bool names_rows = !request.keys.empty() && (request.flags & kPubSub) == 0;
+  return request.may_write || request.reads() || names_rows;
 }
 
 /// The client that stands for the node's own program. It may do everything.

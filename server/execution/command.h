@@ -14,7 +14,6 @@
 #include <span>
 #include <string_view>
 
-#include "server/protocol/resp/dialect.h"
 #include "server/protocol/resp/reply.h"
 #include "server/services/clients/client.h"
 #include "storage/keyspace/tick.h"
@@ -72,7 +71,7 @@ enum CommandFlag : uint32_t {
   kWorker = 1u << 25,      // may take long or touch the disk: runs on a worker thread
   kNoRows = 1u << 26,      // touches no rows: may have effects outside the tick
   kAsksLoop = 1u << 27,    // waits for the cluster's loop: kWorker as well, and not in transactions
-  kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
+  kAsksPeer = 1u << 28,    // waits for another server, between short ticks of its own (MIGRATE)
   /// If it is long, it runs on a snapshot, and its writes go to a spool (server/dispatch/spool_runner.h).
   /// Its handler names all keys that its writes depend on, changes one collection, and never reads what
   /// it has written.

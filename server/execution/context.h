@@ -163,7 +163,8 @@ struct ServerContext {
   /// Null unless the node is part of a cluster or of a replica set. A standalone node may get this and
   /// the next two later, in this order, while no request runs.
   ContextAtomic<Cluster*> cluster = nullptr;
-  ContextAtomic<bool> is_set = false;  // `cluster` is a replica set
+  /// `cluster` is a replica set: a member passes its clients' requests on (server/dispatch/relay.h).
+  ContextAtomic<bool> forwards_requests = false;
   /// Null unless in a cluster: what clients that know none have for others goes by it.
   ContextAtomic<ProxyPool*> proxy = nullptr;
   /// Null while the node starts or stops.
@@ -196,7 +197,7 @@ struct ServerContext {
   ContextAtomic<int64_t> certificates_expire_s = 0;
 
   /// Whether clients see a cluster, with its rules about slots.
-  bool has_slots() const { return cluster != nullptr && !is_set; }
+  bool has_slots() const { return cluster != nullptr && !forwards_requests; }
   /// How many databases clients may select.
   uint32_t databases() const;
 };

@@ -27,19 +27,10 @@ namespace syntropy {
 namespace {
 
 std::string no_quorum_error(const Quorum& quorum) {
-  const std::string missing =
-      "(missing: " +
-      (quorum.missing.empty() && quorum.majority == Quorum::State::kMet ? "a node in another zone"
-                                                                        : quorum.missing) +
-      ")";
-  if (quorum.mode != Consistency::kSwitching) {
-    return "NOREPLICAS too few nodes of the shard follow this primary, so nothing was executed " +
-           missing;
-  }
-  const std::string why = !quorum.obstacle.empty() ? quorum.obstacle
-                          : quorum.missing.empty() ? "the switch is under way"
-                                                   : "all its nodes must follow once " + missing;
-  return "NOREPLICAS the shard isn't strict yet, so nothing was executed: " + why;
+  const bool lacks_zone = quorum.missing.empty() && quorum.majority == Quorum::State::kMet;
+  return "NOREPLICAS too few nodes of the shard follow this primary, so nothing was executed "
+         "(missing: " +
+         (lacks_zone ? "a node in another zone" : quorum.missing) + ")";
 }
 
 }  // namespace
@@ -71,7 +62,7 @@ void add_routing(const ServerContext& server, const Config& config, const Reques
   node->write_acks = config.cluster.write_acks;
   const uint64_t lease_ms = server.clock.lease_ms();
   node->may_serve = server.cluster->gate().may_serve(lease_ms, now_ms);
-  if (routing != nullptr && routing->quorum.is_strict() && !routing->primary) {
+  if (routing != nullptr && !routing->primary) {
     node->has_lease = server.cluster->gate().has_lease(lease_ms, now_ms);
     tick.note_expired_keys();
   }
@@ -158,8 +149,7 @@ RequestBudget::Limits budget_limits(const Config& config) {
 }
 
 std::string tick_error(const Status& why) {
-  // Not the disk: the FormatGate doesn't allow the write, a spool has locked a key, or the request
-  // has exceeded its budget.
+  // Not the disk: a spool has locked a key, or the request has exceeded its budget.
   if (why.is(StatusCode::kInvalidArgument)) return "ERR " + std::string(why.message());
   return "ERR reading from disk failed: " + std::string(why.message());
 }
@@ -196,7 +186,7 @@ GateWaits gate_waits(const ServerContext& server, Durability& durability, size_t
 }
 
 Copies copies_for(const Guarantee& guarantee, const ServerContext& server) {
-  if (guarantee.acks == WriteAcks::kOne) return {};
+  if (guarantee.term == 0) return {};
   return copies_for(guarantee, server.cluster->slot_offsets(), server.cluster->gate());
 }
 
@@ -205,7 +195,7 @@ Guarantee await_quorum(const ServerContext& server, const Request& request) {
   while (server.cluster != nullptr && !call_stop_token().stop_requested()) {
     const WriteAcks acks = server.config.current()->cluster.write_acks;
     const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
-    if (routing == nullptr || !wants_copies(request, acks, *routing)) break;
+    if (routing == nullptr || !needs_quorum(request, *routing)) break;
     const bool has_lease =
         server.cluster->gate().has_lease(server.clock.lease_ms(), server.clock.wall_ms());
     if (routing->quorum.state_for(acks, request.may_write, has_lease) != Quorum::State::kAwaited) {
@@ -218,9 +208,7 @@ Guarantee await_quorum(const ServerContext& server, const Request& request) {
 
 void hold_notifications(const ServerContext& server) {
   const auto applies = [&server] {
-    if (!server.keyspace.replication_log()->writer()) return false;
-    const WriteAcks acks = server.config.current()->cluster.write_acks;
-    return server.cluster->gate().routing()->quorum.level_for(acks) != WriteAcks::kOne;
+    return static_cast<bool>(server.keyspace.replication_log()->writer());
   };
   const auto run = [&server](std::function<void()> publish) {
     const Copies copies{WriteAcks::kMajority, server.cluster->gate().routing()->quorum.term,
@@ -266,6 +254,7 @@ Status run_alone(const ServerContext& server, const RunTerms& terms,
   }
   // An error drops the writes. It still waits, because it may reveal what was read.
   if (!ran.ok()) tick.emplace(server.keyspace);
+  if (ran.ok() && guarantee.is_early_write) tick->note_early_reply();
   const bool was_refused = ran.is(StatusCode::kUnavailable);
   const ReplyGate gate = wait_for_gate(commit_tick(*tick, server.durability), server,
                                        was_refused ? Guarantee() : guarantee);

@@ -77,7 +77,7 @@ enum class RunLock : uint8_t {
 /// The lock that a command needs outside a transaction, on any thread.
 constexpr RunLock lock_for(const CommandSpec& spec) {
   // MIGRATE waits for another node, so it reads and writes in short ticks of its own.
-  if ((spec.flags & kStaysWhereItMoves) != 0) return RunLock::kNone;
+  if ((spec.flags & kAsksPeer) != 0) return RunLock::kNone;
   if ((spec.flags & kWrite) != 0) return RunLock::kExclusive;
   return (spec.flags & kManyRows) != 0 ? RunLock::kShared : RunLock::kNone;
 }
@@ -157,8 +157,8 @@ ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server,
 /// node's own cluster-write-acks is awaited.
 Guarantee await_quorum(const ServerContext& server, const Request& request);
 
-/// Has the keyspace notifications of a node in a cluster wait for the commit point, while its
-/// cluster-write-acks is above 1. Those of a write that isn't committed in time are dropped.
+/// Has the keyspace notifications of a node in a cluster wait for the commit point, also those of a
+/// write that was answered early. Those of a write that isn't committed in time are dropped.
 void hold_notifications(const ServerContext& server);
 
 /// Runs `body` in a tick of its own, commits and waits. If `body` or one of its reads fails,

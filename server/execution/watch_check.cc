@@ -12,9 +12,8 @@ namespace {
 // Once a slot has left the shard, its rows here are stale or removed.
 bool gets_writes_of(const Routing& routing, uint16_t slot) {
   const Routing::Node* const owner = routing.owner_of(slot);
-  if (owner != nullptr && (owner->id == routing.self || owner->id == routing.primary))
-    return !routing.given.contains(slot);
-  return std::ranges::count(routing.importing, slot, &Routing::Moving::slot) != 0;
+  return owner != nullptr && (owner->id == routing.self || owner->id == routing.primary) &&
+         !routing.given.contains(slot);
 }
 
 WatchVerdict verdict_on(const WatchedKey& key, const Routing* slots, Tick& tick) {

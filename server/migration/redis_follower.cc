@@ -96,7 +96,7 @@ Status RedisFollower::resume() {
     return Status();
   }
   if (!read.ok()) return read;
-  if (server_.is_set) {
+  if (server_.forwards_requests) {
     // Another member may have taken writes since, which a new copy would replace.
     logger().warn("this member no longer follows the redis-server at {}", record);
     return forget();

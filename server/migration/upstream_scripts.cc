@@ -48,7 +48,7 @@ class UpstreamHost final : public ScriptHost {
 
  private:
   bool call(std::span<const std::string_view> args, int protocol, std::string* reply) override {
-    constexpr uint32_t kRefused = kNoScript | kNoMulti | kAsksLoop | kStaysWhereItMoves;
+    constexpr uint32_t kRefused = kNoScript | kNoMulti | kAsksLoop | kAsksPeer;
     const CommandSpec* const spec = find_called(args);
     if (spec == nullptr || spec->handler == nullptr || (spec->flags & kRefused) != 0) {
       why_ = "the script calls '" + std::string(args[0]) + "', which is not supported";

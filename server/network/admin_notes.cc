@@ -23,7 +23,7 @@ void AdminNotes::add_pause(uint64_t link, const Pause& pause) {
 }
 
 void AdminNotes::send_changes() {
-  if (!server_.is_set) return;
+  if (!server_.forwards_requests) return;
   DenialLog& denials = server_.access->denials();
   const Pause present = pause();
   const bool is_pause_new = std::exchange(seen_pause_, present) != present;

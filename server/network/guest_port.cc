@@ -35,10 +35,10 @@ std::string_view unsent_output(Connection& connection) {
 // The next leader vouches for a majority, and for no more.
 bool may_have_receipt(WriteAcks acks) { return acks <= WriteAcks::kMajority; }
 
-// The reply to a write always waits for copies.
+// A write sets awaited_acks(), also if its reply is early: that reply can be lost with the primary too.
 bool needs_receipt(const ConnectionPtr& connection) {
   Session& session = connection->session;
-  return session.guest().term != 0 && session.awaited_acks() != WriteAcks::kOne;
+  return session.guest().term != 0 && session.awaited_acks().has_value();
 }
 
 }  // namespace
@@ -164,7 +164,7 @@ std::string GuestPort::changed_state(Connection& connection) const {
 std::string GuestPort::receipt_of(Connection& connection) const {
   const std::optional<uint64_t> answered = answered_bytes_of(connection);
   if (!answered || connection.unsent() > Relay::kWindowBytes ||
-      !may_have_receipt(connection.session.awaited_acks())) {
+      !may_have_receipt(connection.session.awaited_acks().value_or(WriteAcks::kOne))) {
     return {};
   }
   return encode_receipt(*answered, changed_state(connection), unsent_output(connection));

@@ -102,7 +102,7 @@ void IoThread::start() {
     const std::lock_guard lock(thread_mutex_);
     may_start_ = true;
   }
-  if (is_wanted_ || (server_.is_set && is_first_)) start_thread();
+  if (is_wanted_ || (server_.forwards_requests && is_first_)) start_thread();
 }
 
 void IoThread::start_thread() {
@@ -287,7 +287,7 @@ void IoThread::execute(const ConnectionPtr& connection, const Arrival& arrival, 
                                      std::memory_order_relaxed);
   if (connection->is_backed_up()) return connection->session.pipeline().append(arrival.fresh);
   dispatcher_.run(connection->session, arrival.fresh, turn);
-  if (server_.is_set) relay_.pass_requests(connection);
+  if (server_.forwards_requests) relay_.pass_requests(connection);
   // A push later in this tick must not serve a client that has left.
   if (connection->ended && parked_.withdraw(*connection)) {
     client.close_after_reply = true;
@@ -458,7 +458,7 @@ ConnectionPtr IoThread::make_connection(Descriptor socket, std::shared_ptr<Clien
 }
 
 void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls) {
-  if (server_.is_set) client->set_wide_id = new_set_wide_id(server_);
+  if (server_.forwards_requests) client->set_wide_id = new_set_wide_id(server_);
   const ConnectionPtr connection = make_connection(std::move(socket), std::move(client), tls);
   post([this, connection] { adopt(connection); });
 }
@@ -470,11 +470,11 @@ void IoThread::adopt(const ConnectionPtr& connection) {
   if (!loop_.add(connection->socket.get(), connection.get())) {
     close(connection, "its socket cannot be watched");
   }
-  if (server_.is_set) relay_.keep_listed(connection, *server_.cluster->gate().routing());
+  if (server_.forwards_requests) relay_.keep_listed(connection, *server_.cluster->gate().routing());
 }
 
 void IoThread::keep_all_listed() {
-  if (!server_.is_set) return;
+  if (!server_.forwards_requests) return;
   const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
   for (const auto& [id, connection] : connections_) relay_.keep_listed(connection, *routing);
 }
@@ -574,7 +574,7 @@ void IoThread::stop_waits() {
 
 // No limit applies to an idle connection of the program that embeds the node.
 bool IoThread::needs_timer() const {
-  if (server_.is_set || !parked_.blocked().empty()) return true;
+  if (server_.forwards_requests || !parked_.blocked().empty()) return true;
   return std::ranges::any_of(connections_, [](const auto& entry) {
     Connection& connection = *entry.second;
     return !connection.session.client().is_program || connection.held || connection.unsent() != 0 ||
@@ -595,9 +595,9 @@ void IoThread::on_timer() {
   refresh_config();
   parked_.on_timer();
   sender_.abandon_hung_syncs();
-  if (server_.is_set && is_first_) relay_.update_members();
+  if (server_.forwards_requests && is_first_) relay_.update_members();
   keep_all_listed();
-  const auto routing = server_.is_set ? server_.cluster->gate().routing() : nullptr;
+  const auto routing = server_.forwards_requests ? server_.cluster->gate().routing() : nullptr;
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   const uint64_t login_ms = login_time_ms();
   const auto connections = connections_;

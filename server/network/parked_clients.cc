@@ -40,11 +40,9 @@ Redirect redirect_waiter(const ServerContext& server, const Routing* routing,
   if (routing == nullptr) return {};
   RequestKeys keys;
   keys.add(waiter.wishes.begin()->first, server.keyspace.feeds(), waiter.db);
-  const Redirect to = redirect(*routing, keys,
-                               {.writes = waiter.writes,
-                                .readonly = waiter.readonly,
-                                .asking = true,
-                                .may_serve = may_serve(server)});
+  const Redirect to = redirect(
+      *routing, keys,
+      {.writes = waiter.writes, .readonly = waiter.readonly, .may_serve = may_serve(server)});
   return to.kind == Redirect::Kind::kSlotInTransit ? Redirect() : to;
 }
 
@@ -207,7 +205,10 @@ void ParkedClients::start_worker(const ConnectionPtr& connection) {
       connection->long_replies.count(connection->unsent());
       const size_t request_bytes = session.worker_request().bytes();
       parts_.workers.dispose(request_bytes, std::move(session.worker_request()));
-      resume(connection);
+      if (connection->closed || !session.client().replica_wait) return resume(connection);
+      session.resume();
+      session.park(Session::Wait::kReplicas);
+      start_replica_wait(connection);
     });
   });
 }
@@ -264,6 +265,11 @@ void ParkedClients::send_forwards() {
 void ParkedClients::start_replica_wait(const ConnectionPtr& connection) {
   const Client::ReplicaWait wait = *std::exchange(connection->session.client().replica_wait, {});
   if (wait.for_syncs) return start_sync_wait(connection, wait);
+  if (wait.for_slots) {
+    return wait.for_slots([this, weak = std::weak_ptr<Connection>(connection)](auto reply) {
+      parts_.loop.post([this, weak, reply] { end_replica_wait(weak, /*has_enough=*/true, reply); });
+    });
+  }
   const auto answer = [this, wanted = wait.replicas,
                        weak = std::weak_ptr<Connection>(connection)](uint64_t replicas) {
     end_replica_wait(weak, replicas >= wanted, [replicas](ReplyWriter& reply) {
@@ -485,7 +491,7 @@ void ParkedClients::review(const ConnectionPtr& connection) {
   const bool stepped_down = has_stepped_down(parts_.server, now.get(), *client.waiter);
   const Redirect to = redirect_waiter(parts_.server, now.get(), *client.waiter);
   if ((!stepped_down && !to) || !withdraw(*connection)) return;
-  if (client.proxied || parts_.server.is_set) {
+  if (client.proxied || parts_.server.forwards_requests) {
     const std::vector<std::string>& args = client.waiter->args;
     connection->session.pipeline().repeat(
         Pipeline::encode(std::vector<std::string_view>(args.begin(), args.end())));

@@ -4,7 +4,7 @@
 
 #include "server/commands/table.h"
 #include "storage/base/coding.h"
-#include "storage/row/unit.h"
+#include "storage/base/text_coding.h"
 
 namespace syntropy {
 namespace {

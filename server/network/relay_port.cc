@@ -323,7 +323,6 @@ void RelayPort::review_suspended() {
   const std::optional<LeaderMark> next = routing->leads_set()
                                              ? server_.cluster->relay_links()->marker().last()
                                              : mark_of(routing->relay_link);
-  const bool may_wait = !is_stopping_ && routing->quorum.is_strict();
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   std::map<std::string_view, size_t> closed;  // by reason
   std::erase_if(suspended_, [&](const Suspended& one) {
@@ -333,7 +332,7 @@ void RelayPort::review_suspended() {
     const bool is_decided =
         next && next->term() >= one.former.term() &&
         (next->term() > one.former.term() || routing->relay_link != relay.link());
-    if (!is_decided && may_wait && now_ms < one.until_ms) return false;
+    if (!is_decided && !is_stopping_ && now_ms < one.until_ms) return false;
     const bool is_subscriber = has_subscriptions(relay.bond().ties);
     const auto plan =
         is_decided ? relay.resumption().plan(one.former, *next, is_subscriber) : std::nullopt;

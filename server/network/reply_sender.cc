@@ -58,7 +58,7 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
   // An element that goes straight to a client that waited needn't touch the disk.
   if (!turn.served.empty() && server_.watch->watched().empty()) turn.tick.drop_transient_writes();
   const Commit commit =
-      server_.is_set ? events_.commit(turn, connections) : commit_tick(turn.tick, durability_);
+      server_.forwards_requests ? events_.commit(turn, connections) : commit_tick(turn.tick, durability_);
   if (commit.wrote) {
     server_.latency.record(kLatencyCommit, server_.clock.monotonic_us() - started_us,
                            turn.now_ms / 1000);
@@ -146,6 +146,8 @@ void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) 
     }
     hold(std::move(apart), ReplyGate(commit, copies));
   }
+  // Early replies stay with the tick, and wait only for its sync.
+  for (const ConnectionPtr& connection : tick.connections) connection->session.awaited_acks().reset();
 }
 
 // Takes out of the tick those replies that wait for so many copies, with their connections.
@@ -169,7 +171,7 @@ ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks) {
     return waits;
   });
   for (const ConnectionPtr& connection : apart.connections) {
-    connection->session.awaited_acks() = WriteAcks::kOne;
+    connection->session.awaited_acks().reset();
   }
   return apart;
 }

@@ -35,6 +35,7 @@ syntropy_library(
     upkeep/disk_keeper.cc
     upkeep/disk_reserve.cc
     upkeep/eviction_limit.cc
+    settings/settings_upgrade.cc
     settings/start_settings.cc
   LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog syntropy_health syntropy_settings syntropy_types

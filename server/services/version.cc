@@ -25,7 +25,7 @@ std::string_view build_commit() { return known_commit(); }
 std::string version_text() {
   return fmt::format("{} (commit {}; store format {}, format level {}, backup format {})",
                      server_version(), build_commit(), kStoreFormat,
-                     static_cast<uint32_t>(kNewestFormatLevel), kNewestBackupFormat);
+                     static_cast<uint32_t>(kFormatLevel), kBackupFormat);
 }
 
 }  // namespace syntropy

@@ -6,12 +6,14 @@ Without arguments: a fixed list of seeds for ctest. By hand:
   differential_test.py --minutes 10 --keep-going   new seeds, all mismatches
   differential_test.py --steps 1000000 --restarts  so many, with tiny caches and restarts
   differential_test.py --replica-set --restarts    through a replica set, with failovers
-  differential_test.py --reference redis-8.8       with the commands of 7.2 to 8.8 (tools/test --peers)
-SYNTROPY_E2E_SERVER names the server. Beside Debian's Redis 7.0, it runs with 'redis-compatibility 7.0'.
+  differential_test.py --reference redis-8.8       with the commands of 8.0 to 8.8 (tools/test --peers)
+SYNTROPY_E2E_SERVER names the server. The reference is the Redis 7.4 that 'tools/install-packages test'
+installs, or the one that SYNTROPY_E2E_REFERENCE names.
 """
 
 import argparse
 import contextlib
+import functools
 import itertools
 import os
 import random
@@ -29,21 +31,25 @@ from harness.case import SKIP_EXIT_CODE
 from harness.peers import Peer
 from harness.quick import quick_share
 from harness.replica_set import running_set
-from harness.server import AS_REDIS_7_0, Server, find_redis_server, server_under_test
+from harness.server import Server, find_redis_server, server_under_test
 from harness.set_port import server_with_set_port
 
 FIXED_SEEDS = range(1, quick_share(30) + 1)
 STEPS_PER_SEED = 2500
 PIPELINE = 40
+INSTALLED_REFERENCE = os.path.normpath(os.path.join(
+    os.path.abspath(__file__), "../../../build-peers/redis-7.4/bin/redis-server"))
+NO_REFERENCE = "needs redis-server 7.4 to compare with (tools/install-packages test)"
 
 
+@functools.cache
 def reference_server():
-    """redis-server 7.0, or None: another version answers some commands otherwise."""
-    path = find_redis_server()
-    if path is None:
-        return None
-    version = subprocess.run([path, "--version"], capture_output=True, text=True, check=True).stdout
-    return path if "v=7.0." in version else None
+    """redis-server 7.4, or None: another version answers some commands otherwise."""
+    for path in (os.environ.get("SYNTROPY_E2E_REFERENCE"), INSTALLED_REFERENCE, find_redis_server()):
+        if path and os.access(path, os.X_OK) and "v=7.4." in subprocess.run(
+                [path, "--version"], capture_output=True, text=True, check=True).stdout:
+            return path
+    return None
 
 
 def steps_with_restarts(seed, count, every):
@@ -101,9 +107,7 @@ def seeds_of(options, runner):
 @contextlib.contextmanager
 def running_subject(options):
     """The server that the clients talk to, and its ReplicaSet or None."""
-    args = () if options.reference else AS_REDIS_7_0
-    if options.restarts:
-        args += TINY_CACHES
+    args = TINY_CACHES if options.restarts else ()
     if options.set_port:
         with running_set(server_under_test(), server_with_set_port, args) as members:
             yield members.replicas()[0].server.set_port, members
@@ -135,7 +139,7 @@ def main():
     options = parser.parse_args()
     redis = reference_server()
     if redis is None and not options.reference:
-        print("SKIPPED: needs redis-server 7.0 to compare with")
+        print(f"SKIPPED: {NO_REFERENCE}")
         return SKIP_EXIT_CODE
     begin, failed = time.monotonic(), 0
     with Peer(options.reference) if options.reference else Server(redis) as reference, \

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every line of edge_cases/*.txt gets the reply that Redis 7.0 gives.
+"""Every line of edge_cases/*.txt gets the reply that Redis 7.4 gives.
 
 By hand: edge_cases_test.py [--all] [file.txt ...]; --all goes on within a case after a mismatch.
 """
@@ -11,9 +11,9 @@ import sys
 
 from differential.steps import Mismatch, Runner, show
 from differential.table import read_cases
-from differential_test import reference_server
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import SKIP_EXIT_CODE
-from harness.server import AS_REDIS_7_0, Server, ServerFailure, server_under_test
+from harness.server import Server, ServerFailure, server_under_test
 
 FOLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "edge_cases")
 
@@ -50,11 +50,11 @@ def main():
     options = parser.parse_args()
     redis = reference_server()
     if redis is None:
-        print("SKIPPED: needs redis-server 7.0 to compare with")
+        print(f"SKIPPED: {NO_REFERENCE}")
         return SKIP_EXIT_CODE
     failures = 0
     # On a busy machine any command is slow.
-    patient = [*AS_REDIS_7_0, "--slowlog-log-slower-than", "60000000"]
+    patient = ["--slowlog-log-slower-than", "60000000"]
     with Server(redis, patient) as reference, Server(server_under_test(), patient) as subject:
         runner = Runner(reference, subject)
         for path in options.files:

@@ -10,7 +10,6 @@ import random
 import re
 
 from harness.case import main, wait_until
-from harness.server import AS_REDIS_7_0
 from harness.waiting import WaitingCase, plain
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -233,12 +232,6 @@ class OnlyHere(RepliesCase):
         stats = self.info("stats")
         self.assertGreater(int(stats["eventloop_cycles"]), 0)
         self.assertGreater(int(stats["eventloop_duration_sum"]), 0)
-
-    def test_redis_7_0_serves_the_key_that_was_filled_first(self):
-        self.use(self.start_server(*AS_REDIS_7_0))
-        (waiter,) = self.waiters(self.server, "BLPOP high low 99")
-        self.run_all("MULTI; RPUSH low 1; RPUSH high 2; EXEC")
-        self.assertEqual(plain(waiter.read()), ["low", "1"])
 
     def test_a_member_of_a_set_gives_the_same_replies_after_a_wait(self):
         members = self.new_set().start()

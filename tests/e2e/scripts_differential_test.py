@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""Scripts and functions are answered byte for byte as Redis 7.0 answers them."""
+"""Scripts and functions are answered byte for byte as Redis 7.4 answers them."""
 
 import hashlib
 import os
 
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import E2ETest, main
 from harness.scripts import library
-from harness.server import AS_REDIS_7_0, find_redis_server
 
 ARGUMENTS = (2, "k", "h", "a", 2)
+DUMP_FOOTER_BYTES = 10
 
 
 def lines_of(name):
@@ -21,19 +22,22 @@ class BesideRedis(E2ETest):
     maxDiff = None
 
     def setUp(self):
-        if not find_redis_server():
-            self.skipTest("no redis-server")
-        self.servers = [self.start_server(*AS_REDIS_7_0),
-                        self.start_server(binary=find_redis_server())]
+        if not reference_server():
+            self.skipTest(NO_REFERENCE)
+        self.servers = [self.start_server(), self.start_server(binary=reference_server())]
         self.ours, self.redis = map(self.connect, self.servers)
-        if "redis_version:7.0." not in self.redis.text("INFO", "server"):
-            self.skipTest("the texts of errors are those of Redis 7.0")
 
     def same(self, *command):
         expected = self.redis.call(*command)
         with self.subTest(command=command):
             self.assertEqual(self.ours.call(*command), expected)
         return expected
+
+    def same_dump(self, *command):
+        """Our payload. Its footer names an older version of the format, which more servers read."""
+        ours, theirs = (server.call(*command)[1] for server in (self.ours, self.redis))
+        self.assertEqual(ours[:-DUMP_FOOTER_BYTES], theirs[:-DUMP_FOOTER_BYTES])
+        return ours
 
     def in_both_protocols(self):
         for protocol in (2, 3):
@@ -75,17 +79,18 @@ class BesideRedis(E2ETest):
             self.same("FUNCTION", "LOAD", first + "\nredis.register_function('f', function() end)")
         self.same("FUNCTION", "LOAD", "#!lua name=a")
         self.same("FUNCTION", "LOAD", "#!lua name=slow\nwhile true do end")
-        payload = self.same("FUNCTION", "DUMP")[1]
+        payload = self.same_dump("FUNCTION", "DUMP")
         for words in ("LOAD x y", "LIST LIBRARYNAME A*", "LIST LIBRARYNAME b", "LIST LIBRARYNAME",
                       "LIST x", "KILL", "FLUSH x", "FLUSH SYNC x", "RESTORE x", "DELETE A",
-                      "DELETE a", "DUMP"):
+                      "DELETE a"):
             self.same("FUNCTION", *words.split())
+        self.same_dump("FUNCTION", "DUMP")
         self.same("FUNCTION", "LOAD", library("b", function="f"))
         for policy in ("", "REPLACE", "FLUSH", "APPEND", "REPLACE", "x", "FLUSH x"):
             self.same("FUNCTION", "RESTORE", payload, *policy.split())
             self.same("FUNCTION", "LIST")
         self.same("SET", "k", 1)
-        self.same("FUNCTION", "RESTORE", self.same("DUMP", "k")[1])
+        self.same("FUNCTION", "RESTORE", self.same_dump("DUMP", "k"))
         for words in ("FLUSHALL", "DBSIZE", "KEYS *", "FCALL f 0", "FUNCTION FLUSH", "FCALL f 0"):
             self.same(*words.split())
 

@@ -96,6 +96,21 @@ class CheckConfig(StartCase):
         (self.data / "CURRENT").unlink()
         self.assert_both_refuse("CURRENT is missing")
 
+    def test_options_that_are_gone_name_their_line_and_the_way_out(self):
+        self.connect(self.server.start()).call("SET", "k", 1)
+        self.server.stop()
+        included = self.home / "old.conf"
+        for name, gone, kept, advice in (
+                ("cluster-consistency", "merge", "strict", "write 'cluster-write-acks 1'"),
+                ("redis-compatibility", "7.0", "7.4", "write 'redis-compatibility 7.4'")):
+            included.write_text(f"hz 20\n{name} {gone}\n")
+            before = contents(self.home)
+            self.assert_both_refuse(f"old.conf:2: '{name} {gone}'", "--include", included)
+            self.assert_both_refuse(advice, f"--{name}", gone)
+            self.assert_both_refuse(advice, f"--{name}", gone, "--dir", "new")
+            self.assertEqual(contents(self.home), before)
+            self.assert_valid(f"--{name}", kept)
+
 
 class RelativePaths(StartCase):
     def test_they_start_at_dir(self):

@@ -56,7 +56,7 @@ void touch_watched(Call& call, std::string_view key) {
 
 void call_handler(Call& call) {
   const uint32_t flags = call.spec.flags;
-  const bool has_rows = (flags & (kReadOnly | kWrite)) != 0 && (flags & kStaysWhereItMoves) == 0;
+  const bool has_rows = (flags & (kReadOnly | kWrite)) != 0 && (flags & kAsksPeer) == 0;
   if (!has_rows) return call.spec.handler(call);
   if (!call.tick.wants_events()) return call_touching(call, call.spec.handler);
   KeyWatch& watch = *call.server.watch;

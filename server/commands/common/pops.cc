@@ -4,7 +4,6 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/execution/access_checks.h"
-#include "server/protocol/resp/dialect.h"
 
 namespace syntropy {
 
@@ -82,13 +81,12 @@ Waiter& begin_waiting(Call& call, uint64_t timeout_ms, Waiter::Test has_answer) 
 
 std::optional<std::string_view> key_to_pop(Call& call, const PopRequest& request, RowKind kind) {
   Client& client = call.client;
-  // Since Redis 7.2 the request runs as if it had just come, so an earlier key may have got elements too.
-  if (client.served_key && answers_as_redis_7_0()) return client.served_key;
+  // After a wait the request runs as if it had just come, so an earlier key may have got elements too.
   for (const std::string_view key : request.keys) {
     const std::optional<RowView> row = call.tick.get(call.db(), key);
     if (row) return row->kind == kind ? std::optional(key) : refuse(call, kWrongType);
   }
-  if (!request.timeout_ms || client.in_transaction || client.served_key) {
+  if (!request.timeout_ms || client.in_transaction || client.has_waited) {
     call.reply.null_array();
     return std::nullopt;
   }

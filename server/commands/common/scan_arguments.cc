@@ -8,10 +8,8 @@ namespace syntropy {
 
 std::optional<uint64_t> parse_cursor(std::string_view text) {
   text = text.substr(0, text.find('\0'));  // Redis reads it as a C string
-  const bool is_old = answers_as_redis_7_0();
-  if (text.empty() && is_old) return 0;
-  if (!is_old && parse_int64(text).value_or(0) < 0) return std::nullopt;
-  while (!is_old && text.starts_with(' ')) text.remove_prefix(1);
+  if (parse_int64(text).value_or(0) < 0) return std::nullopt;
+  while (text.starts_with(' ')) text.remove_prefix(1);
   if (text.empty()) return std::nullopt;
   const bool negative = text.front() == '-';
   if (negative || text.front() == '+') text.remove_prefix(1);

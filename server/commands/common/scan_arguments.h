@@ -13,8 +13,8 @@
 
 namespace syntropy {
 
-/// A number of 64 bits, as leniently as Redis reads it. For Redis 7.0 an empty text is 0, and a minus
-/// sign negates modulo 2^64. Later versions refuse both, and allow blanks in front.
+/// A number of 64 bits, as leniently as Redis reads it. Blanks may stand in front. Nullopt for an
+/// empty text, and for a plain negative number.
 std::optional<uint64_t> parse_cursor(std::string_view text);
 
 struct ScanArguments {

@@ -19,7 +19,7 @@ uint64_t monotonic_ms(const Call& call) { return call.server.clock.monotonic_us(
 /// Returns how many it has found.
 size_t close_clients(Call& call, const ClientFilter& filter) {
   // First, so that a guest that arrives meanwhile meets one of the two.
-  if (call.server.is_set) {
+  if (call.server.forwards_requests) {
     call.server.clients.remember_kill(monotonic_ms(call),
                                       [filter](Client& late) { return filter.matches(late); });
   }

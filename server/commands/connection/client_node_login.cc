@@ -52,8 +52,6 @@ void client_node_login_command(Call& call) {
 void client_script_user_command(Call& call) {
   if (!call.client.authenticated) return call.reply.error("NOAUTH Authentication required.");
   if (call.argc() != 2 && call.argc() != 4) return reply_wrong_arity(call);
-  if (call.client.asking != 0 && !call.client.in_transaction)
-    ++call.client.asking;  // it is meant for the script
   UserPtr& limit = call.client.script_user;
   limit = nullptr;
   if (call.argc() == 2) return call.reply.ok();

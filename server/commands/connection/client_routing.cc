@@ -17,7 +17,7 @@ void client_routing_command(Call& call) {
   }
   if (proxied && !call.client.proxied && call.client.shared.tracking != TrackingMode::kOff)
     return call.reply.error("ERR choose the proxy first, and then turn tracking on");
-  call.client.proxied = proxied && !call.server.is_set;  // a member forwards anyway
+  call.client.proxied = proxied && !call.server.forwards_requests;  // a member forwards anyway
   call.reply.ok();
 }
 

@@ -10,8 +10,6 @@
 namespace syntropy {
 
 void client_write_acks_command(Call& call) {
-  if (call.client.asking != 0 && !call.client.in_transaction)
-    ++call.client.asking;  // the proxy sends it between ASKING and a write
   if (call.argc() > 3) return reply_wrong_arity(call);
   if (cluster_of(call) == nullptr) return;
   std::optional<WriteAcks>& acks = call.client.write_acks;

@@ -13,7 +13,7 @@
 #include "server/execution/access_checks.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
-#include "server/protocol/resp/dialect.h"
+#include "server/protocol/resp/redis_version.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/version.h"
@@ -79,7 +79,7 @@ void reply_hello(Call& call) {
   const std::string zone = call.server.config.current()->cluster.zone;
   reply.map(zone.empty() ? 7 : 8);
   reply.field("server", "redis");
-  reply.field("version", redis_version());
+  reply.field("version", kRedisVersion);
   reply.field("proto", call.client.protocol);
   reply.field("id", public_id(call.client));
   reply.field("mode", call.server.has_slots() ? "cluster" : "standalone");
@@ -156,7 +156,6 @@ void reset_command(Call& call) {
   client.transaction.take();
   client.shared.no_touch.store(false, std::memory_order_relaxed);
   client.shared.readonly.store(false, std::memory_order_relaxed);
-  client.asking = 0;
   client.write_acks.reset();
   client.reply_mode = Client::ReplyMode::kOn;
   log_out(call.server, client);

@@ -105,7 +105,7 @@ void publish_later(Call& call, bool to_shard) {
 // In a set, a member may answer as a Sentinel though its primary doesn't.
 bool is_for_sentinel_clients(const ServerContext& server, std::string_view channel) {
   return channel == kSwitchMaster &&
-         (server.is_set || !server.config.current()->cluster.sentinel_master_name.empty());
+         (server.forwards_requests || !server.config.current()->cluster.sentinel_master_name.empty());
 }
 
 // PUBLISH and SPUBLISH.

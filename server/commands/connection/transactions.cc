@@ -40,7 +40,7 @@ std::optional<std::vector<KeyState>> states_of(Call& call, std::span<const std::
   };
   std::vector<KeyState> states = read_states();
   if (!call.tick.misses().empty() || !call.tick.error().ok()) return std::nullopt;
-  // A strict primary deletes the expired keys that it reads. That must not count as a write after WATCH.
+  // A primary deletes the expired keys that it reads. That must not count as a write after WATCH.
   if (call.tick.touched_uncommitted() && call.tick.bury_expired_keys()) states = read_states();
   return states;
 }

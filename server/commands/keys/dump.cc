@@ -166,14 +166,14 @@ constexpr CommandSpec kRestore = {
     .syntax = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
     .categories = "@keyspace @write @slow @dangerous"};
 
-/// What MIGRATE sends to a node that takes the slot over: nobody has to say ASKING before.
+/// What the MIGRATE of a Redis cluster sends.
 constexpr CommandSpec restore_asking() {
   CommandSpec spec = kRestore;
   spec.name = "restore-asking";
   spec.flags |= kAsking;
   spec.group = "server";
   spec.since = "3.0.0";
-  spec.summary = "Like RESTORE, for a slot that this node is importing.";
+  spec.summary = "The same as RESTORE. The MIGRATE of a Redis cluster sends it.";
   return spec;
 }
 

@@ -67,7 +67,7 @@ void swapdb_command(Call& call) {
   if (call.server.has_slots()) {
     return call.reply.error("ERR SWAPDB is not allowed in cluster mode");
   }
-  if (call.server.keyspace.replication_log() != nullptr && !call.server.is_set) {
+  if (call.server.keyspace.replication_log() != nullptr && !call.server.forwards_requests) {
     return call.reply.error("ERR SWAPDB is not possible once a node has been part of a cluster");
   }
   const std::optional<int32_t> first = parse_int32(call.args[1]);

@@ -25,18 +25,11 @@ std::optional<RowView> object_row(Call& call) {
 }
 
 /// What Redis would say of the same value freshly set. Values are all stored alike.
-std::string_view encoding_of(Call& call, const StoredValue& value) {
-  const std::string_view encoding = type_of(value.row.kind).encoding(call.tick, value);
-  if (encoding != "listpack" || !answers_as_redis_7_0()) return encoding;
-  if (value.row.kind == RowKind::kList) return "quicklist";
-  return value.row.kind == RowKind::kSet ? "hashtable" : encoding;
-}
-
 void encoding_command(Call& call) {
   const auto row = object_row(call);
   if (!row) return;
   const StoredValue value = stored_value(call.tick, call.db(), call.args[2], *row);
-  call.reply.bulk(encoding_of(call, value));
+  call.reply.bulk(type_of(value.row.kind).encoding(call.tick, value));
 }
 
 KeyUses::Use use_of_key(Call& call, const RowView& row) {
@@ -127,7 +120,7 @@ void debug_object(Call& call) {
   constexpr size_t kDumpFrameBytes = 11;  // type, version, checksum
   constexpr uint64_t kLruClockPeriod = 1 << 24;
   const uint64_t idle_s = use_of_key(call, value->row).idle_ms / 1000;
-  const std::string_view encoding = encoding_of(call, *value);
+  const std::string_view encoding = type_of(value->row.kind).encoding(call.tick, *value);
   call.reply.simple_string(fmt::format(
       "Value at:0x0 refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
       encoding, dump_payload(call.tick, *value).size() - kDumpFrameBytes,

@@ -41,9 +41,9 @@ bool may_leave_slot(const Call& call, std::string_view pattern) {
 }
 
 std::string slot_error(std::string_view option) {
-  return "ERR " + std::string(option) + " option of SORT denied in Cluster mode" +
-         (answers_as_redis_7_0() ? "."
-                                 : " when keys formed by the pattern may be in different slots.");
+  return "ERR " + std::string(option) +
+         " option of SORT denied in Cluster mode when keys formed by the pattern may be in "
+         "different slots.";
 }
 
 std::optional<SortQuery> parse_sort_query(Call& call) {

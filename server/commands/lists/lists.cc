@@ -6,7 +6,6 @@
 #include "server/commands/common/collections.h"
 #include "server/commands/common/key_events.h"
 #include "server/execution/series.h"
-#include "server/protocol/resp/dialect.h"
 #include "storage/types/list.h"
 
 namespace syntropy {
@@ -104,13 +103,8 @@ void ltrim_command(Call& call) {
   notify_removal(call, kListEvent, "ltrim", call.args[1]);
 }
 
-// A number of matches. If it is negative, they are counted from the end.
-std::optional<int64_t> directed_count(Call& call, size_t index) {
-  return answers_as_redis_7_0() ? int64_argument(call, index) : negatable_argument(call, index);
-}
-
 void lrem_command(Call& call) {
-  const std::optional<int64_t> count = directed_count(call, 2);
+  const std::optional<int64_t> count = negatable_argument(call, 2);
   List list(call.tick, call.db(), call.args[1]);
   if (!count || !check_type(call, list)) return;
   const uint64_t removed =
@@ -148,7 +142,7 @@ std::optional<PositionQuery> parse_position_query(Call& call) {
     if (i + 1 == call.argc()) return refuse(call, kSyntaxError);
     const std::optional<int64_t> number = parse_int64(call.args[i + 1]);
     if (equals_ignoring_case(call.args[i], "rank")) {
-      const std::optional<int64_t> rank = directed_count(call, i + 1);
+      const std::optional<int64_t> rank = negatable_argument(call, i + 1);
       if (!rank) return std::nullopt;
       if (*rank == 0)
         return refuse(call,

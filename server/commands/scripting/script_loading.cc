@@ -2,7 +2,6 @@
 
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
-#include "server/protocol/resp/dialect.h"
 #include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/libraries.h"
@@ -95,10 +94,8 @@ Result<std::shared_ptr<const Script>> load_script(const ServerContext& server,
     const Status compiled = Loading(server, /*is_first=*/true).run(compile);
     if (!compiled.ok()) return compiled;
   }
-  // Redis 7.0 evicts no script, and its applications may count on that.
-  const size_t max_unpinned = answers_as_redis_7_0() ? SIZE_MAX : ScriptCache::kMaxUnpinned;
   const size_t capacity_bytes = server.config.current()->scripts.cache_size;
-  if (!cache.add(script, pinned, capacity_bytes, max_unpinned) && pinned) {
+  if (!cache.add(script, pinned, capacity_bytes) && pinned) {
     return Status::unavailable(
         "OOM The loaded scripts fill 'script-cache-size'. Raise it, or call SCRIPT FLUSH.");
   }

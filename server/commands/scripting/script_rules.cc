@@ -95,7 +95,7 @@ std::string ScriptRules::refuse_command(const CommandSpec& spec,
     return "ERR Wrong number of args calling Redis command from script";
   }
   // What waits for the cluster's loop or for another node can't do so under the keyspace's lock.
-  if ((spec.flags & (kNoScript | kNoMulti | kAsksLoop | kStaysWhereItMoves)) != 0) {
+  if ((spec.flags & (kNoScript | kNoMulti | kAsksLoop | kAsksPeer)) != 0) {
     return "ERR This Redis command is not allowed from script";
   }
   if (std::string denied =
@@ -125,7 +125,6 @@ std::string_view ScriptRules::refuse_keys(const CommandSpec& spec,
   const bool of_channels = (spec.flags & kPubSub) != 0;
   const RequestTerms terms{.writes = (spec.flags & kWrite) != 0,
                            .readonly = of_channels || call_.client.shared.readonly,
-                           .asking = call_.client.asking != 0,
                            .may_serve = may_serve_,
                            .reads_when_down = attempt.config->cluster.allow_reads_when_down};
   RequestKeys keys;
@@ -134,12 +133,6 @@ std::string_view ScriptRules::refuse_keys(const CommandSpec& spec,
   });
   if (keys.empty() && !terms.writes) return {};
   if (attempt.routing == nullptr) return kDown;
-  if (!of_channels && moves_here(*attempt.routing, keys)) {
-    for_each_key(spec, args, [&](std::string_view key) {
-      keys.note_lookup(call_.tick.get(call_.db(), key).has_value());
-    });
-    (void)call_.tick.take_lookups();
-  }
   const Redirect elsewhere = redirect(*attempt.routing, keys, terms);
   if (elsewhere.kind == Redirect::Kind::kClusterDown) return kDown;
   if (elsewhere.kind == Redirect::Kind::kDownForWrites) {

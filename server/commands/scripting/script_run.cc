@@ -27,7 +27,6 @@ class BorrowedClient {
     client_.attempt->in_script = false;
     client_.in_transaction = in_transaction_;
     client_.protocol = protocol_;
-    client_.asking = asking_;
     client_.db = db_;
     client_.shared.db.store(db_, std::memory_order_relaxed);
     client_.shared.readonly.store(readonly_, std::memory_order_relaxed);
@@ -37,7 +36,6 @@ class BorrowedClient {
   Client& client_;
   const bool in_transaction_ = std::exchange(client_.in_transaction, true);
   const int protocol_ = client_.protocol;
-  const uint8_t asking_ = client_.asking;
   const uint16_t db_ = client_.db;
   const bool readonly_ = client_.shared.readonly;
 };

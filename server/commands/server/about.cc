@@ -4,18 +4,18 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/json/json_module.h"
-#include "server/protocol/resp/dialect.h"
+#include "server/protocol/resp/redis_version.h"
 #include "server/services/version.h"
 
 namespace syntropy {
 namespace {
 
-// Redis 7.0 has no picture of its own either. Clients look for "Redis ver.".
+// There is no picture. Clients look for "Redis ver.".
 void lolwut_command(Call& call) {
   const bool has_version = call.argc() >= 3 && equals_ignoring_case(call.args[1], "version");
   if (has_version && !int64_argument(call, 2)) return;
   call.reply.verbatim("txt", fmt::format("Syntropy {}, compatible with Redis ver. {}\n",
-                                         server_version(), redis_version()));
+                                         server_version(), kRedisVersion));
 }
 
 void module_list_command(Call& call) {

@@ -80,8 +80,7 @@ void acl_dryrun_command(Call& call) {
         fmt::format("User {} has no permissions to access database {}", user->name(),
                     denial.object == full_name(*spec) ? call.args[3] : denial.object));
   }
-  const std::string who = answers_as_redis_7_0() ? "This user" : "User " + user->name();
-  call.reply.bulk(fmt::format("{} has no permissions to {} the '{}' {}", who,
+  call.reply.bulk(fmt::format("User {} has no permissions to {} the '{}' {}", user->name(),
                               denial.reason == Denial::Reason::kCommand ? "run" : "access",
                               denial.object, reason_name(denial.reason)));
 }
@@ -109,7 +108,7 @@ void reply_selector(ReplyWriter& reply, const User& user, const Selector& select
 // Every payload is checked. Redis 7.2 and later say so of each user.
 UserPtr as_shown(const UserPtr& user) {
   constexpr std::string_view kRule[] = {"sanitize-payload"};
-  if (answers_as_redis_7_0() || user->flags().back().ends_with(kRule[0])) return user;
+  if (user->flags().back().ends_with(kRule[0])) return user;
   const Result<User> shown = user->with(kRule, {});
   return shown.ok() ? std::make_shared<const User>(*shown) : user;
 }
@@ -159,7 +158,7 @@ void acl_log_command(Call& call) {
       log.newest(static_cast<size_t>(std::max<int64_t>(*count, 0)));
   call.reply.array(entries.size());
   for (const DenialLog::Entry& entry : entries) {
-    call.reply.map(answers_as_redis_7_0() ? 7 : 10);
+    call.reply.map(10);
     call.reply.field("count", entry.count);
     call.reply.field("reason", reason_name(entry.reason));
     call.reply.field("context", entry.context);
@@ -169,7 +168,6 @@ void acl_log_command(Call& call) {
     call.reply.double_value(static_cast<double>(std::max(call.now_ms, entry.at_ms) - entry.at_ms) /
                             1000);
     call.reply.field("client-info", entry.client);
-    if (answers_as_redis_7_0()) continue;
     call.reply.field("entry-id", entry.id);
     call.reply.field("timestamp-created", entry.created_ms);
     call.reply.field("timestamp-last-updated", entry.at_ms);

@@ -12,7 +12,6 @@
 #include "server/config/glob.h"
 #include "server/execution/key_positions.h"
 #include "server/execution/key_positions.h"
-#include "server/protocol/resp/dialect.h"
 #include "server/commands/json/json_module.h"
 
 namespace syntropy {
@@ -129,9 +128,7 @@ const CommandSpec* requested_command(Call& call, std::span<const std::string_vie
   if (spec != nullptr && !spec->subcommands.empty() && args.size() > 1) {
     spec = find_subcommand(*spec, args[1]);
   }
-  if (args.size() == 1 && answers_as_redis_7_0()) {
-    reply_wrong_arity(call);
-  } else if (spec == nullptr) {
+  if (spec == nullptr) {
     call.reply.error("ERR Invalid command specified");
   } else if (!takes_keys(*spec) || (spec->find_keys != nullptr && spec->keys.flags == "not_key")) {
     call.reply.error("ERR The command has no key arguments");

@@ -89,9 +89,10 @@ void debug_protocol(Call& call) {
   }
   if (is("push")) {
     if (!reply.is_resp3()) return reply.error("ERR RESP2 is not supported by this command");
+    reply.bulk(
+        "Some real reply following the push reply");  // Redis 7.4 sends it first all the same
     reply.push(2);
-    reply.field("server-cpu-usage", 42);
-    return reply.bulk("Some real reply following the push reply");
+    return reply.field("server-cpu-usage", 42);
   }
   if (is("array")) {
     reply.array(3);

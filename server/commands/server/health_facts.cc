@@ -97,6 +97,9 @@ HealthProblem seed_problem(const FormationProblem& problem, bool has_place) {
                 "Give the node with those keys an empty 'dir'. No keys are merged or dropped.");
     case Kind::kOtherGroup:
       return as("two-groups", "Correct 'seeds'. No keys are merged or dropped.");
+    case Kind::kForming:
+      return HealthProblem::of(Severity::kCritical, "not-formed", {}, "T" + problem.text.substr(1),
+                               "Wait for the members to join. Start any member that is down.");
     case Kind::kRemoved:
       break;
   }
@@ -105,16 +108,17 @@ HealthProblem seed_problem(const FormationProblem& problem, bool has_place) {
 
 void add_seed_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
   const auto config = server.config.current();
-  facts->is_set = routing.is_set;
+  facts->forwards_requests = routing.forwards_requests;
   facts->is_on_machine = config->machine.is_part();
   const bool forms_by_itself = config->cluster.shards != 0 || facts->is_on_machine;
-  facts->has_place = routing.is_set ? routing.primary || routing.leads_set()
-                                    : !forms_by_itself || routing.owner_of(0) != nullptr;
+  facts->has_place = routing.forwards_requests ? routing.primary || routing.leads_set()
+                                               : !forms_by_itself || routing.owner_of(0) != nullptr;
   for (const FormationProblem& problem : server.cluster->seed_problems()) {
     facts->of_seeds.push_back(seed_problem(problem, facts->has_place));
+    facts->is_forming |= problem.kind == FormationProblem::Kind::kForming;
   }
   // A member that reaches its primary serves its clients.
-  if (routing.is_set && routing.primary) facts->cut_off = false;
+  if (routing.forwards_requests && routing.primary) facts->cut_off = false;
 }
 
 std::string reason_not_to_count(ShardStanding::VoteState vote) {
@@ -132,15 +136,6 @@ std::string reason_not_to_count(ShardStanding::VoteState vote) {
   return {};
 }
 
-// A node that must be strict begins as a shard of one. Without slots, it has no request to refuse.
-bool waits_for_place(const Routing& routing) {
-  const auto is_own = [&routing](uint16_t owner) {
-    return owner < routing.nodes.size() && routing.nodes[owner].id == routing.self;
-  };
-  return !routing.primary && routing.quorum.mode == Consistency::kSwitching &&
-         !routing.quorum.obstacle.empty() && std::ranges::none_of(routing.owner, is_own);
-}
-
 // Machines start nodes and fill them all the time. That is no problem if the node's shard has no slots, or
 // has three other complete members.
 bool is_dispensable(const Routing& routing, const Routing::Node& node) {
@@ -156,56 +151,45 @@ bool is_dispensable(const Routing& routing, const Routing::Node& node) {
          std::ranges::count_if(routing.nodes, is_other_copy) >= int64_t{kMachineCopies};
 }
 
-HealthProblem no_place_problem(const Routing& routing, const std::string& address) {
-  return HealthProblem::of(
-      Severity::kNotice, "no-place", {},
-      (address.empty() ? "This node" : address) + " has no slots, and waits for a place",
-      "Keep it as a spare, or start more nodes for a new shard. It can serve no slots while " +
-          routing.quorum.obstacle + ".");
-}
-
 void add_quorum_facts(const ServerContext& server, const Routing& routing,
                       const ShardStanding& standing, HealthFacts* facts) {
   const auto config = server.config.current();
-  const WriteAcks acks = routing.quorum.level_for(config->cluster.write_acks);
+  const WriteAcks acks = config->cluster.write_acks;
   const Quorum::State state = routing.quorum.state_for(acks, /*writes=*/true);
-  const bool is_lacking = acks != WriteAcks::kOne && !standing.has_majority;
+  const bool is_lacking = !standing.has_majority;
   const bool refuses = routing.primary ? is_lacking
                                        : state == Quorum::State::kMissing ||
                                              (state == Quorum::State::kAwaited && is_lacking);
   facts->replica_disks_full = !routing.primary && !routing.quorum.has_room_for(acks);
   if (refuses && facts->has_place) {
     facts->missing_quorum = routing.primary ? standing.missing : routing.quorum.missing;
-    facts->strict_obstacle = routing.quorum.obstacle;
     if (facts->missing_quorum.empty()) facts->missing_quorum = "members that have caught up";
   }
 }
 
-// Where the members elect, a node that doesn't count leaves the others without a margin.
+// A node that doesn't count leaves the others without a margin.
 void add_member_facts(const Routing& routing, const ShardStanding& standing,
                       const std::string& primary, HealthFacts* facts) {
-  const bool is_strict = routing.quorum.mode != Consistency::kMerge;
-  if (!facts->has_place || (!routing.is_set && !is_strict)) return;
+  if (!facts->has_place) return;
   if (!standing.reaches_primary && routing.primary) facts->unreached_primary = primary;
   // Of a primary, the quorum says it.
   if (routing.primary) facts->uncounted = reason_not_to_count(standing.vote);
   if (standing.vote == ShardStanding::VoteState::kOldIdCounts)
     facts->old_id = standing.old_id.hex();
-  const bool lacks_members = routing.quorum.is_strict() || !standing.missing.empty();
-  if (!routing.primary && !standing.has_margin && standing.has_majority && lacks_members)
-    facts->no_margin = {standing.config.members.size(), standing.missing};
+  if (routing.primary || standing.has_margin || !standing.has_majority) return;
+  // A lone node is a spare, or has the problem `no-replica`.
+  if (standing.config.members.size() == 1 && standing.missing.empty()) return;
+  facts->no_margin = {standing.config.members.size(), standing.missing};
 }
 
 void add_shard_facts(const ServerContext& server, const Routing& routing,
                      const ReplicationStatus& replication, HealthFacts* facts) {
   std::string primary = known_address(replication.primary);
   if (primary.empty()) primary = routing.primary.hex();
-  if (!routing.is_set && waits_for_place(routing)) {
-    facts->of_seeds.push_back(no_place_problem(routing, facts->address));
-  } else if (const std::shared_ptr<const ShardStanding> standing = server.cluster->standing()) {
+  if (const std::shared_ptr<const ShardStanding> standing = server.cluster->standing()) {
     add_quorum_facts(server, routing, *standing, facts);
     add_member_facts(routing, *standing, primary, facts);
-  } else if (routing.is_set) {
+  } else if (routing.forwards_requests) {
     facts->cut_off = true;  // it is starting
   }
   if (!routing.primary) return add_set_aside_facts(server, facts);
@@ -241,7 +225,6 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
          .is_behind = node.primary == routing.self && !node.place.is_witness &&
                       std::ranges::none_of(replication.replicas, has_caught_up) &&
                       !(facts->is_on_machine && is_dispensable(routing, node)),
-         .is_old = node.formats < FormatLevel::kAllTypes,
          .is_witness = node.place.is_witness,
          .zone = node.place.zone,
          .has_stepped_aside = !node.primary && !node.is_complete});

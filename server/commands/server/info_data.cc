@@ -16,7 +16,6 @@
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
-#include "server/protocol/resp/dialect.h"
 #include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/health/health_board.h"
@@ -258,10 +257,9 @@ void info_keyspace(const Call& call, InfoSection& out) {
     if (keys == 0) continue;
     const FieldCounts::Hashes hashes = keyspace.fields().hashes(keyspace.physical_database(db));
     const uint64_t expiring = keyspace.expiring_count(db);
-    std::string counts = fmt::format("keys={},expires={},avg_ttl=0", keys,
-                                     expiring - std::min(expiring, hashes.without_key_expiry));
-    if (!answers_as_redis_7_0()) counts += fmt::format(",subexpiry={}", hashes.expiring);
-    out.field(fmt::format("db{}", db), counts);
+    out.field(fmt::format("db{}", db),
+              fmt::format("keys={},expires={},avg_ttl=0,subexpiry={}", keys,
+                          expiring - std::min(expiring, hashes.without_key_expiry), hashes.expiring));
   }
 }
 

@@ -13,7 +13,7 @@
 #include "server/commands/server/memory_report.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
-#include "server/protocol/resp/dialect.h"
+#include "server/protocol/resp/redis_version.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
@@ -103,7 +103,7 @@ void info_server(const Call& call, InfoSection& out) {
   const uint64_t now_ms = now_us / 1000;
   const uint64_t uptime_s =
       now_ms > call.server.started_ms ? (now_ms - call.server.started_ms) / 1000 : 0;
-  out.field("redis_version", redis_version());
+  out.field("redis_version", kRedisVersion);
   out.field("redis_git_sha1", "00000000");
   out.field("redis_git_dirty", 0);
   if (const std::string zone = call.server.config.current()->cluster.zone; !zone.empty())
@@ -114,8 +114,8 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("syntropy_version", server_version());
   out.field("syntropy_commit", build_commit());
   out.field("syntropy_store_format", kStoreFormat);
-  out.field("syntropy_format_level", static_cast<uint32_t>(kNewestFormatLevel));
-  out.field("syntropy_backup_format", uint32_t{kNewestBackupFormat});
+  out.field("syntropy_format_level", static_cast<uint32_t>(kFormatLevel));
+  out.field("syntropy_backup_format", uint32_t{kBackupFormat});
   out.field("os", system_name());
   out.field("arch_bits", sizeof(void*) * 8);
   out.field("monotonic_clock", "POSIX clock_gettime");

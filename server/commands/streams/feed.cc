@@ -9,6 +9,7 @@
 #include "server/cluster/cluster.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
+#include "server/config/config_store.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/execution.h"
 #include "storage/feed/feed_catalog.h"
@@ -99,12 +100,14 @@ void reply_created(Call& call, const Status& created) {
   call.reply.ok();
 }
 
-// A shard that merges answers writes that no replica has, and a successor without the feed would record
-// nothing. So this commits the tick, and waits for a majority whatever the client's write-acks are.
+// A successor without the feed would record nothing. So for a client that gets early replies, this
+// commits the tick and waits for a majority. The replies to other clients wait for that anyway.
 void reply_when_copied(Call& call) {
   const std::shared_ptr<const Routing> routing =
       call.server.cluster != nullptr ? call.server.cluster->gate().routing() : nullptr;
-  if (routing == nullptr || routing->quorum.is_strict() || !call.tick.error().ok())
+  const WriteAcks acks =
+      call.client.write_acks.value_or(call.server.config.current()->cluster.write_acks);
+  if (routing == nullptr || acks != WriteAcks::kOne || !call.tick.error().ok())
     return call.reply.ok();
   const Commit commit = commit_tick(call.tick, call.server.durability);
   const ReplyGate gate =

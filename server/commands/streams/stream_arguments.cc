@@ -97,13 +97,10 @@ std::optional<StreamReferences> references_named(std::string_view word) {
   return std::nullopt;
 }
 
-bool notes_attempts(const Call& call) {
-  return !answers_as_redis_7_0() && !call.client.is_upstream;
-}
+bool notes_attempts(const Call& call) { return !call.client.is_upstream; }
 
 StreamConsumer consumer_of(const Call& call, std::string_view group, std::string_view name) {
-  return {group, name, call.client.is_upstream ? call.server.clock.wall_ms() : call.now_ms,
-          !answers_as_redis_7_0()};
+  return {group, name, call.client.is_upstream ? call.server.clock.wall_ms() : call.now_ms};
 }
 
 void touch_consumer(Call& call, Stream& stream, std::string_view key,

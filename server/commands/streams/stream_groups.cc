@@ -3,7 +3,6 @@
 #include "server/commands/common/help.h"
 #include "server/commands/common/key_events.h"
 #include "server/commands/streams/stream_arguments.h"
-#include "server/protocol/resp/dialect.h"
 
 namespace syntropy {
 namespace {
@@ -47,7 +46,7 @@ bool require_group(Call& call, const Stream& stream) {
 
 // A group can't have read more entries than were added.
 int64_t entries_read_of(const GroupOptions& options, const Stream& stream) {
-  if (options.entries_read <= 0 || answers_as_redis_7_0()) return options.entries_read;
+  if (options.entries_read <= 0) return options.entries_read;
   return std::min(options.entries_read, static_cast<int64_t>(stream.counts().added));
 }
 

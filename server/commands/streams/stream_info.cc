@@ -6,7 +6,6 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/streams/stream_arguments.h"
-#include "server/protocol/resp/dialect.h"
 #include "storage/types/streams/stream_nodes.h"
 #include "storage/types/streams/stream_producers.h"
 
@@ -65,10 +64,9 @@ class StreamInfo {
     reply_.array(consumers.size());
     for (const auto& [name, consumer] : consumers) {
       const auto [seen_ms, active_ms] = consumer.times;
-      begin_named(answers_as_redis_7_0() ? 3 : 4, name);
+      begin_named(4, name);
       number("pending", consumer.pending);
       number("idle", idle_ms(seen_ms, call_.now_ms));
-      if (answers_as_redis_7_0()) continue;
       number("inactive", active_ms == kNeverActive ? active_ms : idle_ms(active_ms, call_.now_ms));
     }
   }
@@ -171,9 +169,9 @@ class StreamInfo {
     reply_.bulk("consumers");
     reply_.array(consumers.size());
     for (const auto& [name, consumer] : consumers) {
-      begin_named(answers_as_redis_7_0() ? 4 : 5, name);
+      begin_named(5, name);
       number("seen-time", consumer.times.seen_ms);
-      if (!answers_as_redis_7_0()) number("active-time", consumer.times.active_ms);
+      number("active-time", consumer.times.active_ms);
       number("pel-count", consumer.pending);
       pending(by_consumer[name], /*with_consumers=*/false);
     }

@@ -11,13 +11,6 @@
 namespace syntropy {
 namespace {
 
-// After a wait, Redis 7.0 answers from the stream that has ended the wait, and limits a request without
-// COUNT. Later versions run the request as if it had just come.
-constexpr uint64_t kCountAfterWait = 1000;
-bool is_served_from_one_key(const Call& call) {
-  return call.client.served_key && answers_as_redis_7_0();
-}
-
 struct ReadRequest {
   std::optional<StreamConsumer> consumer;  // of XREADGROUP
   bool needs_ack = true;
@@ -67,16 +60,13 @@ std::optional<uint64_t> claim_argument(Call& call, size_t index) {
 }
 
 std::string unbalanced_error(const Call& call, bool of_group) {
-  const bool is_old = answers_as_redis_7_0();
   return fmt::format(
-      "ERR Unbalanced {} list of streams: for each stream key an ID or '{}' must be specified.",
-      is_old ? "XREAD" : "'" + std::string(call.spec.name) + "'", of_group && !is_old ? '>' : '$');
+      "ERR Unbalanced '{}' list of streams: for each stream key an ID or '{}' must be specified.",
+      call.spec.name, of_group ? '>' : '$');
 }
 
 std::optional<ReadRequest> parse_read_options(Call& call, bool of_group) {
   ReadRequest request;
-  if (is_served_from_one_key(call)) request.count = kCountAfterWait;
-  const uint64_t unbounded = request.count;
   for (size_t i = 1; i < call.argc(); ++i) {
     const size_t more = call.argc() - i - 1;
     const auto is = [&](std::string_view option, size_t values) {
@@ -95,7 +85,7 @@ std::optional<ReadRequest> parse_read_options(Call& call, bool of_group) {
     } else if (is("count", 1)) {
       const std::optional<int64_t> count = int64_argument(call, ++i);
       if (!count) return std::nullopt;
-      request.count = *count > 0 ? static_cast<uint64_t>(*count) : unbounded;
+      request.count = *count > 0 ? static_cast<uint64_t>(*count) : UINT64_MAX;
     } else if (is("group", 2)) {
       request.consumer = consumer_of(call, call.args[i + 1], call.args[i + 2]);
       i += 2;
@@ -127,15 +117,9 @@ std::optional<EntryId> read_position(Call& call, const ReadRequest& request, std
     if (text == "+") return stream.top_id().previous().value_or(stream.last_id());
     return text == "$" ? stream.last_id() : id_argument(call, text);
   }
-  if (is_served_from_one_key(call) && !stream.group(request.consumer->group)) {
-    return refuse(call,
-                  stream.exists()
-                      ? "NOGROUP the consumer group this client was blocked on no longer exists"
-                      : "UNBLOCKED the stream key no longer exists");
-  }
   if (!find_group(call, stream, key, request.consumer->group, " in XREADGROUP with GROUP option"))
     return std::nullopt;
-  if (text == "$" || (text == "+" && !answers_as_redis_7_0())) {
+  if (text == "$" || text == "+") {
     return refuse(call,
                   fmt::format("ERR The {0} ID is meaningless in the context of XREADGROUP: you "
                               "want to read the history of this consumer by specifying a "
@@ -149,13 +133,7 @@ std::optional<EntryId> read_position(Call& call, const ReadRequest& request, std
 std::optional<ReadRequest> parse_read(Call& call) {
   std::optional<ReadRequest> request = parse_read_options(call, (call.spec.flags & kWrite) != 0);
   if (!request) return std::nullopt;
-  std::span<const std::string_view> ids = call.args.last(request->keys.size());
-  if (is_served_from_one_key(call)) {
-    const auto at = static_cast<size_t>(std::ranges::find(request->keys, *call.client.served_key) -
-                                        request->keys.begin());
-    request->keys = request->keys.subspan(at, 1);
-    ids = ids.subspan(at, 1);
-  }
+  const std::span<const std::string_view> ids = call.args.last(request->keys.size());
   for (size_t i = 0; i < ids.size(); ++i) {
     const std::optional<EntryId> after = read_position(call, *request, request->keys[i], ids[i]);
     if (!after) return std::nullopt;
@@ -273,7 +251,7 @@ void add_wishes(const ReadRequest& request, Waiter* waiter) {
     // If a key is named twice, its lower id has an answer first.
     const auto [wish, is_new] = waiter->wishes.emplace(request.keys[i], after);
     const bool is_lower = !is_new && request.after[i] < parse_entry_id(wish->second);
-    if (is_lower && !answers_as_redis_7_0()) wish->second = after;
+    if (is_lower) wish->second = after;
   }
 }
 
@@ -290,7 +268,7 @@ void xread_command(Call& call) {
   if (request->consumer && !suits_spool(*request) && !call.tick.long_command().allow_other_write())
     return;
   if (read_streams(call, *request)) return;
-  if (!request->timeout_ms || call.client.in_transaction || call.client.served_key)
+  if (!request->timeout_ms || call.client.in_transaction || call.client.has_waited)
     return call.reply.null_array();
   if (!request->consumer) {
     call.tick.begin_write();  // no entry may come between the last look and the wait

@@ -286,7 +286,7 @@ void xsetid_command(Call& call) {
   if (!check_type(call, stream)) return;
   if (!stream.exists()) return call.reply.error(kNoSuchKey);
   const StreamCounts counts = stream.counts();
-  if (*id < counts.max_deleted_id && !answers_as_redis_7_0() && !call.client.is_upstream)
+  if (*id < counts.max_deleted_id && !call.client.is_upstream)
     return call.reply.error(
         "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
   if (*id < stream.top_id())

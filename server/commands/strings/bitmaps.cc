@@ -125,13 +125,12 @@ std::optional<IndexRange> bitcount_range(Call& call) {
   if (call.argc() == 2) return range;
   // Valkey takes a start without an end.
   const bool has_end = call.argc() > 3;
-  if (call.argc() > 5 || (!has_end && answers_as_redis_7_0())) return refuse(call, kSyntaxError);
+  if (call.argc() > 5) return refuse(call, kSyntaxError);
   const std::optional<int64_t> first = parse_int64(call.args[2]);
   const std::optional<int64_t> last = has_end ? parse_int64(call.args[3]) : range.last;
   if (!first || !last) return refuse(call, kNotInteger);
   range = {*first, *last};
-  const bool reads_unit = !answers_as_redis_7_0() || *last >= 0 || *first >= 0 || *first <= *last;
-  if (call.argc() == 5 && reads_unit && !parse_index_unit(call, call.args[4], &range.unit))
+  if (call.argc() == 5 && !parse_index_unit(call, call.args[4], &range.unit))
     return std::nullopt;
   return range;
 }
@@ -146,18 +145,10 @@ std::optional<IndexRange> bitpos_range(Call& call) {
   return last ? std::optional(IndexRange{*first, *last, unit}) : std::nullopt;
 }
 
-// Redis 7.0 looks at the range only if the key holds a string.
-std::optional<IndexRange> range_in(Call& call, const StringReader& string,
-                                   std::optional<IndexRange> (&parse)(Call&)) {
-  const bool is_skipped = answers_as_redis_7_0() && (string.is_other_type() || !string.exists());
-  const std::optional<IndexRange> range = is_skipped ? IndexRange() : parse(call);
-  return range && check_type(call, string) ? range : std::nullopt;
-}
-
 void bitcount_command(Call& call) {
   StringReader string(call.tick, call.db(), call.args[1]);
-  const std::optional<IndexRange> indexes = range_in(call, string, bitcount_range);
-  if (!indexes) return;
+  const std::optional<IndexRange> indexes = bitcount_range(call);
+  if (!indexes || !check_type(call, string)) return;
   const auto [first, last, unit] = *indexes;
   if (first < 0 && last < 0 && first > last) return call.reply.integer(0);
   const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
@@ -175,8 +166,8 @@ void bitpos_command(Call& call) {
   if (!bit) return;
   if (*bit != 0 && *bit != 1) return call.reply.error("ERR The bit argument must be 1 or 0.");
   StringReader string(call.tick, call.db(), call.args[1]);
-  const std::optional<IndexRange> indexes = range_in(call, string, bitpos_range);
-  if (!indexes) return;
+  const std::optional<IndexRange> indexes = bitpos_range(call);
+  if (!indexes || !check_type(call, string)) return;
   if (!string.exists()) return call.reply.integer(*bit == 1 ? -1 : 0);
   const auto [first, last, unit] = *indexes;
   const bool has_end = call.argc() >= 5;

@@ -1,7 +1,7 @@
 // INCREX: an increment with bounds and an expiry.
 //
-// An integer is changed as a counter, which merges (strings_numeric.cc). So the bounds hold for each
-// side of a partition, and not for the sum of both.
+// An integer is changed as a counter, which sites merge (strings_numeric.cc). So the bounds hold for
+// each site, and not for the sum of their increments.
 #include <cmath>
 #include <limits>
 #include <optional>

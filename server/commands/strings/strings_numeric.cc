@@ -1,6 +1,6 @@
 // Commands that take a string for a number.
 //
-// Integers are changed as counters, which merge: increments made on both sides of a partition add
+// Integers are changed as counters, which merge: the increments of linked sites add
 // up. A float has no such form; INCRBYFLOAT writes a plain string.
 #include <cmath>
 #include <limits>

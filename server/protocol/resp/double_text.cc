@@ -5,8 +5,6 @@
 #include <cmath>
 #include <cstdint>
 
-#include "server/protocol/resp/dialect.h"
-
 namespace syntropy {
 namespace {
 
@@ -57,11 +55,9 @@ std::string_view format_double(double value, DoubleText* text) {
   if (value == 0) return std::signbit(value) ? "-0" : "0";
   char* const begin = text->data();
   char* const end = begin + text->size();
-  const bool is_old = answers_as_redis_7_0();
   const double size = std::abs(value);
-  if ((is_old ? size < 1e17 : size <= 0x1p62) && value == std::trunc(value))
+  if (size <= 0x1p62 && value == std::trunc(value))
     return {begin, std::to_chars(begin, end, static_cast<int64_t>(value)).ptr};
-  if (is_old) return {begin, std::to_chars(begin, end, value, std::chars_format::general, 17).ptr};
   *begin = '-';
   return {begin, write_decimal(shortest_decimal(size), begin + (value < 0 ? 1 : 0))};
 }

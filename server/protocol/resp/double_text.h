@@ -1,11 +1,8 @@
 // Floating-point numbers as text, the way Redis writes scores.
 //
-//   kRedis74   the fewest digits that give the same number back: 3.3, 1e+21, 1.2345e-5
-//   kRedis70   17 significant digits, as "%.17g": 3.2999999999999998
+// It has the fewest digits that give the same number back (3.3, 1e+21, 1.2345e-5), or is inf, -inf or nan.
 //
-// Both write inf, -inf and nan.
-//
-// Thread safety: pure functions of their arguments and the dialect (dialect.h).
+// Thread safety: pure functions.
 #pragma once
 
 #include <array>

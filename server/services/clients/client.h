@@ -21,6 +21,7 @@
 
 namespace syntropy {
 
+class ReplyWriter;
 class User;
 struct Waiter;
 
@@ -127,7 +128,6 @@ struct Client {
 
   // Cluster mode.
   bool proxied = false;  // it knows no cluster: what isn't for this node is forwarded
-  uint8_t asking = 0;    // ASKING goes for the next command: 2 while it runs, 1 for that one
   /// Set by WAIT and WAITAOF, outside of transactions: the connection waits, and the count is its reply.
   struct ReplicaWait {
     uint64_t replicas = 0;
@@ -136,6 +136,9 @@ struct Client {
     bool for_own_sync = false;
     /// Set by SITE WAIT and SITE AWAIT: begins the wait, whose end gives the count on any thread.
     std::function<void(std::function<void(uint64_t)>)> for_sites = {};
+    /// Set on a worker by CLUSTER commands that wait for slots: begins the wait, whose end gives the
+    /// writer of the reply on any thread.
+    std::function<void(std::function<void(std::function<void(ReplyWriter&)>)>)> for_slots = {};
   };
   std::optional<ReplicaWait> replica_wait;
 
@@ -147,9 +150,8 @@ struct Client {
     uint64_t elapsed_ns = 0;        // for which it ran before the wait
   };
   WaitingCall waiting_call;
-  /// Set if this stands in for a waiting client: the key that has elements now.
-  std::optional<std::string_view> served_key;
-  uint8_t caching = 0;  // CLIENT CACHING goes for the next command, as `asking` does
+  bool has_waited = false;  // it stands in for a client whose wait for elements is over
+  uint8_t caching = 0;  // CLIENT CACHING goes for the next command: 2 while it runs, 1 for that one
 
   enum class ReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkipThis };
   ReplyMode reply_mode = ReplyMode::kOn;

@@ -79,7 +79,7 @@ std::vector<HealthProblem> cluster_problems(const std::vector<NodeReport>& repor
   std::vector<HealthProblem> of_others;
   for (const NodeReport& report : reports) {
     if (report.info.empty()) continue;
-    for (HealthProblem& problem : problems_of_node(report.info, report.member.address())) {
+    for (HealthProblem& problem : read_problems(report.info)) {
       if (says_it_is_down(problem)) down.insert(problem.node);
       (problem.node == report.member.address() ? all : of_others).push_back(std::move(problem));
     }
@@ -97,8 +97,9 @@ std::vector<HealthProblem> cluster_problems(const std::vector<NodeReport>& repor
   });
   for (const LostMajority& shard : find_lost_majorities(reports)) {
     // A member that only the asker can't reach is no cause of anything.
-    const bool is_confirmed = std::ranges::all_of(shard.silent, &ClusterMember::failed);
-    if (shard.refuses_writes && is_confirmed) replace_consequences(shard, &all);
+    const bool is_confirmed =
+        std::ranges::all_of(shard.silent, &ClusterMember::failed) && !shard.has_unasked_witness;
+    if (is_confirmed) replace_consequences(shard, &all);
   }
   fold_consequences(&all);
   std::ranges::stable_sort(all, {}, &HealthProblem::level);

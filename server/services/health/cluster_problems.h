@@ -28,8 +28,8 @@ inline bool can_be_asked(const ClusterMember& member) {
   return member.myself || !(member.failed || member.handshake);
 }
 
-/// The problems that the nodes list, each once, the worst first. A member without an answer, or
-/// without a list, is a problem too. A lost majority is one problem (lost_majority.h), and so is a member that
+/// The problems that the nodes list, each once, the worst first. A member without an answer
+/// is a problem too. A lost majority is one problem (lost_majority.h), and so is a member that
 /// is down or whose disk hangs.
 std::vector<HealthProblem> cluster_problems(const std::vector<NodeReport>& reports);
 
@@ -40,8 +40,7 @@ inline bool needs_attention(const HealthProblem& problem) {
 
 /// Whether writes are refused for it, though all slots may have a primary.
 inline bool refuses_writes(const HealthProblem& problem) {
-  return problem.kind == "no-quorum" || problem.kind == "not-strict" ||
-         problem.kind == "replica-disks-full";
+  return problem.kind == "no-quorum" || problem.kind == "replica-disks-full";
 }
 
 /// Says when a new replica has its copy: all that its primary had at the first check.

@@ -39,56 +39,96 @@ Survivor survivor_of(const NodeReport& report) {
   return survivor;
 }
 
+std::vector<NodeId> ids_in(const InfoFields& info, std::string_view field) {
+  std::vector<NodeId> nodes;
+  std::istringstream words(field_text(info, field));
+  for (std::string word; words >> word;) {
+    if (const Result<NodeId> id = NodeId::parse(word); id.ok()) nodes.push_back(*id);
+  }
+  std::ranges::sort(nodes);
+  return nodes;
+}
+
+bool is_hosted_witness(const NodeId& id, const Reports& shard) {
+  return std::ranges::any_of(shard, [&id](const NodeReport* report) {
+    return std::ranges::contains(ids_in(report->info, "shard_hosted_voters"), id);
+  });
+}
+
+// As its host tells it. Nullopt: no node that answers runs that witness.
+std::optional<Survivor> find_hosted_witness(const NodeId& id, const std::vector<NodeReport>& all) {
+  for (const NodeReport& report : all) {
+    for (const auto& [name, value] : report.info) {
+      if (!name.starts_with("hosted_witness")) continue;
+      const InfoFields parts = parse_info_parts(value);
+      if (field_text(parts, "id") != id.hex()) continue;
+      Survivor witness{report.member, /*is_witness=*/true, field_number(parts, "recovering") != 0};
+      if (parts.contains("log_offset")) {
+        witness.log = {unsigned_field(parts, "log_term"), unsigned_field(parts, "log_offset"),
+                       /*is_whole=*/true};
+      }
+      return witness;
+    }
+  }
+  return std::nullopt;
+}
+
+// Says why the shard's hosted witness doesn't help. `witness` is unset if it doesn't answer.
+void note_witness_fault(const std::optional<Survivor>& witness, const Reports& shard,
+                        const std::vector<NodeReport>& all, LostMajority* lost) {
+  if (witness) {
+    const std::string name = "the witness at " + witness->node.address();
+    if (witness->is_recovering) {
+      lost->witness_fault = name + " may lack its votes";
+    } else if (lost->has_data() && witness->log > lost->survivors.front().log) {
+      lost->witness_fault =
+          name + " knows of writes that " + lost->survivors.front().node.address() + " lacks";
+    }
+    return;
+  }
+  lost->witness_fault = "its witness doesn't answer";
+  lost->has_unasked_witness = std::ranges::any_of(all, [&shard](const NodeReport& host) {
+    return host.info.empty() && !host.member.failed &&
+           field_text(shard.front()->info, "shard_witness") == host.member.address();
+  });
+}
+
 // The newest one that a node of the shard has stored.
 ShardConfig newest_config(const Reports& shard) {
   ShardConfig newest;
   for (const NodeReport* report : shard) {
-    const auto ids = [report](std::string_view field) {
-      std::vector<NodeId> nodes;
-      std::istringstream words(field_text(report->info, field));
-      for (std::string word; words >> word;) {
-        if (const Result<NodeId> id = NodeId::parse(word); id.ok()) nodes.push_back(*id);
-      }
-      std::ranges::sort(nodes);
-      return nodes;
-    };
     const ConfigStamp stamp{unsigned_field(report->info, "shard_config_term"),
                             unsigned_field(report->info, "shard_config_version")};
-    if (stamp > newest.stamp) newest = {stamp, ids("shard_voters"), ids("shard_former_voters")};
+    if (stamp > newest.stamp)
+      newest = {stamp, ids_in(report->info, "shard_voters"),
+                ids_in(report->info, "shard_former_voters")};
   }
   return newest;
 }
 
-bool has_sound_majority(const ShardConfig& config, const std::map<std::string, Survivor>& living,
-                        bool is_strict) {
+bool has_sound_majority(const ShardConfig& config, const std::map<std::string, Survivor>& living) {
   return std::ranges::any_of(living, [&](const auto& entry) {
     const Survivor& heir = entry.second;
     return !heir.is_witness && config.has_majority([&](const NodeId& id) {
       const auto voter = living.find(id.hex());
       if (voter == living.end() || voter->second.is_recovering) return false;
       // A primary's offset may be older than its witness's mark, as the nodes answer at different times.
-      const bool is_ahead = is_strict && voter->second.is_witness && !heir.node.is_primary() &&
-                            voter->second.log > heir.log;
+      const bool is_ahead =
+          voter->second.is_witness && !heir.node.is_primary() && voter->second.log > heir.log;
       return !heir.is_recovering && !is_ahead;
     });
   });
 }
 
-// A salvaged store has no log that could be compared. Then the number of keys decides.
+// The longest log wins. If a salvage has left a store without any log, the number of keys decides.
 void sort_by_completeness(std::vector<Survivor>* survivors) {
   const bool compares_logs = std::ranges::all_of(*survivors, [](const Survivor& survivor) {
-    return !survivor.has_data() || (survivor.log && survivor.log->is_whole);
+    return !survivor.has_data() || survivor.log.value_or(LogMark()) != LogMark();
   });
   std::ranges::stable_sort(*survivors, std::greater(), [compares_logs](const Survivor& survivor) {
     return std::tuple(survivor.has_data(), compares_logs ? 0 : survivor.keys, survivor.log,
                       survivor.node.is_primary(), !survivor.is_recovering);
   });
-}
-
-bool takes_writes(const NodeReport& report) {
-  const std::vector<HealthProblem> problems = problems_of_node(report.info, {});
-  return !report.member.slots.empty() && field_text(report.info, "shard_consistency") == "merge" &&
-         std::ranges::count(problems, "no-quorum", &HealthProblem::kind) == 0;
 }
 
 void add_names(const ClusterMember& member, std::set<std::string>* names) {
@@ -103,10 +143,16 @@ std::optional<LostMajority> judge_shard(const Reports& shard, const std::vector<
     return !report->member.primary.empty() || !report->member.slots.empty();
   };
   if (config.empty() || std::ranges::none_of(shard, has_place)) return std::nullopt;
-  LostMajority lost{.members = config.nodes().size()};
+  LostMajority lost;
+  std::vector<NodeId> hosted;
   std::map<std::string, Survivor> living;  // by id
   for (const NodeReport* report : shard) living.emplace(report->member.id, survivor_of(*report));
   for (const NodeId& id : config.nodes()) {
+    if (is_hosted_witness(id, shard)) {
+      hosted.push_back(id);
+      continue;
+    }
+    ++lost.members;
     const auto report = std::ranges::find(all, id.hex(), [](const auto& r) { return r.member.id; });
     if (report == all.end()) {
       lost.silent.emplace_back().id = id.hex();
@@ -121,29 +167,28 @@ std::optional<LostMajority> judge_shard(const Reports& shard, const std::vector<
       if (std::ranges::any_of(all, is_at_its_address)) lost.silent.back().port = 0;
     }
   }
-  const bool merges = std::ranges::all_of(shard, [](const NodeReport* report) {
-    return field_text(report->info, "shard_consistency") == "merge";
-  });
-  if (has_sound_majority(config, living, !merges)) return std::nullopt;
+  std::map<std::string, Survivor> voters = living;
+  for (const NodeId& id : hosted) {
+    if (const auto witness = find_hosted_witness(id, all)) voters.emplace(id.hex(), *witness);
+  }
+  if (has_sound_majority(config, voters)) return std::nullopt;
 
   for (const auto& [id, survivor] : living) lost.survivors.push_back(survivor);
   sort_by_completeness(&lost.survivors);
-  const bool is_set = shard.front()->info.contains("replica_set");
+  for (const NodeId& id : hosted)
+    note_witness_fault(find_hosted_witness(id, all), shard, all, &lost);
+  const bool is_only_shard = shard.front()->info.contains("replica_set");
   for (const NodeReport& report : all) {
     const ClusterMember& member = report.member;
-    const bool belongs = is_set || living.contains(member.id) ||
+    const bool belongs = is_only_shard || living.contains(member.id) ||
                          std::ranges::count(lost.silent, member.id, &ClusterMember::id) != 0;
     if (belongs) add_names(member, &lost.nodes);
     if (belongs && !member.slots.empty()) lost.primary = name_of_member(member);
   }
-  lost.name = is_set ? "the replica set"
-                     : "the shard of " +
-                           (lost.primary.empty() ? shard.front()->member.address() : lost.primary);
-  // In a cluster that merges, the other primaries elect, and the members needn't.
-  const bool is_led = std::ranges::any_of(shard, [](const auto* r) { return takes_writes(*r); });
-  const bool has_primary =
-      std::ranges::any_of(shard, [](const auto* r) { return !r->member.slots.empty(); });
-  lost.refuses_writes = !merges || (!is_led && (is_set || has_primary));
+  lost.name = is_only_shard
+                  ? "the replica set"
+                  : "the shard of " +
+                        (lost.primary.empty() ? shard.front()->member.address() : lost.primary);
   return lost;
 }
 
@@ -161,6 +206,7 @@ std::string cause_of(const LostMajority& shard) {
     if (survivor.is_witness && shard.has_data() && survivor.log > shard.survivors.front().log)
       add("the witness knows of writes that " + shard.survivors.front().node.address() + " lacks");
   }
+  if (!shard.witness_fault.empty()) add(shard.witness_fault);
   return cause.empty() ? "its members have not caught up" : cause;
 }
 

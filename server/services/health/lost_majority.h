@@ -34,9 +34,10 @@ struct Survivor {
 struct LostMajority {
   std::string name = {};     // for people: "the replica set", or "the shard of host:port"
   std::string primary = {};  // address of the node that was its primary last; empty: it isn't known
-  size_t members = 0;
-  /// False if it merges and its primary takes writes. Then only a failover is impossible.
-  bool refuses_writes = true;
+  size_t members = 0;        // without a hosted witness, which is in none of the lists either
+  std::string witness_fault = {};  // why the hosted witness is of no help, as a clause; or empty
+  bool has_unasked_witness =
+      false;  // its host doesn't answer, and the cluster doesn't take it for failed
   /// With the newcomers. The most complete one comes first.
   std::vector<Survivor> survivors = {};
   /// The members that don't answer. One that was forgotten has only its id, and counts as `failed`.
@@ -47,8 +48,7 @@ struct LostMajority {
   bool has_data() const { return !survivors.empty() && survivors.front().has_data(); }
 };
 
-/// `reports` has one for each member of the cluster. A shard none of whose nodes answers is not found, and
-/// a member of a version that doesn't tell its standing is taken for sound.
+/// `reports` has one for each member of the cluster. A shard none of whose nodes answers is not found.
 std::vector<LostMajority> find_lost_majorities(const std::vector<NodeReport>& reports);
 
 /// "host:port", or "node" and the beginning of its id if it has no address of its own any more.

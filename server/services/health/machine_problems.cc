@@ -36,7 +36,7 @@ void add_silent(const MachineReport& report, std::vector<HealthProblem>* found) 
                     fate_of_copies(report, machine.state, *machine.silent_since)),
         fmt::format(
             "Start it. If it is gone for good, start another machine, and remove the silent "
-            "one. Only that gives up a member of a shard that merges: syntropy cluster remove {}",
+            "one: syntropy cluster remove {}",
             shell_quote(machine.address))));
   }
   for (const MachineLayout::Shard& shard : layout.shards) {

@@ -39,9 +39,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"no-primary", Severity::kCritical, AlertRule::kRefusal,
      "A primary is down, and no replica has taken over yet."},
     {"no-quorum", Severity::kCritical, AlertRule::kRefusal,
-     "Too few members follow the primary for strict mode or for `cluster-write-acks`."},
-    {"not-strict", Severity::kCritical, AlertRule::kRefusal,
-     "The set or the shard must be strict, and can't become so."},
+     "Too few members follow the primary for a majority, or for `cluster-write-acks`."},
     {"too-few-replicas", Severity::kCritical, AlertRule::kRefusal,
      "`min-replicas-to-write` is not met."},
     {"slots-unassigned", Severity::kCritical, AlertRule::kRefusal,
@@ -59,7 +57,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "The store is at `max-stored-bytes`, and nothing can be evicted."},
     {"clients-at-limit", Severity::kCritical, AlertRule::kRefusal, "`maxclients` is reached."},
     {"writes-rolled-back", Severity::kCritical, AlertRule::kDataLoss,
-     "A member was started from an old copy of its disk, and a strict set or shard has lost "
+     "A member was started from an old copy of its disk, and the set or the shard has lost "
      "acknowledged writes. They are set aside."},
     {"cut-off", Severity::kCritical, AlertRule::kAttention,
      "The node can't reach its primary. Or it is a primary that may have been replaced, so it "
@@ -71,7 +69,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"not-counted", Severity::kCritical, AlertRule::kAttention,
      "A member doesn't count in the majority yet, or the id that it had before it lost its disk "
      "still does."},
-    {"not-formed", Severity::kCritical, AlertRule::kAttention, "The node waits for its seeds."},
+    {"not-formed", Severity::kCritical, AlertRule::kAttention,
+     "The node waits for its seeds, or a new set or shard for its members."},
     {"disk-unfit", Severity::kCritical, AlertRule::kAttention,
      "A primary has stepped down, mostly because of its disk, and has been silent since."},
     {"snapshot-failed", Severity::kCritical, AlertRule::kAttention,
@@ -87,11 +86,9 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"proof-old", Severity::kWarning, AlertRule::kAttention,
      "A replica was last found equal to its primary more than ten times `anti-entropy-interval` "
      "ago."},
-    {"old-version", Severity::kWarning, AlertRule::kAttention,
-     "A node has no list of problems, or can't read all types."},
     {"set-aside", Severity::kWarning, AlertRule::kAttention,
-     "Transactions of a former primary could not be merged. For plain writes alone it is a notice. "
-     "From half of the limit on it is critical."},
+     "Writes that only a replaced primary had are set aside. It is a notice unless version 1 has "
+     "set aside transactions. From half of the limit on it is critical."},
     {"settings-differ", Severity::kWarning, AlertRule::kAttention,
      "The files of a member disagree with its set, or the member can't take a value of the set."},
     {"eviction-refused", Severity::kWarning, AlertRule::kAttention,
@@ -168,8 +165,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"site-paused", Severity::kNotice, AlertRule::kNone, "The link with a site is paused."},
     {"placement-paused", Severity::kNotice, AlertRule::kNone,
      "A machine has `machine-placement no`, or a node is on no machine yet."},
-    {"no-place", Severity::kNotice, AlertRule::kNone,
-     "A node of a strict cluster has no slots, and waits for a place."},
+    {"no-witness", Severity::kNotice, AlertRule::kNone,
+     "A set or a shard has two members and no witness, so it stops if either fails."},
     {"no-replica", Severity::kNotice, AlertRule::kNone, "A shard has only one node."},
     {"rows-repaired", Severity::kNotice, AlertRule::kNone,
      "Since the start, keys that differed between members were repaired."},

@@ -206,12 +206,7 @@ void ProblemFinder::check_service() {
 }
 
 void ProblemFinder::check_majority() {
-  if (!facts_.strict_obstacle.empty()) {
-    add_own(Severity::kCritical, "not-strict",
-            "refuses requests because its shard can't become strict: " + facts_.strict_obstacle,
-            "Remove that cause. A strict shard needs three nodes of a current version, and no open "
-            "slot.");
-  } else if (!facts_.missing_quorum.empty()) {
+  if (!facts_.missing_quorum.empty()) {
     add_own(Severity::kCritical, "no-quorum",
             "refuses writes because its shard's majority needs " + facts_.missing_quorum,
             "Start the missing nodes. If the disks of half of the members or more are lost for "
@@ -230,13 +225,25 @@ void ProblemFinder::check_majority() {
             "doesn't count in the majority yet, because it " + facts_.uncounted,
             "Stop no other member until it does. If that takes long, read its log.");
   }
-  if (!facts_.no_margin || !facts_.missing_quorum.empty()) return;
+  if (!facts_.no_margin || !facts_.missing_quorum.empty() || facts_.is_forming) return;
+  const std::string shard =
+      facts_.forwards_requests ? "the replica set" : "the shard of " + facts_.address;
   const auto& [members, missing] = *facts_.no_margin;
+  // Two sound members are what the operator has chosen, and no fault.
+  if (members == 2 && missing.empty()) {
+    return add(Severity::kNotice, "no-witness", facts_.address,
+               fmt::format("T{} has two members and no witness: writes stop if either member fails",
+                           shard.substr(1)),
+               facts_.forwards_requests
+                   ? "Add a third member on another machine. With 'replica-set-witness yes' it "
+                     "only votes, and keeps no data."
+                   : "Add a second replica. Or add another shard, one of whose nodes then votes as "
+                     "the witness.");
+  }
   add(Severity::kWarning, "no-margin", facts_.address,
       fmt::format("The majority of {} has no margin: writes stop if one more member fails "
                   "(members: {}{})",
-                  facts_.is_set ? "the replica set" : "the shard of " + facts_.address, members,
-                  missing.empty() ? "" : "; missing: " + missing),
+                  shard, members, missing.empty() ? "" : "; missing: " + missing),
       missing.empty() ? "Add members until there are three."
       : members > 3   ? "Start the missing members. Remove those that are gone for good with "
                         "'syntropy cluster remove'."
@@ -255,11 +262,6 @@ void ProblemFinder::check_replication() {
       add(Severity::kWarning, "not-following", member.address,
           member.address + " is not in sync with its primary " + facts_.address, kCatchUpAdvice);
     }
-    if (member.is_old) {
-      add(Severity::kWarning, "old-version", member.address,
-          member.address + " runs a version that can't read all formats",
-          "Upgrade it. Until then its shard refuses the writes that need a newer format.");
-    }
   }
   for (const HealthFacts::Replica& replica : facts_.replicas) {
     if (facts_.proof_interval_s == 0 ||
@@ -272,7 +274,7 @@ void ProblemFinder::check_replication() {
   }
   if (facts_.rollbacks != 0) {
     add(Severity::kCritical, "writes-rolled-back", {},
-        fmt::format("A strict shard has lost acknowledged writes. A member that still had them has "
+        fmt::format("A shard has lost acknowledged writes. A member that still had them has "
                     "set them aside (entries: {})",
                     facts_.rollbacks),
         "Review them with 'syntropy set-aside', write again what you need, and drop the entries. "
@@ -282,13 +284,10 @@ void ProblemFinder::check_replication() {
     const Severity usual =
         facts_.set_aside_transactions == 0 ? Severity::kNotice : Severity::kWarning;
     add_own(facts_.set_aside_percent < 50 ? usual : Severity::kCritical, "set-aside",
-            fmt::format("has set aside writes of a former primary that it could not merge "
-                        "(entries: {}, transactions: {}, "
-                        "{}% of the limit)",
-                        facts_.set_aside_entries, facts_.set_aside_transactions,
-                        facts_.set_aside_percent),
-            "Review the writes that are set aside. 'syntropy set-aside' shows, replays and drops "
-            "them.");
+            fmt::format("has set aside writes that only a former primary had (entries: {}, {}% of "
+                        "the limit)",
+                        facts_.set_aside_entries, facts_.set_aside_percent),
+            "Review the writes that are set aside. 'syntropy set-aside' shows and drops them.");
   }
   if (facts_.has_lost_deletions) {
     add_own(Severity::kWarning, "site-keys-returned",
@@ -323,7 +322,8 @@ void ProblemFinder::check_access() {
   add_by_kind(facts_.of_seeds);
   if (!facts_.has_place) {
     add_own(Severity::kCritical, "not-formed",
-            facts_.is_set ? "has not joined its replica set yet" : "has not joined its cluster yet",
+            facts_.forwards_requests ? "has not joined its replica set yet"
+                                     : "has not joined its cluster yet",
             "Start all seeds with the same options. The first time, each of them must answer.");
   }
   if (!facts_.differing_settings.empty()) {
@@ -369,7 +369,7 @@ void ProblemFinder::check_zones(const std::map<std::string, Shard>& shards) {
       const auto inside =
           static_cast<size_t>(std::ranges::count(shard, zone, &HealthFacts::Member::zone));
       ++owners;
-      if ((owner.zone == zone || facts_.is_set) && 2 * inside >= shard.size()) ++stuck;
+      if ((owner.zone == zone || facts_.forwards_requests) && 2 * inside >= shard.size()) ++stuck;
       if (inside != shard.size() || inside == 1) continue;
       add(Severity::kWarning, "shard-in-one-zone", owner.address,
           fmt::format("{} and all its replicas are in zone {}", owner.address, zone),
@@ -423,7 +423,7 @@ void ProblemFinder::check_cluster() {
   }
   for (const auto& shard : shards) check_shard(shard.second);
   check_zones(shards);
-  if (!facts_.is_set && !facts_.is_on_machine) check_hosts(shards);
+  if (!facts_.forwards_requests && !facts_.is_on_machine) check_hosts(shards);
   if (owned >= kSlotCount || !facts_.has_place) return;
   add(Severity::kCritical, "slots-unassigned", {},
       fmt::format("{} slots have no owner{}", kSlotCount - owned,
@@ -444,7 +444,7 @@ void ProblemFinder::check_shard(const Shard& shard) {
     if (member->slots != 0) {
       add(Severity::kCritical, up == 0 ? ProblemName("shard-down") : ProblemName("no-primary"),
           node,
-          facts_.is_set
+          facts_.forwards_requests
               ? "The primary " + node + " is down"
               : fmt::format("{} is down and its {} slots are not served", node, member->slots),
           fmt::format("Start {}. {}{}", node,
@@ -482,36 +482,6 @@ void ProblemFinder::check_shard(const Shard& shard) {
   }
 }
 
-// What the INFO of a node without a list tells.
-HealthFacts facts_in(const InfoFields& info, const std::string& address) {
-  const auto number = [&](std::string_view name) {
-    return static_cast<uint64_t>(field_number(info, name));
-  };
-  const auto is_not = [&](std::string_view name, std::string_view good) {
-    return info.contains(name) && field_text(info, name) != good;
-  };
-  HealthFacts facts;
-  facts.address = address;
-  if (is_not("storage_status", "ok")) {
-    facts.disk_error = field_text(info, "storage_error");
-    if (facts.disk_error.empty()) facts.disk_error = "no reason given";
-  }
-  facts.sync_failed = is_not("aof_last_write_status", "ok");
-  facts.snapshot_failed = is_not("rdb_last_bgsave_status", "ok");
-  facts.write_stalled = number("storage_write_stalled") != 0;
-  facts.tail_dropped = number("storage_rocksdb_unsynced_tail_dropped_at_start") != 0;
-  facts.disk_recoveries = number("storage_rocksdb_recoveries");
-  facts.clients = number("connected_clients");
-  facts.max_clients = number("maxclients");
-  if (number("clock_refused_stamps") != 0)
-    facts.refused_drift_ms = std::max<uint64_t>(1, number("clock_worst_drift_ms"));
-  facts.loading = number("loading") != 0;
-  facts.copying = number("master_sync_in_progress") != 0;
-  if (is_not("master_link_status", "up"))
-    facts.lost_primary = field_text(info, "master_host") + ":" + field_text(info, "master_port");
-  return facts;
-}
-
 }  // namespace
 
 std::string_view severity_name(Severity level) {
@@ -523,8 +493,7 @@ std::vector<HealthProblem> find_problems(const HealthFacts& facts) {
   return ProblemFinder(facts).find();
 }
 
-std::optional<std::vector<HealthProblem>> read_problems(const InfoFields& info) {
-  if (!info.contains("problems")) return std::nullopt;
+std::vector<HealthProblem> read_problems(const InfoFields& info) {
   std::vector<HealthProblem> problems;
   while (true) {
     const std::string name = fmt::format("problem{}", problems.size());
@@ -540,18 +509,6 @@ std::optional<std::vector<HealthProblem>> read_problems(const InfoFields& info) 
     problem.title = field_text(info, name + "_title");
     problem.advice = field_text(info, name + "_advice");
   }
-}
-
-std::vector<HealthProblem> problems_of_node(const InfoFields& info, const std::string& address) {
-  if (std::optional<std::vector<HealthProblem>> listed = read_problems(info)) return *listed;
-  std::vector<HealthProblem> problems = find_problems(facts_in(info, address));
-  const auto is_notice = [](const auto& problem) { return problem.level == Severity::kNotice; };
-  problems.insert(std::ranges::find_if(problems, is_notice),
-                  HealthProblem::of(Severity::kWarning, "old-version", address,
-                                    (address.empty() ? "This node" : address) +
-                                        " runs a version that doesn't list its problems",
-                                    "Upgrade it. Until then only some of its problems are seen."));
-  return problems;
 }
 
 }  // namespace syntropy

@@ -44,7 +44,6 @@ struct HealthFacts {
     uint32_t slots = 0;  // that it owns
     bool failed = false;
     bool is_behind = false;  // a replica of this node that isn't connected, or hasn't caught up
-    bool is_old = false;     // it can't read all rows that this node writes
     bool is_witness = false;
     std::string zone = {};           // empty: it has none
     bool has_stepped_aside = false;  // it last said that it is a primary that waits to be replaced
@@ -69,7 +68,6 @@ struct HealthFacts {
   bool store_full = false;      // at its limit, with nothing to evict
   bool lacks_replicas = false;  // min-replicas-to-write
   std::string missing_quorum;   // the members for lack of which writes are refused; or empty
-  std::string strict_obstacle;  // why the shard can't become strict, as it must; or empty
   uint64_t disk_recoveries = 0;
   uint64_t backup_age_s = 0;      // 0 also if there is no backup
   uint64_t max_backup_age_s = 0;  // 0: no limit
@@ -89,12 +87,13 @@ struct HealthFacts {
   std::string lost_primary;       // address of a primary that it should follow and doesn't
   std::string primary_refusal;    // why that primary doesn't serve this node; empty: unknown
 
-  std::vector<Member> members;    // with this node; empty outside a cluster
-  std::vector<Replica> replicas;  // of this node, if they have a proof
-  bool is_set = false;
-  bool is_on_machine = false;  // it is a front, or one of its nodes
-  bool has_place = true;       // false: it has seeds, and has yet to join or to found
-  bool is_joining = false;     // its site has yet to copy a peer
+  std::vector<Member> members;     // with this node; empty outside a cluster
+  std::vector<Replica> replicas;   // of this node, if they have a proof
+  bool forwards_requests = false;  // it is a member of a replica set, whose clients see no slots
+  bool is_on_machine = false;      // it is a front, or one of its nodes
+  bool has_place = true;           // false: it has seeds, and has yet to join or to found
+  bool is_forming = false;         // its new shard has yet to get all the members that are declared
+  bool is_joining = false;         // its site has yet to copy a peer
   bool cut_off = false;
   bool covered = true;  // Routing::covered
   std::vector<HealthProblem> of_seeds;
@@ -104,13 +103,13 @@ struct HealthFacts {
   std::vector<std::string> differing_settings;  // from those of its set, as "user ann"
   std::string eviction_refusal;  // why the limit of its options is not in force; or empty
   bool is_bus_confined = false;  // to loopback, for lack of a secret or TLS
-  // Only in a replica set or a strict shard (server/cluster/standing.h).
+  // How the node stands in its shard (server/cluster/standing.h).
   std::string unreached_primary;  // address of its primary, if it can't reach that; or empty
   std::string uncounted;  // why it doesn't count in the majority, as "is ..."; empty: it counts
   std::string old_id;     // its id before it lost its disk, if that still counts; or empty
   /// Of a primary whose shard would stop if one more member did.
   struct Margin {
-    size_t members = 0;
+    size_t members = 0;   // with a witness, hosted or not
     std::string missing;  // the names of those that don't follow
   };
   std::optional<Margin> no_margin;
@@ -124,18 +123,17 @@ struct HealthFacts {
   bool disk_hangs() const { return disk_wait_ms >= 2000; }
   /// Whether the node answers requests for keys.
   bool serving() const {
-    const bool is_linked = !is_set || unreached_primary.empty();
+    const bool is_linked = !forwards_requests || unreached_primary.empty();
     return !loading && !is_joining && !cut_off && is_linked && covered && has_place;
   }
   /// /readyz: a write through this node can commit, and the next member of its shard may be stopped.
   /// If not, find_problems() has a critical problem.
   bool ready() const {
     const bool commits = serving() && disk_error.empty() && !disk_hangs() &&
-                         unreached_primary.empty() && missing_quorum.empty() &&
-                         strict_obstacle.empty();
+                         unreached_primary.empty() && missing_quorum.empty();
     // A majority needs the room of the others. If the primary is full too, deletions must reach it.
     const bool lacks_room = disk_full && primary_has_room;
-    return commits && !copying && !lacks_room && uncounted.empty() && old_id.empty();
+    return commits && !is_forming && !copying && !lacks_room && uncounted.empty() && old_id.empty();
   }
 };
 
@@ -147,11 +145,7 @@ inline std::string host_of_address(const std::string& address) {
 /// The worst first. No two of them are is_same().
 std::vector<HealthProblem> find_problems(const HealthFacts& facts);
 
-/// From INFO problems. Nothing if the node is too old to have that section.
-std::optional<std::vector<HealthProblem>> read_problems(const InfoFields& info);
-
-/// The list in a node's INFO. If the node is too old to have one: what its other fields show, and a
-/// warning that says so. `address` is that of HealthFacts.
-std::vector<HealthProblem> problems_of_node(const InfoFields& info, const std::string& address);
+/// From INFO problems. Empty also if `info` lacks that section.
+std::vector<HealthProblem> read_problems(const InfoFields& info);
 
 }  // namespace syntropy

@@ -1,6 +1,6 @@
 // The table `redis`, which scripts also know as `server`.
-#include "server/protocol/resp/dialect.h"
 #include "server/protocol/resp/double_text.h"
+#include "server/protocol/resp/redis_version.h"
 #include "server/services/lua/modules.h"
 #include "server/services/lua/replies.h"
 
@@ -13,7 +13,7 @@ constexpr int kReplicateAll = 3;
 void number_to_argument(lua_State* lua, int index) {
   const double number = lua_tonumber(lua, index);
   DoubleText text;
-  push_view(lua, format_double(number == 0 && !answers_as_redis_7_0() ? 0 : number, &text));
+  push_view(lua, format_double(number == 0 ? 0 : number, &text));
   lua_replace(lua, index);
 }
 
@@ -106,7 +106,7 @@ int write_log(lua_State* lua) {
   }
   const int64_t level = truncated(lua_tonumber(lua, 1));
   if (level < 0 || level > static_cast<int>(ScriptLogLevel::kWarning)) {
-    return raise_error(lua, answers_as_redis_7_0() ? "Invalid debug level." : "Invalid log level.");
+    return raise_error(lua, "Invalid log level.");
   }
   LuaContext& context = context_of(lua);
   context.buffer.clear();
@@ -132,8 +132,7 @@ int set_protocol(lua_State* lua) {
 // script, and must hold the same rows, so every mode means REPL_ALL.
 int set_replication(lua_State* lua) {
   if (lua_gettop(lua) != 1) {
-    return raise_error(lua, answers_as_redis_7_0() ? "redis.set_repl() requires two arguments."
-                                                   : "redis.set_repl() requires one argument.");
+    return raise_error(lua, "redis.set_repl() requires one argument.");
   }
   if ((truncated(lua_tonumber(lua, 1)) & ~kReplicateAll) == 0) return 0;
   return raise_error(
@@ -160,8 +159,8 @@ void push_redis(lua_State* lua, Audience audience) {
   for (const char* name : {"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"}) {
     set_integer(lua, name, level++);
   }
-  set_string(lua, "REDIS_VERSION", redis_version());
-  set_integer(lua, "REDIS_VERSION_NUM", redis_version_number());
+  set_string(lua, "REDIS_VERSION", kRedisVersion);
+  set_integer(lua, "REDIS_VERSION_NUM", kRedisVersionNumber);
   if (audience == Audience::kLibrary) {
     return set_function(lua, "register_function", register_function);
   }

@@ -34,15 +34,14 @@ std::shared_ptr<const Script> ScriptCache::peek(const ScriptSha& sha) const {
 }
 
 bool ScriptCache::add(const std::shared_ptr<const Script>& script, bool pinned,
-                      size_t capacity_bytes, size_t max_unpinned) {
-  assert(max_unpinned != 0);
+                      size_t capacity_bytes) {
   const std::lock_guard lock(mutex_);
   const size_t bytes = bytes_of(*script);
   auto found = entries_.find(text_of(script->sha));
   if (found == entries_.end()) {
     if (pinned_bytes_ + bytes > capacity_bytes) return false;
     const auto is_full = [&] {
-      return bytes_ + bytes > capacity_bytes || (!pinned && unpinned_.size() >= max_unpinned);
+      return bytes_ + bytes > capacity_bytes || (!pinned && unpinned_.size() >= kMaxUnpinned);
     };
     for (; is_full(); unpinned_.pop_front()) {
       bytes_ -= bytes_of(*unpinned_.front());

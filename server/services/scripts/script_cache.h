@@ -28,9 +28,8 @@ class ScriptCache {
   /// find() that leaves the order of eviction as it is.
   std::shared_ptr<const Script> peek(const ScriptSha& sha) const;
   /// Makes room by evicting the unpinned scripts that were used least recently. False, and nothing
-  /// changes, if the pinned ones leave no room within `capacity_bytes`. `max_unpinned` isn't 0.
-  bool add(const std::shared_ptr<const Script>& script, bool pinned, size_t capacity_bytes,
-           size_t max_unpinned = kMaxUnpinned);
+  /// changes, if the pinned ones leave no room within `capacity_bytes`.
+  bool add(const std::shared_ptr<const Script>& script, bool pinned, size_t capacity_bytes);
   void clear();
 
   struct Added {

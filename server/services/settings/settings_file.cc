@@ -5,7 +5,7 @@
 #include "server/config/load.h"
 #include "server/config/rewrite.h"
 #include "storage/base/coding.h"
-#include "storage/row/unit.h"
+#include "storage/base/text_coding.h"
 
 namespace syntropy {
 namespace {

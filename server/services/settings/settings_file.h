@@ -2,7 +2,7 @@
 //
 //   file := "syntropy settings 1" LF checksum:64 table:text digests:text [own:text]
 //
-// `text` is as in storage/row/unit.h, and each holds an encoded SettingTable. The checksum is the SHA-256 of
+// `text` is as in storage/base/text_coding.h, and each holds an encoded SettingTable. The checksum is the SHA-256 of
 // all that follows it, in hex digits.
 // Older versions kept the users of each in a file of its own: <dir>/user-changes and <dir>/users-configured.
 //

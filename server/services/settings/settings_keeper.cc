@@ -67,7 +67,7 @@ void SettingsKeeper::open(const StartSettings& start, Await await, Guard guard) 
   file_password_ = password_setting(config->security.require_pass);
   is_own_part_stored_ = start.is_stored;
   has_peers_ = config->cluster.has_peers();
-  is_set_ = config->cluster.is_set();
+  needs_majority_ = config->cluster.is_set();
   has_set_name_ = config->shares_options();
   table_.note_stored(table_.merge(start.on_disk));
   table_.merge(start.stored.table);
@@ -82,7 +82,7 @@ void SettingsKeeper::share(const Config& config) {
   assert(!has_peers_ && config.cluster.is_set());
   files_ = all_values(config, access_.users());
   files_[std::string(kPasswordKey)] = password();
-  is_set_ = has_set_name_ = has_peers_ = true;
+  needs_majority_ = has_set_name_ = has_peers_ = true;
 }
 
 // --- commands ------------------------------------------------------------------------------------
@@ -96,8 +96,9 @@ bool SettingsKeeper::is_lasting(std::span<const std::string_view> names) {
 }
 
 Status SettingsKeeper::run_change(const std::function<Status(bool is_alone)>& make) {
-  const bool is_set = is_set_;
-  const SettingsOutcome met = is_set ? await_(SettingsGoal::kCaughtUp) : SettingsOutcome::kAlone;
+  const bool needs_majority = needs_majority_;
+  const SettingsOutcome met =
+      needs_majority ? await_(SettingsGoal::kCaughtUp) : SettingsOutcome::kAlone;
   {
     const std::lock_guard lock(mutex_);
     if (is_due()) apply();
@@ -106,15 +107,11 @@ Status SettingsKeeper::run_change(const std::function<Status(bool is_alone)>& ma
     if (!closing_clients_.empty() || (met == SettingsOutcome::kNoMajority && !is_founded))
       return Status::io_error("this member has yet to get the settings of its set: try again");
     const Status made =
-        make(!has_peers_ || (is_set && !is_founded && met == SettingsOutcome::kAlone));
+        make(!has_peers_ || (needs_majority && !is_founded && met == SettingsOutcome::kAlone));
     if (is_open_) apply();
-    if (!made.ok() || !is_set) return made;
+    if (!made.ok() || !needs_majority) return made;
   }
-  // A set that merges takes changes on each side of a partition, as it takes writes.
-  if (await_(SettingsGoal::kStored) != SettingsOutcome::kNoMajority ||
-      !config_.current()->cluster.strict) {
-    return {};
-  }
+  if (await_(SettingsGoal::kStored) != SettingsOutcome::kNoMajority) return {};
   return Status::unavailable(
       "no majority of the set has stored the change. It holds at this member, and reaches the "
       "others when they are back");
@@ -357,7 +354,7 @@ void SettingsKeeper::apply_users(const SettingTable& in_force) {
   if (changed.empty()) return;
   access_.install(changed);
   for (const auto& [name, user] : changed) {
-    if (!is_set_ || !has_lost_login(user_in(present, name), user.get())) continue;
+    if (!needs_majority_ || !has_lost_login(user_in(present, name), user.get())) continue;
     const Setting* const setting = in_force.find(user_key(name));
     close_logins(name, setting != nullptr ? setting->stamp : kFoundingStamp);
   }
@@ -404,7 +401,7 @@ void SettingsKeeper::review_node_login(const SettingTable& in_force) {
   std::string secret;
   if (has_peers_ && config_.current()->cluster.secret.empty() && !user->needs_no_password()) {
     // A member that has yet to meet its set will get the set's key.
-    const bool is_settled = !is_set_ || in_force.is_founded();
+    const bool is_settled = !needs_majority_ || in_force.is_founded();
     if (const Setting* const key = in_force.find(kLoginKey)) {
       secret = fmt::format("{} {}", key->value, fmt::join(user->password_hashes(), " "));
     } else if (is_settled) {

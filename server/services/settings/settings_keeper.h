@@ -126,10 +126,10 @@ class SettingsKeeper {
   std::atomic<bool> is_open_{false};
   std::atomic<bool> has_peers_{false};
   std::atomic<bool> is_bus_confined_{false};
-  std::atomic<bool> is_set_{false};
-  std::atomic<bool> has_set_name_{false};  // Config::shares_options()
-  std::atomic<bool> must_retry_{false};    // an option was refused, or the file is behind
-  uint64_t opened_ms_ = 0;                 // Unix time
+  std::atomic<bool> needs_majority_{false};  // for each change, as in a replica set
+  std::atomic<bool> has_set_name_{false};    // Config::shares_options()
+  std::atomic<bool> must_retry_{false};      // an option was refused, or the file is behind
+  uint64_t opened_ms_ = 0;                   // Unix time
 
   std::mutex mutex_;  // guards the following; it is taken before the locks of config_ and access_
   SettingValues files_;         // what this node would have without the table

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/services/access/user_files.h"
+#include "server/services/settings/settings_upgrade.h"
 
 namespace syntropy {
 namespace {
@@ -36,16 +36,12 @@ Result<StartSettings> read_start_settings(const Config& config, const Users& use
   start.users = users;
   const SettingValues files = values_of_node(start);
   StoredSettings& stored = start.stored = *loaded;
-  stored.table.hash_plain_password();
+  upgrade_settings(config, catalog, files, &stored);
   if (!config.cluster.has_peers()) take_over_shared(&stored);
   start.on_disk = stored.table;
 
-  SettingValues last_digests = std::exchange(stored.file_digests, digests_of(files));
-  start.has_edits = last_digests != stored.file_digests;
-  // An older version read more into that line. The upgrade is no edit, and must not undo a password.
-  const std::string default_key = user_key(kDefaultUser);
-  if (last_digests[default_key] == sha256_hex(default_rules_as_once_read(config, catalog)))
-    last_digests[default_key] = stored.file_digests[default_key];
+  const SettingValues last_digests = std::exchange(stored.file_digests, digests_of(files));
+  start.has_edits = loaded->file_digests != stored.file_digests;
   const auto shared = [&] { return settings_in_force(stored.table, config.shares_options()); };
   stored.own.merge(edited_settings(stored.own, last_digests, files, now_ms));
   // The "files" of a machine's node are what its front has at the moment. Only the front's own are edited.

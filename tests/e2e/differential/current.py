@@ -103,7 +103,7 @@ def with_ties_by_id(reply):
 
 
 def compare_with_current(args, left, right):
-    """rules.compare() for a reference of version 7.4 or later."""
+    """rules.compare() for a reference that is newer than Redis 7.4."""
     name = rules.name_of(args)
     if name in (b"XINFO", b"HELLO"):
         left, right = without_newer_fields(left), without_newer_fields(right)
@@ -116,7 +116,7 @@ def compare_with_current(args, left, right):
     if name.startswith((b"Z", b"BZ", b"GEO")) and \
             have_same_numbers(left, right, 1e-16 if name.startswith(b"GEO") else 0):
         return None
-    return rules.compare(args, left, right, ignored=())
+    return rules.compare(args, left, right)
 
 
 def current_steps(seed, count):

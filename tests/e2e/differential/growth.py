@@ -24,7 +24,7 @@ KEY_TEMPLATES = [template.format(kind) for template in (
 ) for kind in ("string", "hash", "set", "list", "zset", "stream")]
 
 STATE_EVERY = 150  # commands
-# Once SORT has met a number that is out of range, Redis 7.0 also refuses to sort sound numbers.
+# Once SORT has met a number that is out of range, Redis also refuses to sort sound numbers.
 # That ends when it parses a score. This command does so, and changes nothing.
 BEFORE_SORT = ("cmd", 0, [b"ZADD", b"absent", b"XX", b"1", b"member"])
 

@@ -7,7 +7,7 @@ OBJECT ENCODING is compared for values as they were set: how Redis holds one tha
 place depends on how it came about, and nothing but memory follows from it.
 """
 
-from harness.streams import MISCOUNTED, steady
+from harness.streams import steady
 
 TOLERANCE_S = 15  # between the two servers' turns; a loaded machine has taken 5 s
 UNIT_PER_SECOND = {b"TTL": 1, b"EXPIRETIME": 1, b"PTTL": 1000, b"PEXPIRETIME": 1000}
@@ -31,12 +31,13 @@ def is_help(args):
     return len(args) == 2 and args[1].upper() == b"HELP"
 
 
-def compare(args, left, right, ignored=frozenset(MISCOUNTED)):
-    """None when the two replies to `args` (bytes each) count as equal, else what differs.
-    `ignored`: fields of XINFO."""
+def compare(args, left, right):
+    """None when the two replies to `args` (bytes each) count as equal, else what differs."""
     if left == right:
         return None
     name, pair = name_of(args), (name_of(args), name_of(args, 1))
+    if name == b"BITCOUNT" and len(args) == 3 and left == ("-", b"ERR syntax error"):
+        return None  # as in Valkey, a start needs no end (docs/commands.md)
     if left[0] != right[0]:
         return "types differ"
     if left[0] in "-":
@@ -48,7 +49,7 @@ def compare(args, left, right, ignored=frozenset(MISCOUNTED)):
     if name in UNORDERED:
         return None if sorted(left[1]) == sorted(right[1]) else "other elements"
     if name in (b"XINFO", b"XPENDING", b"XREADGROUP") and not is_help(args):
-        return None if steady(left, ignored) == steady(right, ignored) else "replies differ"
+        return None if steady(left) == steady(right) else "replies differ"
     if name == b"HGETALL":
         return None if pairs(left[1]) == pairs(right[1]) else "other fields"
     if name in (b"HSCAN", b"SSCAN"):

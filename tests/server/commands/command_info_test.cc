@@ -4,7 +4,6 @@
 #include "server/commands/table.h"
 #include "server/execution/command.h"
 #include "tests/server/commands/command_fixture.h"
-#include "tests/support/as_redis_7_0.h"
 
 namespace syntropy {
 namespace {
@@ -187,7 +186,6 @@ TEST_F(CommandInfoTest, GetkeysPicksTheKeys) {
 }
 
 TEST_F(CommandInfoTest, GetkeysSaysWhyThereAreNone) {
-  const testing::AsRedis70 old_forms;
   const auto invalid = error("ERR Invalid command specified");
   EXPECT_EQ(run("COMMAND GETKEYS nosuch a"), invalid);
   EXPECT_EQ(run("COMMAND GETKEYS set|get a"), invalid);
@@ -197,7 +195,7 @@ TEST_F(CommandInfoTest, GetkeysSaysWhyThereAreNone) {
   EXPECT_EQ(run("COMMAND GETKEYS get a b"),
             error("ERR Invalid number of arguments specified for command"));
   EXPECT_EQ(run("COMMAND GETKEYS get"),
-            error("ERR wrong number of arguments for 'command|getkeys' command"));
+            error("ERR Invalid number of arguments specified for command"));
 }
 
 std::string key_and_flags(std::string_view key, std::vector<std::string> flags) {

@@ -5,7 +5,6 @@
 #include "server/execution/command.h"
 #include "storage/base/slot.h"
 #include "tests/server/commands/command_fixture.h"
-#include "tests/support/as_redis_7_0.h"
 
 namespace syntropy {
 namespace {
@@ -137,29 +136,24 @@ TEST_F(ScanTest, MatchAndTypeFilter) {
 }
 
 TEST_F(ScanTest, AnyNumberIsAValidCursor) {
-  const testing::AsRedis70 old_forms;
   fill(100);
   for (const char* cursor :
        {"1", "17", "4294967295", "4294967296", "70368744177663", "70368744177664",
-        "9223372036854775807", "18446744073709551615", "-1", "+5", "''"}) {
+        "9223372036854775807", "18446744073709551615", "+5", "' 0'"}) {
     const std::string reply = run(std::string("SCAN ") + cursor);
     EXPECT_TRUE(reply.starts_with("*2\r\n")) << cursor << reply;
   }
   EXPECT_EQ(run("SCAN 70368744177664"), array({bulk("0"), array({})}));  // behind the last slot
-  EXPECT_EQ(run("SCAN -1"), array({bulk("0"), array({})}));
-  EXPECT_EQ(scan("''").keys, scan("0").keys);
 }
 
 TEST_F(ScanTest, ACursorEndsAtANulByte) {
-  const testing::AsRedis70 old_forms;
   run("SET k 1");
-  EXPECT_EQ(run(R"(SCAN "\x00junk")"), run("SCAN 0"));
+  EXPECT_EQ(run(R"(SCAN "0\x00junk")"), run("SCAN 0"));
 }
 
 TEST_F(ScanTest, OtherTextsAreNot) {
-  const testing::AsRedis70 old_forms;
   for (const char* cursor :
-       {"x", "0x", "1.5", "' 0'", "'0 '", "-", "18446744073709551616", "--1"}) {
+       {"x", "0x", "1.5", "-1", "''", "'0 '", "-", "18446744073709551616", "--1"}) {
     EXPECT_EQ(run(std::string("SCAN ") + cursor), error("ERR invalid cursor")) << cursor;
   }
 }

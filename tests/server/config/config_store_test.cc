@@ -43,10 +43,20 @@ TEST(ConfigSet, AStandaloneNodeTakesTheOptionsOfASetOnce) {
               ::testing::HasSubstr("only with options of the set"));
   ASSERT_TRUE(store.set({{"cluster-node-timeout", "700"}}).ok());
   ASSERT_TRUE(store.set({{"replica-set", "shop"}, {"seeds", "a"}, {"cluster-secret", "s"}}).ok());
-  EXPECT_TRUE(store.current()->cluster.strict);
+  EXPECT_EQ(store.current()->cluster.sentinel_master_name, "shop");
   EXPECT_EQ(store.current()->cluster.node_timeout_ms, 700u);
   EXPECT_EQ(store.current()->network.bind, Config().network.bind);
   EXPECT_FALSE(store.set({{"replica-set", "other"}}).ok());
+}
+
+TEST(ConfigSet, AValueThatIsGoneIsRefusedWithTheWayOut) {
+  ConfigStore store{Config()};
+  EXPECT_THAT(message(store.set({{"cluster-consistency", "merge"}})),
+              ::testing::HasSubstr("write 'cluster-write-acks 1'"));
+  EXPECT_THAT(message(store.set({{"redis-compatibility", "7.0"}})),
+              ::testing::HasSubstr("remove this option"));
+  EXPECT_TRUE(store.set({{"cluster-consistency", "strict"}, {"redis-compatibility", "7.4"}}).ok());
+  EXPECT_EQ(*store.current(), Config());
 }
 
 TEST(ConfigGet, StarGivesEveryOptionButThoseOfFilesOnly) {

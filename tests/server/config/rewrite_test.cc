@@ -57,8 +57,8 @@ TEST(RewriteText, ANewMemberKeepsTheValuesThatASetHasOtherDefaultsFor) {
   const std::string text = rewritten("", {{"replica-set", "shop"},
                                           {"seeds", "a,b,c"},
                                           {"cluster-secret", "s"},
-                                          {"cluster-consistency", "merge"}});
-  EXPECT_THAT(text, HasSubstr("cluster-consistency merge"));
+                                          {"sentinel-master-name", ""}});
+  EXPECT_THAT(text, HasSubstr("sentinel-master-name \"\""));
   EXPECT_THAT(text, HasSubstr("bind 127.0.0.1"));
 }
 

@@ -47,13 +47,6 @@ class ClusterRoutingTest : public ::testing::Test {
       routing.primary = node_id('1');
     });
   }
-  /// Slot 3300 of this node is on its way to the second.
-  void migrate() {
-    change([](Routing& routing) { routing.migrating = {{3300, routing.owner[15495]}}; });
-  }
-  void import() {
-    change([](Routing& routing) { routing.importing = {{15495, routing.owner[15495]}}; });
-  }
 
   TestNode node_;
   std::unique_ptr<FakeCluster> cluster_;
@@ -208,51 +201,11 @@ TEST_F(ClusterRoutingTest, SubcommandsAreAnsweredByAWorker) {
             bulk(std::string(40, '1')) + integer(3300));
 }
 
-// --- slots on their way --------------------------------------------------------------------------
+// --- slots that move -----------------------------------------------------------------------------
 
-TEST_F(ClusterRoutingTest, AKeyThatHasLeftIsAskedForAtTheTarget) {
-  const std::string ask = error("ASK 3300 127.0.0.1:7002");
-  const std::string again = error("TRYAGAIN Multiple keys request during rehashing of slot");
-  send("SET {b}1 x\r\n");
-  migrate();
-  EXPECT_EQ(send("GET {b}1\r\nGET {b}2\r\nSET {b}2 v\r\n"), bulk("x") + ask + ask);
-  EXPECT_EQ(send("MGET {b}1 {b}2\r\nMGET {b}3 {b}2\r\nMGET {b}1 {b}1\r\n"),
-            again + ask + array({bulk("x"), bulk("x")}));
-  EXPECT_EQ(send("MULTI\r\nGET {b}1\r\nGET {b}2\r\nEXEC\r\n"), ok_ + queued_ + ask + kAborted);
-}
-
-TEST_F(ClusterRoutingTest, TheLookBeforeAnAskIsNotTheClients) {
-  send("SET {b}1 x\r\n");
-  migrate();
-  send("GET {b}2\r\n");
-  EXPECT_EQ(node_.stat(kKeyspaceMisses), 0u);
-  send("GET {b}1\r\n");
-  EXPECT_EQ(node_.stat(kKeyspaceHits), 1u);
-}
-
-TEST_F(ClusterRoutingTest, ColdRowsOfASlotOnItsWayAreFetchedFirst) {
-  send("SET {b}1 x\r\n");
-  migrate();
-  node_.keyspace->set_row_cache_bytes(0);
-  node_.keyspace->set_row_cache_bytes(1 << 20);
-  node_.engine.set_cold(true);
-  EXPECT_EQ(send("GET {b}1\r\nGET {b}2\r\n"), bulk("x") + error("ASK 3300 127.0.0.1:7002"));
-  EXPECT_GE(node_.stat(kFetches), 1u);
-  EXPECT_EQ(node_.command_totals("get").calls, 1u);
-}
-
-TEST_F(ClusterRoutingTest, AskingGoesForOneCommand) {
-  import();
-  EXPECT_EQ(send("GET a\r\nASKING\r\nSET a 1\r\nGET a\r\n"), kMoved + ok_ + ok_ + kMoved);
-  EXPECT_EQ(send("ASKING\r\nMGET a {a}1\r\n"),
-            ok_ + error("TRYAGAIN Multiple keys request during rehashing of slot"));
-  EXPECT_EQ(send("ASKING\r\nPING\r\nGET a\r\n"), ok_ + "+PONG\r\n" + kMoved);
-}
-
-TEST_F(ClusterRoutingTest, AskingGoesForACommandOnAWorker) {
-  import();
-  send("ASKING\r\nSET a 1\r\n");
-  EXPECT_EQ(send("ASKING\r\nLCS a a\r\nGET a\r\n"), ok_ + bulk("1") + kMoved);
+TEST_F(ClusterRoutingTest, AskingChangesNothing) {
+  EXPECT_EQ(send("ASKING\r\nGET a\r\nASKING\r\nSET b 1\r\n"), ok_ + kMoved + ok_ + ok_);
+  EXPECT_EQ(send(request({"RESTORE-ASKING", "a", "0", "payload"})), kMoved);
 }
 
 TEST_F(ClusterRoutingTest, AWorkerHandsBackARequestWhoseSlotHasLeft) {
@@ -265,10 +218,16 @@ TEST_F(ClusterRoutingTest, AWorkerHandsBackARequestWhoseSlotHasLeft) {
   EXPECT_EQ(send(""), error("MOVED 3300 127.0.0.1:7002") + "+PONG\r\n");
 }
 
-TEST_F(ClusterRoutingTest, AskingGoesForATransaction) {
-  import();
-  EXPECT_EQ(send("ASKING\r\nMULTI\r\nSET a 1\r\nGET a\r\nEXEC\r\nGET a\r\n"),
-            ok_ + ok_ + queued_ + queued_ + array({ok_, bulk("1")}) + kMoved);
+// --- early replies -------------------------------------------------------------------------------
+
+// A member's guest gets a receipt only if awaited_acks() is set (server/network/guest_port.cc).
+TEST_F(ClusterRoutingTest, AnEarlyWriteIsToldFromARead) {
+  ASSERT_EQ(send("CLIENT WRITE-ACKS 1\r\nGET b\r\n"), ok_ + std::string(kNull));
+  EXPECT_EQ(session_.awaited_acks(), std::nullopt);
+  ASSERT_EQ(send("SET b 1\r\n"), ok_);
+  EXPECT_EQ(session_.awaited_acks(), WriteAcks::kOne);
+  send("CLIENT WRITE-ACKS DEFAULT\r\nSET b 2\r\nCLIENT WRITE-ACKS 1\r\nSET b 3\r\n");
+  EXPECT_EQ(session_.awaited_acks(), WriteAcks::kMajority);
 }
 
 // --- the rest ------------------------------------------------------------------------------------
@@ -309,18 +268,6 @@ TEST_F(ClusterRoutingTest, WaitIsSilentWhenRepliesAreOff) {
 TEST_F(ClusterRoutingTest, ACommitThatIsRefusedSaysThatTheNodeWasReplaced) {
   EXPECT_EQ(disk_error(Status::unavailable("gone")), "CLUSTERDOWN gone");
   EXPECT_THAT(disk_error(Status::io_error("full")), HasSubstr("MISCONF Errors writing to disk"));
-}
-
-TEST_F(ClusterRoutingTest, RestoreAskingNeedsNoAskingBefore) {
-  import();
-  send(request({"ASKING"}));
-  EXPECT_EQ(send(request({"SET", "a", "1"})), ok_);
-  const std::vector<std::string> dumped =
-      split_replies(send(request({"ASKING"}) + request({"DUMP", "a"})));
-  const std::string payload = dumped.at(1).substr(dumped.at(1).find("\r\n") + 2);
-  const std::string bytes = payload.substr(0, payload.size() - 2);
-  EXPECT_EQ(send(request({"RESTORE", "a", "0", bytes, "REPLACE"})), kMoved);
-  EXPECT_EQ(send(request({"RESTORE-ASKING", "a", "0", bytes, "REPLACE"})), ok_);
 }
 
 TEST_F(ClusterRoutingTest, WhatIsForwardedKeepsItsPlaceWhenAReplyBecomesAnError) {

@@ -188,13 +188,6 @@ TEST_F(PubSubInClusterTest, ShardChannelsAreServedWhereTheirSlotIs) {
   EXPECT_EQ(send(a_, {"SSUBSCRIBE", "b"}), told("ssubscribe", "b", 1));
 }
 
-TEST_F(PubSubInClusterTest, ASlotThatMovesHasNoKeysToLookFor) {
-  Routing routing = cluster_.current_routing();
-  routing.migrating = {{3300, routing.owner[15495]}};
-  cluster_.gate().publish(std::make_shared<const Routing>(routing));
-  EXPECT_EQ(send(a_, {"SSUBSCRIBE", "b"}), told("ssubscribe", "b", 1));
-}
-
 TEST_F(PubSubInClusterTest, WhenTheSlotIsGoneListenersAreTold) {
   send(a_, {"SSUBSCRIBE", "b", "{b}2"});
   node_.pubsub.end_shard_channels([](std::string_view channel) { return channel == "b"; });

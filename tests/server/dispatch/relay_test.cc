@@ -126,10 +126,9 @@ TEST_F(RelayTest, AClientThatWatchesStaysWithItsGuest) {
   EXPECT_EQ(relay_.link(), 1U);
 }
 
-TEST_F(RelayTest, AnOlderNodeTakesANoteForACreditOfNothing) {
+TEST_F(RelayTest, ANoteIsAMessageOfItsOwnKind) {
   std::string batch;
   append_message(0, {RelayMessage::Kind::kReport, 7, 0, "ab"}, &batch);
-  EXPECT_EQ(batch, std::string("\0\0\2\7\0\3@ab", 9));
   ByteReader reader(std::string_view(batch).substr(2));
   RelayMessage message;
   ASSERT_TRUE(read_message(&reader, &message));

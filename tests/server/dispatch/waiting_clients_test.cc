@@ -214,21 +214,29 @@ TEST_F(WaitingClients, UnreadRepliesStopExecutionButNotReading) {
 
 class WaitingForCopies : public WaitingClients {
  protected:
-  WaitingForCopies() : WaitingClients(SyncPolicy::kAlways) { join_cluster(); }
+  WaitingForCopies() : WaitingClients(SyncPolicy::kAlways) {
+    join_cluster();
+    cluster_.gate().set_commit_point(
+        {cluster_.gate().routing()->quorum.term});  // no replica has anything
+  }
 
   /// The reply to a write of a client that wants all copies, once the replicas have said `copies`.
   std::string write(const Status& copies) {
     const auto writer = connect();
     EXPECT_EQ(writer->call("CLIENT WRITE-ACKS ALL"), kOk);
-    EXPECT_TRUE(writer->send("SET k v"));
+    return ask(*writer, "SET k v", copies);
+  }
+  /// The reply to a request that must wait until the replicas have said `copies`.
+  std::string ask(Peer& client, std::string_view command, const Status& copies) {
+    EXPECT_TRUE(client.send(command));
     bool asked = false;
     EXPECT_TRUE(eventually([&] {
       on_thread([&] { asked = !cluster_.awaits.empty(); });
       return asked;
     }));
-    on_thread([&] { EXPECT_EQ(writer->arrived(), RespPeer::Arrived::kNothing); });
+    on_thread([&] { EXPECT_EQ(client.arrived(), RespPeer::Arrived::kNothing); });
     if (asked) cluster_.awaits.front()(copies);
-    return writer->read_line();
+    return client.read_line();
   }
 };
 
@@ -242,6 +250,29 @@ TEST_F(WaitingForCopies, OkNeedsTheReplicasBesideTheOwnSync) {
   EXPECT_TRUE(write(Status::unavailable("too few")).starts_with("-NOREPLICAS "));
   EXPECT_EQ(node_.stats.errors()["NOREPLICAS"], 1U);
   EXPECT_EQ(node_.command_totals("set").failed, 1U);
+}
+
+TEST_F(WaitingForCopies, EarlyRepliesDoNotWaitAndOtherReadersDo) {
+  const auto early = connect();
+  const auto waiter = connect();
+  for (Peer* client : {early.get(), waiter.get()})
+    ASSERT_EQ(client->call("CLIENT WRITE-ACKS 1"), kOk);
+  ASSERT_TRUE(waiter->send("BLPOP q 0"));
+  ASSERT_TRUE(has_waiters(1));
+  EXPECT_EQ(early->call("RPUSH q a b"), integer(2));
+  waiter->expect(array({bulk("q"), bulk("a")}));
+  EXPECT_EQ(early->call("LLEN q"), integer(1));
+  EXPECT_EQ(early->call("DBSIZE"), integer(1));
+  EXPECT_TRUE(
+      ask(*connect(), "LLEN q", Status::unavailable("too few")).starts_with("-NOREPLICAS "));
+}
+
+TEST_F(WaitingForCopies, AnEarlyReplyStillNeedsTheOwnSync) {
+  const auto early = connect();
+  ASSERT_EQ(early->call("CLIENT WRITE-ACKS 1"), kOk);
+  node_.engine.fail_next_sync(Status::io_error("injected"));
+  node_.engine.fail_next_recover(Status::io_error("injected"));
+  EXPECT_TRUE(early->call("SET k v").starts_with("-MISCONF "));
 }
 
 class OwnProxyPart : public WaitingClients {

@@ -55,14 +55,6 @@ TEST_F(LinkMarks, AConnectionThatHasChangedFailsItsCheckpoint) {
   EXPECT_NE(node_.exchange(link_, request({std::string(kCheckpoint), "token"})), "+token\r\n");
 }
 
-TEST_F(LinkMarks, AnOlderNodeCannotChangeItsLinkInATransaction) {
-  cluster_.set_node_login(std::make_shared<NodeLogin>(ClusterKey::derive("secret")));
-  const std::vector<std::string> replies = split_replies(
-      node_.exchange(node_.connect(), "MULTI\r\nGET b\r\nCLIENT REPLY SKIP\r\nEXEC\r\nPING\r\n"));
-  ASSERT_EQ(replies.size(), 5U);
-  EXPECT_TRUE(replies[3].starts_with("-EXECABORT "));
-}
-
 class ScriptAdmission : public ::testing::Test {
  protected:
   ScriptAdmission() {

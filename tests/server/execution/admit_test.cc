@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "server/execution/admission.h"
+#include "server/execution/copies.h"
 #include "tests/support/fake_cluster.h"
 
 namespace syntropy::testing {
@@ -27,7 +28,7 @@ class Admit : public ::testing::Test {
       .flags = kWrite, .all_flags = kWrite, .writes = true, .may_write = true, .needs_room = true};
   Client client_;
   Routing routing_;
-  NodeState node_{.in_cluster = true, .routing = &routing_, .may_serve = true};
+  NodeState node_{.in_cluster = true, .routing = &routing_, .may_serve = true, .has_lease = true};
 };
 
 TEST_F(Admit, AnUnauthenticatedClientLearnsNothingOfTheNode) {
@@ -65,11 +66,49 @@ TEST_F(Admit, ASlotInTransitIsWaitedForOnce) {
   EXPECT_EQ(action(write_), Action::kRedirect);
 }
 
-TEST_F(Admit, TheKeysOfAMigratingSlotAreLookedUpFirst) {
-  routing_.migrating = {{slot_of("k"), 0}};
-  EXPECT_EQ(action(write_), Action::kLookUp);
-  write_.keys.note_lookup(/*found=*/false);
-  EXPECT_EQ(admit(write_, client_, node_).redirect.kind, Redirect::Kind::kAsk);
+TEST_F(Admit, AnEarlyReplyNeedsTheLeaseAndTheMajority) {
+  client_.write_acks = WriteAcks::kOne;
+  EXPECT_EQ(action(write_), Action::kRun);
+  node_.has_lease = false;
+  EXPECT_EQ(action(write_), Action::kWaitForQuorum);
+  EXPECT_EQ(action(read_), Action::kWaitForQuorum);
+  routing_.quorum.majority = Quorum::State::kMissing;
+  EXPECT_EQ(action(write_), Action::kRefuse);
+}
+
+TEST_F(Admit, OnlyTheEarlyClientDoesNotWaitForItsWrite) {
+  routing_.quorum.term = 3;
+  read_.keys.add("k");
+  ClusterGate gate;
+  gate.publish(std::make_shared<const Routing>(routing_));
+  gate.set_commit_point({.term = 3, .majority = 10});
+  SlotOffsets offsets;
+  offsets.begin_record(20);
+  offsets.note(slot_of("k"));
+  const auto awaited = [&](const Request& request, WriteAcks acks) {
+    return copies_for(guarantee_of(request, acks, routing_), offsets, gate).acks;
+  };
+  EXPECT_TRUE(guarantee_of(write_, WriteAcks::kOne, routing_).is_early_write);
+  EXPECT_FALSE(guarantee_of(read_, WriteAcks::kOne, routing_).is_early_write);
+  EXPECT_FALSE(guarantee_of(write_, WriteAcks::kMajority, routing_).is_early_write);
+  EXPECT_EQ(awaited(write_, WriteAcks::kOne), WriteAcks::kOne);
+  EXPECT_EQ(awaited(read_, WriteAcks::kOne), WriteAcks::kOne);
+  EXPECT_EQ(awaited(read_, WriteAcks::kMajority), WriteAcks::kMajority);
+  EXPECT_EQ(awaited(read_, WriteAcks::kAll), WriteAcks::kMajority);
+  EXPECT_EQ(awaited(write_, WriteAcks::kAll), WriteAcks::kAll);
+}
+
+TEST_F(Admit, AnEarlyReadFailsIfItsSlotHasLeftMeanwhile) {
+  routing_.quorum.term = 3;
+  read_.keys.add("k");
+  const Guarantee guarantee = guarantee_of(read_, WriteAcks::kOne, routing_);
+  ++routing_.serial;
+  routing_.owner[slot_of("k")] = Routing::kNobody;
+  ClusterGate gate;
+  gate.publish(std::make_shared<const Routing>(routing_));
+  const Copies copies = copies_for(guarantee, SlotOffsets(), gate);
+  EXPECT_EQ(copies.acks, WriteAcks::kMajority);
+  EXPECT_EQ(copies.offset, Copies::kSlotHasLeft);
 }
 
 TEST_F(Admit, AFullStoreGetsOneRoundOfEviction) {

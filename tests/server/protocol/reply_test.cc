@@ -5,7 +5,6 @@
 #include <cmath>
 #include <limits>
 
-#include "tests/support/as_redis_7_0.h"
 
 namespace syntropy {
 namespace {
@@ -106,18 +105,17 @@ TEST(Reply, Booleans) {
 }
 
 TEST(Reply, Doubles) {
-  const testing::AsRedis70 old_forms;
   const double infinity = std::numeric_limits<double>::infinity();
-  const std::pair<double, const char*> cases[] = {{0.1, "0.10000000000000001"},
+  const std::pair<double, const char*> cases[] = {{0.1, "0.1"},
                                                   {3, "3"},
                                                   {3.141, "3.141"},
-                                                  {1e300, "1.0000000000000001e+300"},
-                                                  {1e-7, "9.9999999999999995e-08"},
-                                                  {123456789012345678.0, "1.2345678901234568e+17"},
+                                                  {1e300, "1e+300"},
+                                                  {1e-7, "1e-7"},
+                                                  {123456789012345678.0, "123456789012345680"},
                                                   {100000, "100000"},
-                                                  {3e17, "3e+17"},
+                                                  {3e19, "3e+19"},
                                                   {0.0001, "0.0001"},
-                                                  {1e-5, "1.0000000000000001e-05"},
+                                                  {1e-5, "0.00001"},
                                                   {0, "0"},
                                                   {-2.5, "-2.5"},
                                                   {infinity, "inf"},

@@ -54,7 +54,6 @@ class SharedSettingsTest : public ::testing::Test {
       node.id = NodeId::random(random_);
       node.files.storage.dir = node.dir / ".";
       node.files.cluster.replica_set = "shop";
-      node.files.cluster.strict = true;
     }
   }
 
@@ -114,7 +113,7 @@ class SharedSettingsTest : public ::testing::Test {
 
   void tick(size_t index) {
     nodes_.at(index).clock.advance_ms(50);
-    SettingsExchange::View view{.is_set = files(index).cluster.is_set(),
+    SettingsExchange::View view{.needs_majority = files(index).cluster.is_set(),
                                 .leads = index == primary_,
                                 .primary = index == primary_ ? NodeId() : nodes_.at(primary_).id,
                                 .reaches_primary = index != primary_ && !nodes_.at(index).is_cut,
@@ -331,7 +330,6 @@ TEST_F(SharedSettingsTest, APlainPasswordOfTheLastReleaseIsReadAndReplaced) {
   old.by_key[user_key(kDefaultUser)] = {5, user.text()};
   ASSERT_TRUE(store_settings(files(0).storage.dir, {old, {}}).ok());
   start_all();
-  ASSERT_TRUE(at(1).exchange.step(nodes_[2].id, "t" + old.encode()).ok());
   settle();
   EXPECT_FALSE(sent_bytes_.contains("plain-text"));
   for (size_t index = 0; index < kNodes; ++index) {
@@ -339,9 +337,6 @@ TEST_F(SharedSettingsTest, APlainPasswordOfTheLastReleaseIsReadAndReplaced) {
     EXPECT_TRUE(accepts(index, "default", "plain-text"));
     EXPECT_FALSE(accepts(index, "default", "wrong"));
   }
-  // A member of that release takes the hash too, so the tables become equal.
-  old.merge(at(0).keeper.table().snapshot().first);
-  EXPECT_EQ(old, at(0).keeper.table().snapshot().first);
 }
 
 TEST_F(SharedSettingsTest, AChangeThatTheGuardRefusesLeavesNoTrace) {
@@ -513,17 +508,66 @@ TEST_F(SharedSettingsTest, AnUpgradeThatTakesTheChannelsOfADefaultLineIsNoEdit) 
   }
 }
 
-TEST_F(SharedSettingsTest, AnOlderPrimaryGetsChangesOfUsersAndHoldsNobodyUp) {
-  start(1);
-  tick(1);
-  SettingsExchange& exchange = at(1).exchange;
-  ASSERT_TRUE(exchange.step(nodes_[0].id, "!5 ann on nopass +@all -future\n").ok());
-  ASSERT_TRUE(exchange.step(nodes_[0].id, "=digest").ok());
-  EXPECT_EQ(exchange.take_sends().back().second, "!5 ann on nopass +@all -future\n");
-  step();
-  step();
-  EXPECT_TRUE(exchange.is_current());
-  EXPECT_FALSE(accepts(1, "ann", "")) << "a rule of a newer version turns the user off";
+// What version 1 has stored of a set whose files name only the mode, after these calls of CONFIG SET.
+StoredSettings settings_of_version_1(const Config& config, const std::string& mode,
+                                     const SettingValues& commands) {
+  SettingValues files = values_of(config);
+  files.merge(values_of(*read_users(config, {})));
+  files["option cluster-consistency"] = mode;
+  files["option redis-compatibility"] = "7.0";
+  files["option cluster-write-acks"] = "1";
+  files["option cluster-node-timeout"] = "15000";
+  StoredSettings stored{founding_settings(files), digests_of(files)};
+  for (const auto& [name, value] : commands) stored.table.by_key["option " + name] = {5, value};
+  return stored;
+}
+
+TEST_F(SharedSettingsTest, AnUpgradeBringsTheNewDefaultsAndUndoesNoCommand) {
+  const struct {
+    std::string mode;
+    SettingValues commands;
+    std::string write_acks;
+    std::string node_timeout = "2000";
+  } cases[] = {
+      {"strict", {}, "majority"},
+      {"merge", {}, "majority"},
+      {"strict", {{"cluster-write-acks", "all"}, {"cluster-node-timeout", "700"}}, "all", "700"},
+      {"strict", {{"cluster-write-acks", "1"}}, "majority"},
+      {"strict", {{"cluster-write-acks", "1"}, {"cluster-consistency", "merge"}}, "1"},
+  };
+  for (const auto& [mode, commands, write_acks, node_timeout] : cases) {
+    letters_.clear();
+    for (const SettingsNode& node : nodes_) {
+      const StoredSettings stored = settings_of_version_1(node.files, mode, commands);
+      ASSERT_TRUE(store_settings(node.files.storage.dir, stored).ok());
+    }
+    for (int starts = 0; starts < 2; ++starts) {
+      start_all();
+      EXPECT_EQ(option(1, "cluster-write-acks"), write_acks) << mode;
+      EXPECT_EQ(option(1, "cluster-node-timeout"), node_timeout) << mode;
+      EXPECT_EQ(at(1).keeper.differing_keys(), Keys());
+    }
+  }
+}
+
+TEST_F(SharedSettingsTest, AnUpgradeKeepsTheEarlyRepliesThatTheFilesAskFor) {
+  for (SettingsNode& node : nodes_) {
+    node.files.cluster.write_acks = WriteAcks::kOne;
+    const StoredSettings stored = settings_of_version_1(node.files, "strict", {});
+    ASSERT_TRUE(store_settings(node.files.storage.dir, stored).ok());
+  }
+  start_all();
+  EXPECT_EQ(option(1, "cluster-write-acks"), "1");
+}
+
+TEST_F(SharedSettingsTest, ARuleOfALaterVersionTurnsItsUserOff) {
+  start_all();
+  SettingTable later;
+  later.by_key[user_key("ann")] = {5, "on nopass +@all -future"};
+  ASSERT_TRUE(at(1).exchange.step(nodes_[0].id, "t" + later.encode()).ok());
+  settle();
+  ASSERT_NE(at(1).access.find("ann"), nullptr);
+  EXPECT_FALSE(accepts(1, "ann", ""));
 }
 
 }  // namespace

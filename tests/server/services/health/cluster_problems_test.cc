@@ -58,14 +58,6 @@ TEST(ClusterProblems, ANodeThatDoesNotAnswerIsNotOk) {
   EXPECT_EQ(merged_kinds({silent}), "not-joined@b:1 ");
 }
 
-TEST(ClusterProblems, ANodeWithoutAListIsNotOkAndItsFieldsAreJudged) {
-  EXPECT_EQ(merged_kinds({answer_of("a", "role:master")}), "old-version@a:1 ");
-  EXPECT_EQ(merged_kinds({answer_of("a", "storage_status:degraded\nmaster_link_status:down")}),
-            "disk-failed@a:1 old-version@a:1 ");
-  EXPECT_EQ(merged_kinds({answer_of("a", "master_link_status:down")}),
-            "not-following@a:1 old-version@a:1 ");
-}
-
 TEST(ClusterProblems, APrimaryListsItsReplicasThatAreBehind) {
   HealthFacts facts;
   facts.members = {{"a:1", "s", 16384}, {.address = "b:1", .shard = "s", .is_behind = true}};
@@ -89,7 +81,7 @@ TEST(CopyWatch, ACopyIsCompleteWithAllThatThePrimaryHadAtFirst) {
   EXPECT_EQ(check(400, "master_link_status:up\nslave_repl_offset:100"), StatusCode::kOk);
 }
 
-// A strict set of the nodes a, b and c, whose primary is a.
+// A set of the nodes a, b and c, whose primary is a.
 class LostMajorityTest : public ::testing::Test {
  protected:
   LostMajorityTest() {
@@ -106,7 +98,7 @@ class LostMajorityTest : public ::testing::Test {
     report.member.failed = false;
     report.info = more;
     report.info.merge(parse_info(
-        "replica_set:shop\nshard_consistency:strict\nshard_id:s\nshard_config_term:1\n"
+        "replica_set:shop\nshard_id:s\nshard_config_term:1\n"
         "shard_log_term:1\nshard_log_whole:1\nproblems:0\nshard_log_offset:" +
         std::to_string(offset) + "\nshard_node_id:" + report.member.id + "\nshard_voters:" +
         std::string(40, 'a') + " " + std::string(40, 'b') + " " + std::string(40, 'c')));
@@ -137,6 +129,30 @@ TEST_F(LostMajorityTest, AWitnessMakesNoMajorityWithAReplicaThatIsBehind) {
   EXPECT_EQ(heir(), "");
   answer(2, 11, {{"replica_set_witness", "1"}});
   EXPECT_EQ(heir(), "b");
+}
+
+TEST_F(LostMajorityTest, AHostedWitnessVotesAsItsHostTells) {
+  const std::string witness(40, 'c');
+  answer(1, 10, {{"shard_hosted_voters", witness}, {"shard_witness", "c:1"}});
+  NodeReport& host = reports_[2];
+  host.member.id = std::string(40, 'd');
+  const auto host_tells = [&](const std::string& parts) {
+    host.info = {{"hosted_witness0", "id=" + witness + ",log_term=1," + parts}};
+  };
+  host_tells("log_offset=10,recovering=0");
+  EXPECT_EQ(heir(), "");
+  host_tells("log_offset=10,recovering=1");
+  EXPECT_EQ(heir(), "b");
+  host_tells("log_offset=11,recovering=0");
+  const LostMajority lost = find_lost_majorities(reports_).at(0);
+  EXPECT_EQ(lost.witness_fault, "the witness at c:1 knows of writes that b:1 lacks");
+  EXPECT_EQ(lost.members, 2U);
+  EXPECT_EQ(lost.survivors.size(), 1U);
+  EXPECT_EQ(lost.silent.size(), 1U);
+  host.info.clear();
+  EXPECT_FALSE(find_lost_majorities(reports_).at(0).has_unasked_witness);
+  host.member.failed = false;
+  EXPECT_TRUE(find_lost_majorities(reports_).at(0).has_unasked_witness);
 }
 
 TEST_F(LostMajorityTest, KeysDecideAfterASalvage) {

@@ -37,6 +37,15 @@ TEST(Problems, AShardLosesOneNodeAfterAnother) {
   EXPECT_EQ(kinds_of(facts), "shard-down@b node-down@a node-down@c ");
 }
 
+TEST(Problems, TwoSoundMembersGetAdviceAndNoWarning) {
+  HealthFacts facts;
+  facts.no_margin = {.members = 2, .missing = ""};
+  EXPECT_EQ(kinds_of(facts), "no-witness@ ");
+  EXPECT_EQ(find_problems(facts).at(0).level, Severity::kNotice);
+  facts.no_margin = {.members = 3, .missing = "c"};
+  EXPECT_EQ(kinds_of(facts), "no-margin@ ");
+}
+
 TEST(Problems, NodesThatHaveGatheredOnOneHost) {
   HealthFacts facts;
   facts.members = {{"a:1", "s", 8192}, {"b:1", "s"},       {"c:1", "s"},
