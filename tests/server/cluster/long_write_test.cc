@@ -25,7 +25,6 @@ class LongWriteTest : public ClusterScene {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
     settings_.sync = SyncPolicy::kEverySecond;
     form(3, 4);
-    run(5000);  // until the shard has its witness
   }
 
   /// Writes all members, or removes all but the first.

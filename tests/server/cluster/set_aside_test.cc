@@ -135,7 +135,6 @@ TEST_F(SetAsideTest, AtTheLimitTheNodeKeepsItsRowsAndWaits) {
 // Node 3 replicates node 0.
 TEST_F(SetAsideTest, AShardKeepsItsLastSlotsUntilItsEntriesAreDropped) {
   form(3, 4);
-  run(5000);  // until the shard has its witness
   lose_early_reply();
   ASSERT_TRUE(run_until([&] { return admits(node(3)); }, kFailoverMs));
   rejoin(0);

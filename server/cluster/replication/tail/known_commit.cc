@@ -9,6 +9,7 @@
 #include "membership/shard/lineage_mark.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/log/replication_log.h"
+#include "storage/merge/log_clock.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -82,15 +83,7 @@ Status store_entries_end(Keyspace& keyspace) {
 // A stamp below all writes beyond the committed `point`; 0 if there is no new one. Under load the log is
 // always ahead of the commit point, so the stamp is that of an earlier call.
 HlcStamp KnownCommit::stamp_before(const LogPoint& point) {
-  const ReplicationLog& log = *keyspace_.replication_log();
-  LogPosition position;
-  HlcStamp stamp = 0;
-  keyspace_.between_commits([&] {
-    position = log.position();
-    // A replica's own clock may be ahead of its primary's.
-    const VersionClock& versions = keyspace_.shared().versions;
-    stamp = log.writer() ? versions.last() : versions.newest_remote();
-  });
+  const auto [position, stamp] = read_log_clock(keyspace_);
   if (position.offset == point.offset) {
     sample_.reset();
     return stamp;
