@@ -4,10 +4,12 @@ syntropy_library(
   SOURCES bank_clients.cc
           clients.cc
           clock_trouble.cc
+          early_clients.cc
+          excuses.cc
           expiring_keys.cc
           disk_trouble.cc
           faulty_transport.cc
-          impairments.cc
+          health_watch.cc
           inherited_values.cc
           ledger.cc
           liveness.cc
@@ -15,21 +17,22 @@ syntropy_library(
           document_changes.cc
           document_clients.cc
           feed_clients.cc
-          majority_clients.cc
           mix.cc
           network_trouble.cc
           observer.cc
           operator.cc
           process_trouble.cc
+          recorded_writes.cc
           request_path.cc
           reshaping_clients.cc
+          shard_watch.cc
           sim_node.cc
           stream_clients.cc
           troubles.cc
           virtual_work.cc
           world.cc
   LINK feed_copy syntropy_admission memory_engine memory_network syntropy_cluster syntropy_trees syntropy::xxhash)
-syntropy_lump(simulation 14)
+syntropy_lump(simulation 16)
 
 # A whole run links the server's commands, which the other users of `simulation` don't need.
 add_subdirectory(machines)
@@ -40,6 +43,7 @@ syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK cluster_si
 
 syntropy_test(simulation_tests SOURCES simulation_test.cc
     ledger_test.cc LINK cluster_simulation syntropy::jemalloc TIMEOUT 600)
+target_compile_definitions(simulation_tests PRIVATE SYNTROPY_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 
 # Nothing is wrong but the links.
 syntropy_test(upkeep_tests SOURCES upkeep_test.cc LINK simulation)

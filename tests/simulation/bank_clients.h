@@ -1,4 +1,4 @@
-// BankClients: they check that transactions stay whole, and that a strict shard is linearizable.
+// BankClients: they check that transactions stay whole, and that a shard is linearizable.
 //
 // Each of a few slots holds a bank: two accounts, the number of its last transfer, and a lock that
 // expires. A transfer reads all of it and writes the next *state*. So the states of a bank form a tree.
@@ -9,17 +9,15 @@
 //   3. A reply shows the newest state that was shown before its request was sent, or a later one.
 //   4. A lock that a reply has shown as expired is never shown again.
 //
-// Where shards merge, each transfer is a unit (storage/merge/bundle.h). Rule 1 holds there too, and
-//
-//   5. An acknowledged transfer is in the last state or set aside, and never both.
-//
-// The checks end when something happens that docs/internals/consistency.md excludes (is_checked()).
+// A flush is a transfer that empties both accounts. After a rollback (excuses.h), the slot gets a new bank
+// with other keys, so the checks go on.
 //
 // Thread safety: none.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <set>
 #include <string>
@@ -32,35 +30,39 @@ namespace syntropy::testing {
 
 class BankClients {
  public:
-  explicit BankClients(World& world) : world_(world) {}
+  explicit BankClients(World& world);
 
-  static void add_slots(std::set<uint16_t>* slots);
   /// One read or transfer, at any node that admits it.
   void request();
   /// One read, if that node admits it.
   void read_at(SimNode& node);
+  /// Executes FLUSHDB at a node that serves the slots `served`. It may or may not reach those of `moving`.
+  Status flush(const Admitted& request, const SlotRanges& served, const SlotRanges& moving);
   /// At rest: whether the owners have the newest shown states.
   void check();
 
  private:
-  static constexpr size_t kBanks = 4;
+  static constexpr size_t kSlots = 4;
 
   struct State {
     size_t parent = 0;
     int64_t balance = 0;  // of the first account; the second has the opposite
     size_t lock = 0;      // the state that has set it; 0: none has
-    bool is_acknowledged = false;
   };
   struct Bank {
+    std::string prefix;  // of its keys
+    uint16_t slot = 0;
+    TimeMs opened_at = 0;
+    bool may_be_flushed = false;  // without a state that says so; it is checked no more
     std::vector<State> states{1};
     size_t newest_shown = 0;
-    std::set<size_t> expired_locks;  // that were shown so
+    std::set<size_t> expired_locks = {};  // that were shown so
 
     bool descends(size_t state, size_t ancestor) const;
   };
   /// What a request must see, as of when it was sent.
   struct Expected {
-    size_t bank = 0;
+    Bank* bank = nullptr;
     size_t state = 0;
     std::set<size_t> expired_locks;
   };
@@ -69,18 +71,20 @@ class BankClients {
     bool has_lock = false;
   };
 
-  static std::string key_of(size_t bank, const char* name);
-  Expected expect(size_t bank) const;
+  Bank& open_bank(size_t place);
+  Bank& bank_at(size_t place);
+  static Expected expect(Bank& bank) { return {&bank, bank.newest_shown, bank.expired_locks}; }
   void execute(const Admitted& request, const Expected& expected, bool writes);
-  std::optional<Seen> read(Tick& tick, size_t bank);
-  size_t transfer(Tick& tick, size_t bank, size_t from);
+  void show_when_released(const Admitted& request, bool wrote, const Expected& expected,
+                          const std::optional<Seen>& seen, size_t state);
+  static std::optional<Seen> read(Tick& tick, const Bank& bank);
+  size_t transfer(Tick& tick, Bank& bank, size_t from);
   void show(const Expected& expected, const Seen& seen, size_t state);
-  void check_set_aside(size_t bank, size_t last);
-  bool is_checked() const;
-  void fail(size_t bank, const std::string& what);
+  void fail(const Bank& bank, const std::string& what);
 
   World& world_;
-  std::array<Bank, kBanks> banks_;
+  std::deque<Bank> banks_;
+  std::array<Bank*, kSlots> open_{};  // the newest bank of each slot
 };
 
 }  // namespace syntropy::testing

@@ -13,11 +13,8 @@ bool stands_still(const SimNode& node) { return node.up() && !node.running(); }
 }  // namespace
 
 void ClockTrouble::skew_clocks() {
-  for (auto& node : world_.nodes()) {
+  for (auto& node : world_.nodes())
     node->clock().set_ahead_ms(static_cast<int64_t>(world_.random().below(400)) - 200);
-    const LogPosition position = node->log().position();
-    if (node->log().writer()) world_.past().skewed_at[position.lineage()] = position.offset;
-  }
 }
 
 void ClockTrouble::set_clocks() {
@@ -26,6 +23,7 @@ void ClockTrouble::set_clocks() {
   if (stands_still(node)) return;
   const int64_t ahead = kAhead[world_.random().below(std::size(kAhead))];
   world_.trace("the clock of " + node.name() + " is " + std::to_string(ahead) + " ms ahead");
+  world_.excuses().note_wrong_date();
   node.clock().jump_to_ms(ahead);
 }
 
@@ -37,6 +35,7 @@ void ClockTrouble::glitch_clock() {
   const int64_t ahead_ms = kAheadMs[world_.random().below(std::size(kAheadMs))];
   world_.trace("the clock of " + node.name() + " is " + std::to_string(ahead_ms) +
                " ms ahead for a while");
+  world_.excuses().note_wrong_date();
   node.clock().jump_to_ms(right_ms + ahead_ms);
   world_.in(50 + world_.random().below(2000),
             [this, &node, right_ms] { set_clock_back(node, right_ms); });

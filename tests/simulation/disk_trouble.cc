@@ -4,26 +4,14 @@
 #include <utility>
 
 #include "storage/row/local_keys.h"
-#include "tests/simulation/liveness.h"
 
 namespace syntropy::testing {
-namespace {
-
-size_t synced_log_bytes(SimNode& node) {
-  const std::unique_ptr<MemorySegments> synced = node.disk().log().synced_copy();
-  const std::vector<uint64_t> segments = *synced->list();
-  size_t bytes = 0;
-  for (const uint64_t segment : segments) bytes += synced->bytes(segment).size();
-  return bytes;
-}
-
-}  // namespace
 
 void DiskTrouble::keep_copy() {
   if (!world_.random().one_in(4)) return;
   SimNode& node = world_.any_node();
   if (!node.up()) return;
-  copies_[node.index()] = {node.copy_disk(), node.log().position()};
+  copies_[node.index()] = node.copy_disk();
 }
 
 // What no disk of a shard has any more, nobody can be asked for: leftovers elsewhere, of moves that were
@@ -52,13 +40,16 @@ uint64_t DiskTrouble::claim_known_of(const NodeId& node) {
   return epoch;
 }
 
-void DiskTrouble::disk_changed(const SimNode& node) {
+void DiskTrouble::note_loss(const SimNode& node) {
+  Past& past = world_.past();
+  past.lost_disk.note(bit_of(node.index()), world_.now());
+  past.has_changed_members = true;
+  world_.shards().lose_writes(node);
   world_.observer().disk_changed(node.id(),
                                  [this](const NodeId& id) { return claim_known_of(id); });
   // What most of all have forgotten, nobody can be held to.
-  changed_disks_.insert(node.index());
-  ++world_.past().changed_disks;
-  if (2 * changed_disks_.size() >= world_.nodes().size()) world_.observer().forget_service();
+  if (2 * count_nodes(past.lost_disk.since(0)) >= world_.nodes().size())
+    world_.observer().forget_service();
 }
 
 // The store refuses writes until it has recovered, as it tries once a second.
@@ -99,7 +90,7 @@ void DiskTrouble::reach_reserve() {
 }
 
 void DiskTrouble::slow_disk() {
-  constexpr TimeMs kSlowMs = LivenessCheck::kSlowSyncMs;
+  constexpr TimeMs kSlowMs = HealthWatch::kSlowSyncMs;
   const TimeMs delay_ms = world_.random().one_in(2) ? kSlowMs : world_.random().below(kSlowMs);
   std::vector<SimNode*> slowed = one_or_all(6);
   // Only a primary that stays slow for a whole spell shows whether it hands over.
@@ -145,20 +136,20 @@ bool DiskTrouble::is_known(const SimNode& node) const {
   });
 }
 
-bool DiskTrouble::may_lose(SimNode& node, Loss loss) {
+bool DiskTrouble::may_lose(SimNode& node, DiskLoss loss) {
   if (!node.up() || !node.can_start() || has_last_copy(node)) return false;
   // Nobody remembers the slots of a forgotten node but its own disk.
   const bool is_remembered = !world_.is_forgotten(node) && is_known(node);
   std::string state;
   switch (loss) {
-    case Loss::kOldCopy:
-      return copies_[node.index()].disk != nullptr;
-    case Loss::kEmptied:
+    case DiskLoss::kOldCopy:
+      return copies_[node.index()] != nullptr;
+    case DiskLoss::kEmptied:
       return is_remembered;
-    case Loss::kLostFile:
+    case DiskLoss::kLostFile:
       return true;
-    case Loss::kFlippedBit:
-    case Loss::kCutLog:
+    case DiskLoss::kFlippedBit:
+    case DiskLoss::kCutLog:
       // The node must still know who it is.
       return is_remembered &&
              node.disk().tables().get_durable(meta_key("cluster/state"), &state).ok();
@@ -166,7 +157,7 @@ bool DiskTrouble::may_lose(SimNode& node, Loss loss) {
   return false;
 }
 
-void DiskTrouble::lose_writes(Loss loss) {
+void DiskTrouble::lose_writes(DiskLoss loss) {
   SimNode& node = world_.any_node();
   if (world_.random().one_in(2)) return lose_writes_of_bare_majority(node, loss);
   if (lose_writes_of(node, loss))
@@ -175,7 +166,7 @@ void DiskTrouble::lose_writes(Loss loss) {
 
 // A minority is down while the others commit. Then all are down, and this node loses writes. It comes back
 // with that minority, and they are a majority. The members that have the writes come last.
-void DiskTrouble::lose_writes_of_bare_majority(SimNode& node, Loss loss) {
+void DiskTrouble::lose_writes_of_bare_majority(SimNode& node, DiskLoss loss) {
   const TimeMs timeout = world_.settings().node_timeout;
   if (!node.up()) return;
   std::vector<SimNode*> lagging = world_.peers_of(node);
@@ -187,7 +178,7 @@ void DiskTrouble::lose_writes_of_bare_majority(SimNode& node, Loss loss) {
     world_.trace("kill " + peer->name() + ", which will miss writes");
     peer->kill();
   }
-  if (loss == Loss::kOldCopy) copies_[node.index()] = {node.copy_disk(), node.log().position()};
+  if (loss == DiskLoss::kOldCopy) copies_[node.index()] = node.copy_disk();
   world_.in(100 + world_.random().below(timeout), [this, &node, loss, lagging, timeout] {
     if (!world_.troubled() || world_.over()) return;
     for (SimNode* const peer : lagging) processes_.start_in(1 + world_.random().below(300), *peer);
@@ -205,90 +196,71 @@ void DiskTrouble::lose_writes_of_bare_majority(SimNode& node, Loss loss) {
   });
 }
 
-bool DiskTrouble::lose_writes_of(SimNode& node, Loss loss) {
+bool DiskTrouble::lose_writes_of(SimNode& node, DiskLoss loss) {
   if (!may_lose(node, loss)) return false;
-  const auto held = world_.held_by(node);
-  const OlderDisk& copy = copies_[node.index()];
-  // Nobody can tell what the copy lacks of the log of the shard that the node went to since.
-  const bool is_of_other_shard =
-      copy.disk != nullptr && !node.log().position().common_offset(copy.position);
-  const bool is_damage = loss == Loss::kFlippedBit || loss == Loss::kCutLog;
-  const bool loses_power = is_damage && world_.is_always_strict() && world_.random().one_in(4);
+  const bool is_damage = loss == DiskLoss::kFlippedBit || loss == DiskLoss::kCutLog;
+  const bool loses_power = is_damage && world_.random().one_in(4);
+  world_.watch_faults();  // how the node stands at its end
   if (loses_power) world_.trace("power cut of " + node.name());
   loses_power ? node.lose_power() : node.kill();
-  world_.past().lost_at[node.index()] = world_.now();
-  world_.past().may_have_lost = true;
-  const size_t synced_before = synced_log_bytes(node);
-  const bool brings_rows_back = change_disk(node, loss) && is_of_other_shard;
-  world_.figures().lost_with_disks +=
-      world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));
-  std::vector<MemoryDisk*> disks;
-  for (const auto& any : world_.nodes()) disks.push_back(&any->disk());
-  world_.ledger().note_unsynced(held, disks);
-  world_.ledger().disk_changed(node.index(), node.engine());
-  if (brings_rows_back) world_.ledger().brought_back(node.engine());
-  // After a power cut, a log that is cut short can look like one that was never synced.
-  // With `everysec`, a cut that takes only unsynced bytes leaves the same files as a power cut.
-  const bool is_like_power_cut = world_.settings().sync != SyncPolicy::kAlways &&
-                                 !world_.is_always_strict() &&
-                                 synced_log_bytes(node) == synced_before;
-  if (loss == Loss::kOldCopy || (loss == Loss::kCutLog && (loses_power || is_like_power_cut))) {
-    world_.past().lost_unnoticed = true;
-    world_.impairments().lose_writes_unnoticed(node);
-  } else {
-    world_.impairments().lose_writes(node);
-  }
-  disk_changed(node);
+  change_disk(node, loss);
+  note_loss(node);
+  if (loss == DiskLoss::kOldCopy) world_.excuses().note_unnoticed_loss(node, Excuse::kOldCopy);
+  if (loss == DiskLoss::kCutLog && loses_power)
+    world_.excuses().note_unnoticed_loss(node, Excuse::kCutInPowerLoss);
+  world_.watch_faults();
   return true;
 }
 
-// Returns whether the node's own records are now those of its older copy.
-bool DiskTrouble::change_disk(SimNode& node, Loss loss) {
-  OlderDisk& copy = copies_[node.index()];
-  switch (loss) {
-    case Loss::kOldCopy:
-      world_.trace(node.name() + " comes back with an older disk");
-      node.replace_disk(std::exchange(copy, {}).disk);
-      return true;
-    case Loss::kEmptied:
-      empty_disk(node);
-      copy = {};
-      return false;
-    case Loss::kLostFile:
-      return lose_file(node);
-    case Loss::kFlippedBit:
-      damage_log(node,
-                 world_.random().one_in(2) ? LogDamage::kFlippedBit : LogDamage::kFlippedLastBit);
-      return false;
-    case Loss::kCutLog:
-      damage_log(node, LogDamage::kCut);
-      return false;
-  }
-  return false;
+void DiskTrouble::lose_for_good(SimNode& node) {
+  world_.watch_faults();
+  node.kill();
+  give_new_folder(node);
+  note_loss(node);
+  world_.watch_faults();
 }
 
-// Only a set takes in a new node by itself, and only while it has its majority.
-void DiskTrouble::empty_disk(SimNode& node) {
-  const bool is_any_impaired = std::ranges::any_of(
-      world_.nodes(), [this](const auto& any) { return world_.impairments().is_impaired(*any); });
-  if (!world_.mix().is_set() || is_any_impaired || world_.random().one_in(2)) {
-    world_.trace(node.name() + " comes back with an empty disk");
-    return node.empty_disk();
+void DiskTrouble::change_disk(SimNode& node, DiskLoss loss) {
+  switch (loss) {
+    case DiskLoss::kOldCopy:
+      world_.trace(node.name() + " comes back with an older disk");
+      return node.replace_disk(std::move(copies_[node.index()]));
+    case DiskLoss::kEmptied:
+      return empty_disk(node);
+    case DiskLoss::kLostFile:
+      return lose_file(node);
+    case DiskLoss::kFlippedBit:
+      return damage_log(
+          node, world_.random().one_in(2) ? LogDamage::kFlippedBit : LogDamage::kFlippedLastBit);
+    case DiskLoss::kCutLog:
+      return damage_log(node, LogDamage::kCut);
   }
+}
+
+void DiskTrouble::empty_disk(SimNode& node) {
+  if (world_.random().one_in(2)) return give_new_folder(node);
+  world_.trace(node.name() + " comes back with an empty disk");
+  copies_[node.index()].reset();
+  node.empty_disk();
+}
+
+// A set takes in the new node by itself. In a cluster, the operator does that (Operator::tend()).
+void DiskTrouble::give_new_folder(SimNode& node) {
   world_.trace(node.name() + " comes back with an empty folder, as a new node");
   world_.reach(RareState::kMemberReplaced);
   world_.past().former_ids.push_back(node.id());
+  world_.past().forgotten.note(bit_of(node.index()), world_.now());
+  world_.observer().left(node);
+  copies_[node.index()].reset();
   node.new_disk();
   node.disk().kill();
 }
 
-bool DiskTrouble::lose_file(SimNode& node) {
+void DiskTrouble::lose_file(SimNode& node) {
   world_.trace(node.name() + " is salvaged after the loss of a file");
   const auto first = static_cast<uint16_t>(world_.random().below(kSlotCount));
   const auto last = static_cast<uint16_t>(first + world_.random().below(kSlotCount - first));
-  const bool own_too = world_.random().one_in(2);
-  node.lose_rows(first, last, copies_[node.index()].disk.get(), own_too);
-  return own_too;
+  node.lose_rows(first, last, copies_[node.index()].get(), /*own_too=*/world_.random().one_in(2));
 }
 
 // If the node refuses to start, the operator does what its error says.

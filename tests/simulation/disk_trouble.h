@@ -5,7 +5,6 @@
 #pragma once
 
 #include <memory>
-#include <set>
 #include <vector>
 
 #include "tests/simulation/process_trouble.h"
@@ -13,13 +12,13 @@
 
 namespace syntropy::testing {
 
+/// How a disk loses writes.
+enum class DiskLoss : uint8_t { kOldCopy, kEmptied, kLostFile, kFlippedBit, kCutLog };
+
 class DiskTrouble {
  public:
   DiskTrouble(World& world, ProcessTrouble& processes)
       : world_(world), processes_(processes), copies_(world.nodes().size()) {}
-
-  /// How a disk loses writes.
-  enum class Loss : uint8_t { kOldCopy, kEmptied, kLostFile, kFlippedBit, kCutLog };
 
   // Kinds of trouble. Each draws the node that it hits.
   void fail_disk();
@@ -30,38 +29,35 @@ class DiskTrouble {
   void slow_disk();
   void hang_disk(DiskHang hang);
   /// In half of the cases, the writes are some that only a bare majority has.
-  void lose_writes(Loss loss);
+  void lose_writes(DiskLoss loss);
 
   /// Kills the node, and changes its disk. The caller starts it. False: nothing has happened, because
   /// nobody could bring this node or its shard back.
-  bool lose_writes_of(SimNode& node, Loss loss);
+  bool lose_writes_of(SimNode& node, DiskLoss loss);
+  /// Kills the node, which comes back with an empty folder and a new id. The caller starts it.
+  void lose_for_good(SimNode& node);
   /// No disk is full, slow or hung any more.
   void repair();
   /// Now and then copies a node's disk, which some losses bring back.
   void keep_copy();
 
  private:
-  struct OlderDisk {
-    std::unique_ptr<MemoryDisk> disk;  // null: there is none
-    LogPosition position;              // where the log stood
-  };
-
-  void lose_writes_of_bare_majority(SimNode& node, Loss loss);
+  void lose_writes_of_bare_majority(SimNode& node, DiskLoss loss);
   std::vector<SimNode*> one_or_all(uint64_t all_one_in);
   void empty_disk(SimNode& node);
-  bool may_lose(SimNode& node, Loss loss);
-  bool change_disk(SimNode& node, Loss loss);
-  bool lose_file(SimNode& node);
+  bool may_lose(SimNode& node, DiskLoss loss);
+  void change_disk(SimNode& node, DiskLoss loss);
+  void lose_file(SimNode& node);
   void damage_log(SimNode& node, LogDamage damage);
   bool has_last_copy(SimNode& node);
   bool is_known(const SimNode& node) const;
   uint64_t claim_known_of(const NodeId& node);
-  void disk_changed(const SimNode& node);
+  void note_loss(const SimNode& node);
+  void give_new_folder(SimNode& node);
 
   World& world_;
   ProcessTrouble& processes_;
-  std::vector<OlderDisk> copies_;   // by node
-  std::set<size_t> changed_disks_;  // nodes whose disk was replaced or salvaged
+  std::vector<std::unique_ptr<MemoryDisk>> copies_;  // by node; null: there is none
 };
 
 }  // namespace syntropy::testing

@@ -1,6 +1,6 @@
 #include "tests/simulation/document_clients.h"
 
-#include <algorithm>
+#include <set>
 
 #include "storage/base/slot.h"
 #include "tests/simulation/document_changes.h"
@@ -11,8 +11,7 @@ void DocumentClients::request() {
   const bool is_order = random_.one_in(2);
   const std::string key = is_order ? kBookKey : kChangedKey;
   const std::optional<Admitted> admitted = admit_anywhere(world_, key);
-  // An older version runs the present code, but it would not know the commands.
-  if (!admitted || admitted->node->formats() < FormatLevel::kDocuments) return;
+  if (!admitted) return;
   const int64_t order = ++orders_;
   const Status done = execute_admitted(*admitted, [&](Tick& tick) {
     if (is_order) {
@@ -23,29 +22,35 @@ void DocumentClients::request() {
     }
   });
   if (!done.ok() || !is_order) return;
-  world_.observer().served(*admitted->node, slot_of(key), world_.past().forced);
+  world_.observer().served(*admitted->node, slot_of(key));
   when_released(*admitted->node, /*wrote=*/true, admitted->guarantee,
-                [this, order] { acknowledged_.insert(order); });
+                [this, order, at = world_.now()] { acknowledged_[order] = at; });
 }
 
-std::string DocumentClients::check(SimNode& owner, bool may_have_lost) const {
-  Tick tick(owner.keyspace());
+void DocumentClients::check() {
+  const uint16_t slot = slot_of(kBookKey);
+  const Loss of_any_order{slot, 0, world_.now()};
+  Tick tick(world_.owner_of(slot).keyspace());
   tick.begin_command(0, ReadTier::kDisk);
   const JsonValue book = read_document(tick, kBookKey).value_or(JsonValue{JsonObject()});
   if (!tick.error().ok())
-    return "the order book can't be read: " + std::string(tick.error().message());
+    return world_.fail("the order book can't be read: " + std::string(tick.error().message()));
   std::set<int64_t> orders;
   int64_t count = 0;
   for (const JsonMember& member : *book.as<JsonObject>()) {
     if (member.name == "count") count = *member.value.as<int64_t>();
     if (member.name != "orders") continue;
     for (const JsonValue& order : *member.value.as<JsonArray>()) {
-      if (!orders.insert(*order.as<int64_t>()).second) return "the order book has an order twice";
+      if (!orders.insert(*order.as<int64_t>()).second)
+        world_.fail("the order book has an order twice");
     }
   }
-  if (may_have_lost) return {};
-  if (!std::ranges::includes(orders, acknowledged_)) return "the order book has lost an order";
-  return count == std::ssize(orders) ? "" : "the order book has miscounted its orders";
+  for (const auto& [order, at] : acknowledged_) {
+    if (!orders.contains(order))
+      world_.report_loss(kBookKey, at, "the order book has lost an order");
+  }
+  if (count != std::ssize(orders))
+    world_.fail_unless_rolled_back(of_any_order, "the order book has miscounted its orders");
 }
 
 }  // namespace syntropy::testing

@@ -7,7 +7,7 @@
 #pragma once
 
 #include <cstdint>
-#include <set>
+#include <map>
 #include <string>
 
 #include "storage/base/random.h"
@@ -25,14 +25,14 @@ class DocumentClients {
 
   /// Sends a request to a node that admits it, if there is one.
   void request();
-  /// At rest. `owner` serves kBookKey. Returns what is wrong, or nothing.
-  std::string check(SimNode& owner, bool may_have_lost) const;
+  /// At rest.
+  void check();
 
  private:
   World& world_;
   SeededRandom random_;
   int64_t orders_ = 0;
-  std::set<int64_t> acknowledged_;
+  std::map<int64_t, TimeMs> acknowledged_;  // when each was executed
 };
 
 }  // namespace syntropy::testing

@@ -3,7 +3,6 @@
 #include <array>
 #include <optional>
 
-#include "storage/base/slot.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_records.h"
 #include "storage/row/row.h"
@@ -33,10 +32,6 @@ std::optional<RowView> read(SimNode& node, Tick& tick, const std::string& key) {
 }  // namespace
 
 std::string ExpiringKeys::choose_key() const { return key_of(random_.below(kExpiringKeys)); }
-
-void ExpiringKeys::add_slots(std::set<uint16_t>* slots) {
-  for (uint64_t i = 0; i < kExpiringKeys; ++i) slots->insert(slot_of(key_of(i)));
-}
 
 bool ExpiringKeys::request(const Admitted& admitted, const std::string& key) {
   SimNode& node = *admitted.node;

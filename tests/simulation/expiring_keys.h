@@ -7,8 +7,7 @@
 //               clock is set back
 //   at rest     a replica and its primary agree on which keys are there, and on how many
 //
-// A row is known by its version: what was merged into its place is another one, of which other things
-// are known.
+// A row is known by its version: a row that has taken its place is another one.
 //
 // Thread safety: none.
 #pragma once
@@ -16,7 +15,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <set>
 #include <string>
 
 #include "storage/base/random.h"
@@ -35,8 +33,6 @@ class ExpiringKeys {
       : network_(network), random_(random), violation_(std::move(violation)) {}
 
   std::string choose_key() const;
-  /// Those of all its keys.
-  static void add_slots(std::set<uint16_t>* slots);
   /// A client's request about `key`. True when it wrote something.
   bool request(const Admitted& admitted, const std::string& key);
   /// When all is quiet, and the clocks are right.

@@ -1,7 +1,9 @@
 #include "tests/simulation/feed_clients.h"
 
 #include <algorithm>
-#include <map>
+#include <iterator>
+#include <ranges>
+#include <utility>
 
 #include "storage/feed/feed_catalog.h"
 #include "storage/feed/feed_listing.h"
@@ -13,14 +15,19 @@ namespace syntropy::testing {
 namespace {
 
 constexpr const char* kShortFeed = "recent";
-constexpr const char* kFedCounter = "{k3}fed";
+constexpr const char* kReaderGroup = "reader";
+constexpr const char* kCounterPrefix = "{k3}fed";
 constexpr std::string_view kLeasePrefix = "{k2}lease";
 constexpr uint64_t kMaxLeaseMs = 1500;
 
-bool has_wrong_clocks(const Mix& mix) {
-  return std::ranges::any_of(mix.troubles, [](Trouble trouble) {
-    return trouble == Trouble::kSetClocks || trouble == Trouble::kGlitchClock;
-  });
+bool flushes(const FeedItem& entry, uint16_t slot) {
+  return field_of(entry, "event") == "flush" &&
+         SlotRanges::parse(field_of(entry, "slots"))->contains(slot);
+}
+
+// An entry that only lists a key is none.
+bool is_change_of(const FeedItem& entry, std::string_view key) {
+  return field_of(entry, "key") == key && field_of(entry, "cause") != "snapshot";
 }
 
 }  // namespace
@@ -39,39 +46,91 @@ void create_simulated_feeds(Tick& tick) {
 void FeedClients::create() {
   for (const auto& node : world_.nodes()) {
     if (node->membership().primary()) continue;
-    const Status created = node->write(node->generation(), create_simulated_feeds);
+    Status created = node->write(node->generation(), create_simulated_feeds);
+    if (created.ok()) {
+      created = node->write(node->generation(), [](Tick& tick) {
+        Stream(tick, 0, kWholeFeed).set_group(kReaderGroup, {}, kUnknownReads);
+      });
+    }
     if (!created.ok()) world_.fail("the feeds can't be made: " + std::string(created.message()));
   }
 }
 
+void FeedClients::begin_reading() {
+  constexpr TimeMs kMaxPauseMs = 120;
+  if (world_.over()) return;
+  world_.in(1 + random_.below(kMaxPauseMs), [this] { begin_reading(); });
+  for (const auto& node : world_.nodes()) read_whole_feed(*node);
+}
+
+// Tells the group how far it has come, and asks for the entries behind that.
+void FeedClients::read_whole_feed(SimNode& node) {
+  if (!node.running() || !node.keyspace().feeds().names_feed(0, kWholeFeed)) return;
+  const std::optional<Admitted> admitted = admit_at(node, kWholeFeed, {.only_deletes = true});
+  if (!admitted) return;
+  std::vector<FeedItem>& known = streams_[node.membership().shard()];
+  const EntryId last = known.empty() ? EntryId() : known.back().id;
+  bool wrote = false;
+  const Status done = execute_admitted(*admitted, [&](Tick& tick) {
+    Stream stream(tick, 0, kWholeFeed);
+    const std::optional<StreamGroup> group = stream.group(kReaderGroup);
+    wrote = !group || group->last_id != last;
+    if (wrote) stream.set_group(kReaderGroup, last, kUnknownReads);
+  });
+  if (!done.ok()) return;
+  when_released(node, wrote, admitted->guarantee,
+                [&known, entries = read_feed(node.keyspace(), 0, kWholeFeed, *last.next())] {
+                  for (const FeedItem& entry : entries) {
+                    if (known.empty() || known.back().id < entry.id) known.push_back(entry);
+                  }
+                });
+}
+
 void FeedClients::request() {
-  if (random_.one_in(3)) return read_with_group();
-  const bool is_lease = random_.one_in(3);
-  const std::string key =
-      is_lease ? std::string(kLeasePrefix) + std::to_string(++leases_) : kFedCounter;
+  if (random_.one_in(3)) return read_short_feed();
+  random_.one_in(3) ? take_lease() : increment();
+}
+
+void FeedClients::increment() {
+  const TimeMs rollback_end = world_.excuses().last_rollback_end();
+  if (counters_.empty() || (counters_.back().began <= rollback_end && rollback_end < world_.now()))
+    counters_.push_back({kCounterPrefix + std::to_string(counters_.size()), world_.now()});
+  const size_t number = counters_.size() - 1;
+  const std::string& key = counters_[number].key;
   const std::optional<Admitted> admitted = admit_anywhere(world_, key);
   if (!admitted) return;
-  int64_t count = 0;
+  std::vector<std::string> sums;
   const Status done = execute_admitted(*admitted, [&](Tick& tick) {
-    if (is_lease)
-      return tick.put(0, key, RowKind::kString, "x",
-                      tick.now_ms() + 1 + random_.below(kMaxLeaseMs));
     // Two commands of one tick are two changes.
     for (uint64_t left = 1 + random_.below(2); left != 0; --left) {
-      if (const Result<int64_t> sum = tick.increment(0, key, 1); sum.ok()) count = *sum;
+      const Result<int64_t> sum = tick.increment(0, key, 1);
+      if (sum.ok()) sums.push_back(std::to_string(*sum));
       tick.end_command();
     }
   });
   if (!done.ok()) return;
-  world_.observer().served(*admitted->node, slot_of(key), world_.past().forced);
-  when_released(*admitted->node, /*wrote=*/true, admitted->guarantee, [this, count, is_lease, key] {
-    acknowledged_count_ = std::max(acknowledged_count_, count);
-    if (is_lease) acknowledged_leases_.insert(key);
-  });
+  world_.observer().served(*admitted->node, slot_of(key));
+  when_released(*admitted->node, /*wrote=*/true, admitted->guarantee,
+                [this, number, sums] { counters_[number].acknowledged.insert_range(sums); });
 }
 
-void FeedClients::read_with_group() {
-  const std::optional<Admitted> admitted = admit_anywhere(world_, kFedCounter);
+void FeedClients::take_lease() {
+  const std::string key = std::string(kLeasePrefix) + std::to_string(leases_.size());
+  const std::optional<Admitted> admitted = admit_anywhere(world_, key);
+  if (!admitted) return;
+  const TimeMs lease_ms = 1 + random_.below(kMaxLeaseMs);
+  Lease& lease = leases_[key] = {world_.now(), world_.now() + lease_ms};
+  const Status done = execute_admitted(*admitted, [&](Tick& tick) {
+    tick.put(0, key, RowKind::kString, "x", tick.now_ms() + lease_ms);
+  });
+  if (!done.ok()) return;
+  world_.observer().served(*admitted->node, slot_of(key));
+  when_released(*admitted->node, /*wrote=*/true, admitted->guarantee,
+                [&lease] { lease.is_acknowledged = true; });
+}
+
+void FeedClients::read_short_feed() {
+  const std::optional<Admitted> admitted = admit_anywhere(world_, kShortFeed);
   if (!admitted || !admitted->node->keyspace().feeds().names_feed(0, kShortFeed)) return;
   (void)execute_admitted(*admitted, [&](Tick& tick) {
     Stream stream(tick, 0, kShortFeed);
@@ -89,11 +148,11 @@ std::string FeedClients::unrest(SimNode& primary) {
   // The checks drain keys too, and the replicas would lack those entries.
   const Result<uint64_t> drained = expire_due(primary.keyspace(), primary.clock().wall_ms(), 1);
   if (!drained.ok() || *drained != 0) return primary.name() + " has expiries to report";
-  // The group has no reader any more, and would keep the shard from giving its last slots away.
+  // The short feed's group has no reader any more, and would keep the shard from giving its last slots away.
   if (!check_feeds_are_read(primary.keyspace()).ok()) {
     (void)primary.write(kSpoolGeneration,
                         [](Tick& tick) { Stream(tick, 0, kShortFeed).remove_group("g"); });
-    return primary.name() + " has had a group";
+    return primary.name() + " has unread entries";
   }
   Tick tick(primary.keyspace());
   tick.begin_command(primary.clock().wall_ms(), ReadTier::kDisk);
@@ -104,71 +163,121 @@ std::string FeedClients::unrest(SimNode& primary) {
   return state == ListingProgress::State::kRunning ? primary.name() + " lists keys for a feed" : "";
 }
 
-std::string FeedClients::check() const {
-  if (world_.may_have_lost()) return {};
-  std::vector<SimNode*> primaries;
-  std::vector<std::vector<FeedItem>> streams;
-  for (const auto& node : world_.nodes()) {
-    if (node->membership().primary()) continue;
-    primaries.push_back(node.get());
-    streams.push_back(read_feed(node->keyspace(), 0, kWholeFeed));
-  }
-  // The stream of a shard ends with the shard, and these clients have not read it in time.
-  if (primaries.size() != world_.mix().primaries) return {};
-  const std::vector<FeedItem> entries = in_order_of_tail(streams);
-  FeedCopy copy;
-  std::map<std::string, bool> may_have_returned;
+void FeedClients::check() {
+  const bool has_ended_shard = complete_streams();
+  const std::vector<FeedItem> entries =
+      in_order_of_tail(streams_ | std::views::values | std::ranges::to<std::vector>());
   for (const FeedItem& entry : entries) {
-    copy.apply(entry);
-    may_have_returned[field_of(entry, "key")] =
-        field_of(entry, "event") == "expired" && has_wrong_clocks(world_.mix());
-    if (!world_.options().trace || field_of(entry, "key") != world_.options().trace_key) continue;
+    if (!world_.options().trace || world_.options().trace_key.empty()) break;
+    if (field_of(entry, "key") != world_.options().trace_key && field_of(entry, "event") != "flush")
+      continue;
     std::string line = "entry " + entry.id.text();
     for (const std::string& text : entry.fields) line += " " + text.substr(0, 40);
     world_.trace(line);
   }
-  for (SimNode* const primary : primaries) {
-    std::string difference = copy.difference(primary->keyspace(), 0, [&](std::string_view key) {
-      return primary->membership().epochs().slots.contains(slot_of(key)) &&
-             !may_have_returned[std::string(key)];
-    });
-    if (!difference.empty()) return difference;
-  }
-  world_.reach(RareState::kCopyFromFeed);
-  if (!world_.is_linearizable() || world_.figures().flushes != 0) return {};
-  std::string wrong = check_counter(entries);
-  return wrong.empty() ? check_leases(entries) : wrong;
+  check_copy(entries);
+  for (const Counter& counter : counters_) check_counter(entries, counter);
+  check_leases(entries);
+  world_.reach(has_ended_shard ? RareState::kCopyFromEndedFeed : RareState::kCopyFromFeed);
 }
 
-std::string FeedClients::check_counter(const std::vector<FeedItem>& entries) const {
-  int64_t count = 0;
-  for (const FeedItem& entry : entries) {
-    if (field_of(entry, "key") != kFedCounter || field_of(entry, "cause") == "snapshot") continue;
-    if (field_of(entry, "value") != std::to_string(++count))
-      return "the feed has the count " + field_of(entry, "value") + " for " + std::to_string(count);
+// Takes the streams of the shards that are left from their primaries. Returns whether a shard has ended.
+bool FeedClients::complete_streams() {
+  size_t left = 0;
+  for (const auto& node : world_.nodes()) {
+    if (node->membership().primary()) continue;
+    ++left;
+    const NodeId& shard = node->membership().shard();
+    const std::vector<FeedItem> known =
+        std::exchange(streams_[shard], read_feed(node->keyspace(), 0, kWholeFeed));
+    const auto changed =
+        std::ranges::mismatch(known, streams_[shard], {}, &FeedItem::fields, &FeedItem::fields).in1;
+    if (changed != known.end() && !world_.excuses().allow_feed_gap_in(shard))
+      world_.fail("the feed of " + node->name() + " has taken back entry " + changed->id.text());
   }
-  return count < acknowledged_count_ ? "the feed lacks an acknowledged increment" : "";
+  return left < streams_.size();
 }
 
-std::string FeedClients::check_leases(const std::vector<FeedItem>& entries) const {
-  if (world_.figures().moves != 0 || has_wrong_clocks(world_.mix())) return {};
-  const uint64_t drained_ms =
-      world_.owner_of(slot_of(kLeasePrefix)).keyspace().coverage().watermark.expires_at_ms;
-  std::map<std::string, int> unreported;
+void FeedClients::check_copy(const std::vector<FeedItem>& entries) {
+  Excuses& excuses = world_.excuses();
+  FeedCopy copy;
+  std::set<std::string, std::less<>> expired;  // by the feed's last word
   for (const FeedItem& entry : entries) {
+    copy.apply(entry);
     const std::string key = field_of(entry, "key");
-    if (!key.starts_with(kLeasePrefix) || field_of(entry, "cause") == "snapshot") continue;
-    if (field_of(entry, "event") != "set") {
-      if (--unreported[key] < -1 || field_of(entry, "event") != "expired")
-        return "the feed ends " + key + " twice, or not by its expiry";
-    } else if (std::stoull(field_of(entry, "expires")) < drained_ms) {
-      unreported[key] = 1;
+    field_of(entry, "event") == "expired" ? (void)expired.insert(key) : (void)expired.erase(key);
+  }
+  for (const auto& node : world_.nodes()) {
+    if (node->membership().primary()) continue;
+    // Each round finds the first key that differs behind those that were excused.
+    for (std::string key;;) {
+      const std::string after = key;
+      const std::string difference =
+          copy.difference(node->keyspace(), 0, [&](std::string_view candidate) {
+            if (candidate <= after ||
+                !node->membership().epochs().slots.contains(slot_of(candidate)))
+              return false;
+            key = candidate;
+            return true;
+          });
+      if (difference.empty()) break;
+      if (excuses.allow_feed_gap(slot_of(key), 0)) continue;
+      if (expired.contains(key) && excuses.allow_false_expiry(world_.now())) continue;
+      return world_.fail(difference);
     }
   }
-  for (const std::string& key : acknowledged_leases_) {
-    if (unreported[key] > 0) return "the feed lacks the expiry of " + key;
+}
+
+void FeedClients::check_counter(const std::vector<FeedItem>& entries, Counter counter) {
+  const uint16_t slot = slot_of(counter.key);
+  std::string wrong;
+  int64_t count = 0;
+  for (const FeedItem& entry : entries) {
+    if (flushes(entry, slot)) count = 0;
+    if (!is_change_of(entry, counter.key) || !wrong.empty()) continue;
+    const std::string sum = field_of(entry, "value");
+    if (sum != std::to_string(++count))
+      wrong = "has the count " + sum + " for " + std::to_string(count);
+    if (const auto reply = counter.acknowledged.find(sum); reply != counter.acknowledged.end())
+      counter.acknowledged.erase(reply);
   }
-  return {};
+  if (wrong.empty() && !counter.acknowledged.empty())
+    wrong = "lacks the acknowledged count " + *counter.acknowledged.begin();
+  if (!wrong.empty() && !world_.excuses().allow_feed_gap(slot, counter.began))
+    world_.fail("of " + counter.key + ", the feed " + wrong);
+}
+
+void FeedClients::check_leases(const std::vector<FeedItem>& entries) {
+  // A fault may keep the primary from draining a key for as long as a spell lasts.
+  const TimeMs max_drain_ms = 6 * world_.mix().node_timeout_ms;
+  Excuses& excuses = world_.excuses();
+  const uint16_t slot = slot_of(kLeasePrefix);
+  const uint64_t drained_ms = world_.owner_of(slot).keyspace().coverage().watermark.expires_at_ms;
+  const auto is_excused = [&](const Lease& lease) {
+    return excuses.allow_feed_gap(slot, lease.written_at) ||
+           excuses.allow_false_expiry(lease.due_at + max_drain_ms);
+  };
+  std::set<std::string> due;
+  std::set<std::string> ended;
+  for (const FeedItem& entry : entries) {
+    if (flushes(entry, slot)) due.clear();
+    const std::string key = field_of(entry, "key");
+    if (!key.starts_with(kLeasePrefix) || !is_change_of(entry, key)) continue;
+    if (field_of(entry, "event") == "set") {
+      if (std::stoull(field_of(entry, "expires")) < drained_ms) due.insert(key);
+      continue;
+    }
+    due.erase(key);
+    const bool is_right = ended.insert(key).second && field_of(entry, "event") == "expired";
+    if (!is_right && !is_excused(leases_.at(key)))
+      world_.fail("the feed ends " + key + " twice, or not by its expiry");
+  }
+  for (const std::string& key : due) {
+    const Lease& lease = leases_.at(key);
+    if (lease.is_acknowledged && !excuses.allow_missing_expiry(slot, lease.due_at) &&
+        !is_excused(lease))
+      world_.fail("the feed lacks the expiry of " + key);
+  }
 }
 
 }  // namespace syntropy::testing

@@ -35,7 +35,7 @@ void InheritedValues::write_values(Tick& tick, uint64_t number) {
   const std::string hash = inherited_hash(number);
   for (int i = 0; i < kStandaloneRequests; ++i) streams_.request_standalone(tick, stream);
   for (uint64_t i = 0; i < kInheritedFields; ++i) {
-    const std::string& name = *hashes_[hash].present.insert(std::to_string(i)).first;
+    const std::string& name = hashes_[hash].present.emplace(std::to_string(i), 0).first->first;
     change_field(tick, hash, name, /*removes=*/false);
   }
   for (const std::string& key : {stream, hash}) {
@@ -52,7 +52,7 @@ void InheritedValues::request() {
   const std::string key = is_stream ? inherited_stream(number) : inherited_hash(number);
   const std::optional<Admitted> admitted = admit_anywhere(world_, key);
   if (admitted && (is_stream ? streams_.request(*admitted, key) : change_hash(*admitted, key)))
-    world_.observer().served(*admitted->node, slot_of(key), world_.past().forced);
+    world_.observer().served(*admitted->node, slot_of(key));
 }
 
 // Removes a field from the standalone time, or adds a new one. True when it wrote something.
@@ -69,30 +69,26 @@ bool InheritedValues::change_hash(const Admitted& admitted, const std::string& k
   });
   if (!done.ok() || !wrote) return false;
   when_released(*admitted.node, /*wrote=*/true, admitted.guarantee,
-                [&known = removes ? fields.removed : fields.present, name] { known.insert(name); });
+                [&known = removes ? fields.removed : fields.present, name, at = world_.now()] {
+                  known[name] = at;
+                });
   return true;
 }
 
-void InheritedValues::check(bool may_have_lost) {
-  SimNode* const owner = world_.find(world_.node(0).membership().slots().owner(0));
-  if (owner == nullptr) return;
-  for (uint64_t number = 0; number < kInheritedPairs; ++number) {
-    std::string wrong = streams_.check(*owner, inherited_stream(number), may_have_lost);
-    if (!wrong.empty()) world_.fail(std::move(wrong));
-    if (!may_have_lost) check_hash(*owner, inherited_hash(number));
+void InheritedValues::check() {
+  for (const auto& [key, fields] : hashes_) {
+    Tick tick(world_.owner_of(slot_of(key)).keyspace());
+    tick.begin_command(0, ReadTier::kDisk);
+    const CollectionReader hash(tick, 0, key, RowKind::kHash);
+    for (const auto& [name, at] : fields.present) {
+      if (!hash.contains(name))
+        world_.report_loss(key, at, "field " + name + " of " + key + " is lost");
+    }
+    for (const auto& [name, at] : fields.removed) {
+      if (hash.contains(name))
+        world_.report_loss(key, at, "field " + name + " of " + key + " is back");
+    }
   }
-}
-
-void InheritedValues::check_hash(SimNode& owner, const std::string& key) {
-  Tick tick(owner.keyspace());
-  tick.begin_command(0, ReadTier::kDisk);
-  const CollectionReader hash(tick, 0, key, RowKind::kHash);
-  const auto expect = [&](const std::string& name, bool is_there) {
-    if (hash.contains(name) != is_there)
-      world_.fail("field " + name + " of " + key + (is_there ? " is lost" : " is back"));
-  };
-  for (const std::string& name : hashes_[key].present) expect(name, /*is_there=*/true);
-  for (const std::string& name : hashes_[key].removed) expect(name, /*is_there=*/false);
 }
 
 }  // namespace syntropy::testing

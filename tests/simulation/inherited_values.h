@@ -2,14 +2,13 @@
 // streams in one row and hashes in wide rows, which no member of a set makes. Clients begin to change
 // them one after another, so a first change, which spreads the value, meets every kind of trouble.
 //
-// At rest, StreamClients' promises hold for the streams. If nothing is lost, a hash has each field that
+// At rest, StreamClients' promises hold for the streams. A hash has each field that
 // no client has asked to remove, and each acknowledged change.
 //
 // Thread safety: none.
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 
 #include "storage/base/random.h"
@@ -28,17 +27,18 @@ class InheritedValues {
   void write_standalone();
   /// Sends a request to a node that admits it, if there is one.
   void request();
-  void check(bool may_have_lost);
+  /// At rest: the hashes. StreamClients::check() has the streams.
+  void check();
 
  private:
+  /// By name: when the acknowledged change was executed.
   struct Fields {
-    std::set<std::string> present;
-    std::set<std::string> removed;
+    std::map<std::string, TimeMs> present;
+    std::map<std::string, TimeMs> removed;
   };
 
   void write_values(Tick& tick, uint64_t number);
   bool change_hash(const Admitted& admitted, const std::string& key);
-  void check_hash(SimNode& owner, const std::string& key);
 
   World& world_;
   StreamClients& streams_;

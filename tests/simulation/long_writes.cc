@@ -1,5 +1,7 @@
 #include "tests/simulation/long_writes.h"
 
+#include <algorithm>
+
 #include "storage/base/slot.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/spool/spool_writer.h"
@@ -54,27 +56,27 @@ void LongWriteClients::request() {
   SimNode& node = *admitted->node;
   if (!node.keyspace().can_spool() || node.keyspace().spools().is_locked(key, true)) return;
   const std::set<std::string> present = members_at(node, key);
-  if (world_.is_linearizable()) expect_whole(node, key, present);
+  expect_whole(node, key, present);
   const std::string name = edition_of(present);
-  // While rows of another node are on their way, an edition may be here in part.
   const bool removes = present == edition(name, 1) && random_.one_in(2);
+  const std::string next = std::to_string(written_at_.size() + 1);
+  if (!removes) written_at_[next] = world_.now();
   const auto command = [&](Tick& tick) {
     ElementWriter writer(tick, {0, key, RowKind::kSet, /*replaces=*/!removes});
     const std::set<std::string> even = edition(name, 2);
-    for (const std::string& member : removes ? present : edition(std::to_string(++editions_), 1)) {
+    for (const std::string& member : removes ? present : edition(next, 1)) {
       if (!even.contains(member)) removes ? writer.remove(member) : writer.put(member);
     }
     writer.finish();
   };
   if (write_through_spool(node, admitted->routing->generation, key, command).ok())
-    world_.observer().served(node, slot_of(key), world_.past().forced);
+    world_.observer().served(node, slot_of(key));
 }
 
 void LongWriteClients::check() {
-  if (!world_.mix().has_long_writes() || world_.may_have_lost()) return;
   for (const char* const key : kLongKeys) {
-    SimNode* const owner = world_.find(world_.node(0).membership().slots().owner(slot_of(key)));
-    if (owner != nullptr) expect_whole(*owner, key, members_at(*owner, key));
+    SimNode& owner = world_.owner_of(slot_of(key));
+    expect_whole(owner, key, members_at(owner, key));
   }
 }
 
@@ -82,8 +84,13 @@ void LongWriteClients::expect_whole(SimNode& node, const std::string& key,
                                     const std::set<std::string>& members) {
   const std::string name = edition_of(members);
   if (members.empty() || members == edition(name, 1) || members == edition(name, 2)) return;
-  world_.fail("a long write is torn: " + key + " has " + std::to_string(members.size()) +
-              " members of edition " + name + " on " + node.name());
+  TimeMs oldest = world_.now();
+  for (const std::string& member : members)
+    oldest = std::min(oldest, written_at_.at(edition_of({member})));
+  world_.fail_unless_rolled_back({slot_of(key), oldest, world_.now()},
+                                 "a long write is torn: " + key + " has " +
+                                     std::to_string(members.size()) + " members of edition " +
+                                     name + " on " + node.name());
 }
 
 }  // namespace syntropy::testing

@@ -22,8 +22,8 @@ std::set<std::string> members_at(SimNode& node, const std::string& key);
 
 /// Clients that replace a set by one of a new *edition*, or remove the odd members of its edition.
 ///
-/// A set is *whole* if it is one edition: all its members, or all even ones. A strict primary shows only
-/// whole sets. In merge mode they are whole at rest, unless a disk or a member was lost.
+/// A set is *whole* if it is one edition: all its members, or all even ones. A primary shows only
+/// whole sets.
 class LongWriteClients {
  public:
   explicit LongWriteClients(World& world) : world_(world), random_(world.options().seed) {}
@@ -39,7 +39,7 @@ class LongWriteClients {
 
   World& world_;
   SeededRandom random_;
-  uint64_t editions_ = 0;
+  std::map<std::string, TimeMs> written_at_;  // by edition
 };
 
 }  // namespace syntropy::testing

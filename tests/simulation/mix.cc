@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <initializer_list>
 #include <iterator>
+#include <numeric>
 
 #include "storage/base/random.h"
 
@@ -16,7 +17,6 @@ constexpr std::string_view kTroubleNames[] = {
     "lose-all-power",
     "stop",
     "die-unheard",
-    "upgrade",
     "fail-disk",
     "fill-disk",
     "reach-reserve",
@@ -43,8 +43,7 @@ constexpr std::string_view kTroubleNames[] = {
     "fail-over-to-filled",
     "forget",
     "move-slots",
-    "set-slot",
-    "switch-mode",
+    "recover",
     "repair",
 };
 static_assert(std::size(kTroubleNames) == static_cast<size_t>(Trouble::kRepair) + 1);
@@ -56,48 +55,42 @@ T one_of(Random& random, std::initializer_list<T> choices) {
   return choices.begin()[random.below(choices.size())];
 }
 
+// Shards of one size, as the tools make them, or of several.
+std::vector<size_t> draw_shard_sizes(Random& random, size_t shards, size_t max_nodes) {
+  const size_t usual = std::min(one_of<size_t>(random, {2, 2, 3}), max_nodes / shards);
+  std::vector<size_t> sizes(shards, usual);
+  if (!random.one_in(3)) return sizes;
+  do {
+    for (size_t& size : sizes) size = 1 + random.below(4);
+  } while (std::reduce(sizes.begin(), sizes.end()) > max_nodes);
+  return sizes;
+}
+
 void draw_layout(SeededRandom random, const Narrowing& narrowing, Mix* mix) {
-  mix->layout = one_of(random, {Layout::kSet, Layout::kSet, Layout::kSet, Layout::kCluster,
-                                Layout::kCluster, Layout::kFewPrimaries});
+  constexpr size_t kMaxNodes = 9;
+  mix->layout =
+      one_of(random, {Layout::kSet, Layout::kSet, Layout::kSet, Layout::kCluster, Layout::kCluster,
+                      Layout::kCluster, Layout::kFewPrimaries, Layout::kFewPrimaries});
   if (narrowing.moves) mix->layout = Layout::kCluster;
   if (narrowing.witness || narrowing.was_standalone) mix->layout = Layout::kSet;
   mix->layout = narrowing.layout.value_or(mix->layout);
-  mix->strict = narrowing.strict.value_or(random.below(12) < (mix->is_set() ? 9U : 4U));
   switch (mix->layout) {
     case Layout::kSet:
-      mix->witness = random.one_in(3) || narrowing.witness;
+      mix->witness = (random.one_in(3) && narrowing.shard_size == 0) || narrowing.witness;
       mix->was_standalone = random.one_in(5) || narrowing.was_standalone;
-      mix->nodes = mix->witness ? 3 : one_of<size_t>(random, {3, 3, 3, 4, 5});
-      return;
+      mix->shard_sizes = {mix->witness ? 3 : one_of<size_t>(random, {2, 3, 3, 3, 4, 5})};
+      break;
     case Layout::kCluster:
-      mix->primaries = !mix->strict && random.one_in(4) ? 4 : 3;
-      mix->nodes = mix->primaries * (mix->strict || random.one_in(3) ? 3 : 2);
-      return;
+      mix->shard_sizes = draw_shard_sizes(random, random.one_in(5) ? 4 : 3, kMaxNodes);
+      break;
     case Layout::kFewPrimaries:
-      mix->primaries = 1 + random.below(2);
-      mix->nodes = mix->primaries == 2 ? 6 : 3 + random.below(3);
-      return;
+      mix->shard_sizes = random.one_in(2) ? draw_shard_sizes(random, 2, kMaxNodes)
+                                          : std::vector<size_t>{1 + random.below(kMaxShardSize)};
+      break;
   }
-}
-
-FormatLevel oldest_level_for(const Mix& mix) {
-  if (mix.was_standalone) return FormatLevel::kPatches;  // its streams are in one row
-  const bool needs_terms = mix.strict || mix.layout != Layout::kCluster;
-  return needs_terms ? FormatLevel::kTerms : FormatLevel::kAllTypes;
-}
-
-void draw_formats(SeededRandom random, Mix* mix) {
-  mix->formats.assign(mix->nodes, kNewestFormatLevel);
-  const auto oldest = static_cast<uint64_t>(oldest_level_for(*mix));
-  const auto newest = static_cast<uint64_t>(kNewestFormatLevel);
-  if (oldest == newest || !random.one_in(5)) return;
-  // The last release is the version that most often runs beside this one.
-  const uint64_t old = random.one_in(2) ? newest - 1 : oldest + random.below(newest - oldest);
-  // A simulated node goes without terms only beside another such node (SimNode::install()).
-  const bool are_all_old = old < static_cast<uint64_t>(FormatLevel::kTerms);
-  for (FormatLevel& level : mix->formats) {
-    if (are_all_old || !random.one_in(3)) level = static_cast<FormatLevel>(old);
-  }
+  // A set has at least one replica.
+  const size_t size = std::max<size_t>(narrowing.shard_size, mix->is_set() ? 2 : 1);
+  if (narrowing.shard_size != 0 && !mix->witness) std::ranges::fill(mix->shard_sizes, size);
 }
 
 void draw_settings(SeededRandom random, Mix* mix) {
@@ -114,8 +107,9 @@ void draw_workloads(SeededRandom random, const Narrowing& narrowing, Mix* mix) {
   mix->max_value_bytes = one_of<size_t>(random, {8, 150, 150, 1200});
   mix->long_rows = random.one_in(8) || narrowing.long_rows;
   mix->patches = random.one_in(3) || narrowing.patches;
-  mix->flushes = random.one_in(6) && !narrowing.moves;
-  mix->quiet_shards = random.one_in(7) && mix->primaries > 1;
+  mix->flushes = random.one_in(5) || narrowing.flushes;
+  mix->early_replies = random.one_in(3) || narrowing.early_replies;
+  mix->quiet_shards = random.one_in(7) && mix->shards() > 1;
   if (mix->long_rows) {
     mix->row_elements = random.one_in(3) ? std::optional<size_t>(4) : std::nullopt;
     mix->backlog_bytes *= 8;
@@ -129,12 +123,8 @@ void draw_workloads(SeededRandom random, const Narrowing& narrowing, Mix* mix) {
 }
 
 bool can_happen(Trouble trouble, const Mix& mix) {
-  if (trouble == Trouble::kUpgrade) return !mix.reads(kNewestFormatLevel);
   if (trouble == Trouble::kFailOverAfterLongWrite) return mix.has_long_writes();
-  // A new owner would write flushed rows anew.
-  if (trouble == Trouble::kMoveSlots) return mix.primaries > 1 && !mix.flushes;
-  if (trouble == Trouble::kSetSlot) return mix.primaries > 1 && !mix.strict;
-  if (trouble == Trouble::kSwitchMode) return mix.strict;
+  if (trouble == Trouble::kMoveSlots) return mix.shards() > 1;
   return true;
 }
 
@@ -148,14 +138,11 @@ void draw_troubles(SeededRandom random, const Narrowing& narrowing, Mix* mix) {
       if (random.below(100) < percent && can_happen(trouble, *mix)) troubles.push_back(trouble);
     }
   }
-  // A switch ends the checks of linearizability, so few seeds have one.
-  if (!random.one_in(3)) std::erase(troubles, Trouble::kSwitchMode);
   if (random.one_in(4) || narrowing.moves) {
     if (can_happen(Trouble::kMoveSlots, *mix))
       troubles.resize(std::min<size_t>(troubles.size(), 3));
     troubles.insert(troubles.end(), 4, Trouble::kMoveSlots);
   }
-  troubles.push_back(Trouble::kUpgrade);
   if (random.one_in(2)) troubles.push_back(Trouble::kFailOverAfterLongWrite);
   if (!narrowing.troubles.empty()) troubles = narrowing.troubles;
   if (narrowing.disks) troubles.insert(troubles.end(), 2, Trouble::kFailDisk);
@@ -181,31 +168,37 @@ std::string trouble_names() {
   return names;
 }
 
-bool Mix::reads(FormatLevel level) const { return std::ranges::min(formats) >= level; }
+size_t Mix::nodes() const { return std::reduce(shard_sizes.begin(), shard_sizes.end()); }
+
+size_t Mix::shard_of(size_t node) const {
+  if (node < shards()) return node;
+  size_t shard = 0;
+  for (size_t end = shards() + shard_sizes[0] - 1; end <= node; end += shard_sizes[shard] - 1)
+    ++shard;
+  return shard;
+}
 
 std::string Mix::text() const {
-  std::string text = std::string(strict ? "strict " : "merging ") +
-                     (is_set() ? "set" : "cluster of " + std::to_string(primaries) + " shards") +
-                     ", " + std::to_string(nodes) + " nodes";
+  std::string text = is_set() ? "set of" : shards() == 0 ? "machines" : "shards of";
+  for (const size_t size : shard_sizes) text += " " + std::to_string(size);
   const auto add = [&text](bool has, const std::string& what) {
     if (has) text += ", " + what;
   };
   add(witness, "witness");
   add(names, "names");
   add(was_standalone, "was standalone");
-  add(!reads(kNewestFormatLevel),
-      "format level " + std::to_string(static_cast<uint32_t>(std::ranges::min(formats))));
   text += ", node timeout " + std::to_string(node_timeout_ms) + ", repl-timeout " +
           std::to_string(replication_timeout_ms) +
           (sync == SyncPolicy::kAlways ? ", always" : ", everysec") + ", backlog " +
           std::to_string(backlog_bytes) + "; load 1/" + std::to_string(pause_factor) +
           ", values up to " + std::to_string(max_value_bytes);
-  add(strict && staged_bytes, "stages " + std::to_string(staged_bytes.value_or(0)));
+  add(staged_bytes.has_value(), "stages " + std::to_string(staged_bytes.value_or(0)));
   add(row_elements.has_value(), "spread above " + std::to_string(row_elements.value_or(0)));
   add(has_long_writes(), "long writes of " + std::to_string(long_write_elements));
   add(long_rows, "long rows");
   add(patches, "patches");
   add(feeds, "feeds");
+  add(early_replies, "early replies");
   add(flushes, "flushes");
   add(quiet_shards, "quiet shards");
   text += "; " + std::to_string(spell_percent) + "% spells of";
@@ -218,17 +211,14 @@ Mix draw_mix(uint64_t seed, const Narrowing& narrowing) {
   SeededRandom seeds(~seed << 1);
   Mix mix;
   draw_layout(SeededRandom(seeds.next()), narrowing, &mix);
-  draw_formats(SeededRandom(seeds.next()), &mix);
   draw_settings(SeededRandom(seeds.next()), &mix);
   draw_workloads(SeededRandom(seeds.next()), narrowing, &mix);
   draw_troubles(SeededRandom(seeds.next()), narrowing, &mix);
   mix.names = seeds.one_in(8) || std::ranges::count(mix.troubles, Trouble::kFailResolver) != 0;
-  mix.feeds = (seeds.one_in(5) || narrowing.feeds) && mix.reads(FormatLevel::kDocuments) &&
-              !narrowing.machines;
+  mix.feeds = (seeds.one_in(4) || narrowing.feeds) && !narrowing.machines;
   if (narrowing.machines) {
-    mix.nodes = 0;
+    mix.shard_sizes.clear();
     mix.node_timeout_ms = std::min<TimeMs>(mix.node_timeout_ms, 750);  // their runs are long
-    mix.formats = {kNewestFormatLevel};
   } else {
     // As in the server, it is no more than a primary holds back for a replica.
     mix.staged_bytes =

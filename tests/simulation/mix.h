@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "membership/base/entry.h"
-#include "storage/base/format_level.h"
 #include "storage/engine/durability.h"
 
 namespace syntropy::testing {
@@ -31,7 +30,6 @@ enum class Trouble : uint8_t {
   kLoseAllPower,
   kStopProcess,
   kDieUnheard,
-  kUpgrade,
   kFailDisk,
   kFillDisk,
   kReachReserve,
@@ -58,8 +56,7 @@ enum class Trouble : uint8_t {
   kFailOverToFilled,
   kForgetAndMeet,
   kMoveSlots,
-  kSetSlot,
-  kSwitchMode,
+  kRecover,
   kRepair,
 };
 
@@ -70,16 +67,20 @@ std::optional<Trouble> parse_trouble(std::string_view name);
 /// All names, with commas.
 std::string trouble_names();
 
-/// Each field that is unset, false or empty is left to the seed.
+inline constexpr size_t kMaxShardSize = 5;
+
+/// Each field that is unset, false, 0 or empty is left to the seed.
 struct Narrowing {
   std::optional<Layout> layout = {};
-  std::optional<bool> strict = {};
+  size_t shard_size = 0;        // the data nodes of each shard; at most kMaxShardSize
   bool witness = false;         // implies a set
   bool was_standalone = false;  // implies a set
   bool long_writes = false;
   bool long_rows = false;
   bool patches = false;
   bool feeds = false;
+  bool early_replies = false;
+  bool flushes = false;
   bool moves = false;  // slots move all the time; implies a cluster
   bool disks = false;  // writes and syncs fail often
   bool machines =
@@ -91,13 +92,12 @@ struct Narrowing {
 
 struct Mix {
   Layout layout = Layout::kSet;
-  bool strict = false;
   bool witness = false;         // the last of a set's three members is one
   bool was_standalone = false;  // a set's first member has values from before
   bool names = false;           // the nodes announce host names
-  size_t primaries = 1;         // the first so many nodes begin as primaries
-  size_t nodes = 3;
-  std::vector<FormatLevel> formats;  // by node: what its first version reads
+  /// The nodes of each shard. Node i begins as the primary of shard i, and the replicas follow in the
+  /// order of their shards.
+  std::vector<size_t> shard_sizes;
 
   TimeMs node_timeout_ms = 0;
   TimeMs replication_timeout_ms = 0;
@@ -114,6 +114,7 @@ struct Mix {
   bool long_rows = false;          // the rows of hashes are long enough to change in place
   bool patches = false;            // the log has patches of short rows too, and keys change shape
   bool feeds = false;              // all changes are recorded (feed_clients.h)
+  bool early_replies = false;      // some clients have write-acks 1 (early_clients.h)
   bool flushes = false;
   bool quiet_shards = false;  // most shards have few writes
 
@@ -124,8 +125,14 @@ struct Mix {
 
   bool is_set() const { return layout == Layout::kSet; }
   bool has_long_writes() const { return long_write_elements != 0; }
-  /// Whether all nodes read that level from the start.
-  bool reads(FormatLevel level) const;
+  size_t shards() const { return shard_sizes.size(); }
+  size_t nodes() const;
+  /// In which that node begins.
+  size_t shard_of(size_t node) const;
+  /// Of the shard in which that node begins, itself included.
+  size_t data_nodes_beside(size_t node) const {
+    return shard_sizes[shard_of(node)] - (witness ? 1 : 0);
+  }
   /// One line.
   std::string text() const;
 };

@@ -107,7 +107,6 @@ void NetworkTrouble::slow_links() {
   const uint64_t ms = 1 + world_.random().below(60);
   const uint64_t jitter_ms = world_.random().below(150);
   world_.trace(node.name() + " has slow links");
-  world_.past().slow.insert(node.index());
   for (auto& other : world_.nodes()) {
     world_.network().set_link(node.host(), other->host(), ms, jitter_ms);
     if (world_.random().one_in(2))

@@ -28,15 +28,17 @@ void Observer::sent(SimNode& from, const NodeId& to, uint8_t type, std::string_v
 
 void Observer::sent_to_shard(SimNode& from, const ShardMessage& message) {
   if (const auto* call = std::get_if<ShardCall>(&message)) {
-    if (call->epoch != 0) asked_shard_.emplace(from.id(), call->epoch);
+    if (call->epoch != 0) own_epochs_.emplace(from.id(), call->epoch);
     return;
   }
   const auto& answer = std::get<ShardAnswer>(message);
+  // A host may drop its witness, which then begins anew as a recovering member.
+  const NodeId member = answer.from_witness ? witness_id(from.id(), answer.shard) : from.id();
   // A node that goes to another shard forgets its promises.
   std::erase_if(promises_, [&](const auto& promise) {
-    return promise.first.first == from.id() && promise.first.second != answer.shard;
+    return promise.first.first == member && promise.first.second != answer.shard;
   });
-  if (std::exchange(promises_[{from.id(), answer.shard}], answer.promised) > answer.promised &&
+  if (std::exchange(promises_[{member, answer.shard}], answer.promised) > answer.promised &&
       !answer.recovering) {
     violation_(from.name() + " takes a promise back");
   }
@@ -45,27 +47,22 @@ void Observer::sent_to_shard(SimNode& from, const ShardMessage& message) {
 void Observer::disk_changed(const NodeId& node,
                             const std::function<uint64_t(const NodeId&)>& known_epoch) {
   std::erase_if(votes_, [&](const auto& vote) { return vote.first.first == node; });
-  std::erase_if(promises_, [&](const auto& promise) { return promise.first.first == node; });
+  std::erase_if(promises_, [&](const auto& promise) {
+    const auto& [member, shard] = promise.first;
+    return member == node || member == witness_id(node, shard);
+  });
   std::erase_if(service_, [&](const auto& service) {
     return service.second.epoch > known_epoch(service.second.node);
   });
 }
 
-void Observer::look(SimNode& node, bool took_over) {
+void Observer::look(SimNode& node) {
   if (!node.up()) return;
-  note_win(node);
-  if (!took_over && !may_be_split_) look_at_claims(node);
+  look_at_claims(node);
   if (!node.is_witness()) look_at_log(node);
   if (node.is_witness() && !node.membership().epochs().slots.empty())
     violation_("the witness claims slots");
   look_at_routing(node);
-}
-
-void Observer::note_win(SimNode& node) {
-  // The node may have taken another epoch since its win.
-  const auto asked = asked_shard_.upper_bound({node.id(), node.membership().epochs().config_epoch});
-  const bool has_asked = asked != asked_shard_.begin() && std::prev(asked)->first == node.id();
-  may_be_split_ = may_be_split_ || (has_asked && !node.membership().primary());
 }
 
 void Observer::restarted(SimNode& node) {
@@ -103,15 +100,16 @@ void Observer::look_at_routing(SimNode& node) {
 
 void Observer::look_at_claims(SimNode& node) {
   const OwnershipState& own = node.membership().epochs();
-  const SlotRanges claimed = own.slots.difference(own.given).difference(assigned_);
-  if (claimed.empty()) return;
+  const SlotRanges claimed = own.slots.difference(own.given);
+  if (claimed.empty() || own_epochs_.contains({node.id(), own.config_epoch})) return;
   std::map<NodeId, SlotRanges>& claims = claims_[own.config_epoch];
   SlotRanges& mine = claims[node.id()];
   if (mine.contains(claimed)) return;
   mine.add(claimed);
   for (const auto& [other, slots] : claims) {
     if (other != node.id() && slots.intersects(claimed)) {
-      violation_(node.name() + " claims slots " + slots.intersection(claimed).text() +
+      const SlotRanges both = slots.intersection(claimed);
+      slot_violation_(both.ranges().front().first, 0, node.name() + " claims slots " + both.text() +
                  " in epoch " + std::to_string(own.config_epoch) + ", as another did");
     }
   }
@@ -151,23 +149,25 @@ void Observer::look_at_log(SimNode& node) {
   }
 }
 
-void Observer::served(SimNode& node, uint16_t slot, bool forced) {
-  note_win(node);
+void Observer::served(SimNode& node, uint16_t slot) {
+  // A request that has waited for its turn may run at a replaced primary, which can't commit it.
+  if (!node.has_lease()) return;
+  const TimeMs now = node.process().network().now();
   const OwnershipState& own = node.membership().epochs();
-  if (!forced && (own.given.contains(slot) || !own.slots.contains(slot))) {
-    violation_(node.name() + " executes a write of slot " + std::to_string(slot) +
-               ", which has gone to another node");
+  if (own.given.contains(slot) || !own.slots.contains(slot)) {
+    slot_violation_(slot, now,
+                    node.name() + " executes a write of slot " + std::to_string(slot) +
+                        ", which has gone to another node");
   }
   const uint64_t epoch = own.config_epoch;
   Service& last = service_[slot];
-  // Who was forgotten, and hasn't heard of it, has lost its slots to whoever claimed them before.
-  const bool member = node.membership().members().find(last.node) != nullptr;
-  if (epoch < last.epoch && last.node != node.id() && member && !forced && !may_be_split_) {
-    violation_(node.name() + " serves slot " + std::to_string(slot) + " in epoch " +
-               std::to_string(epoch) + " after another did so in epoch " +
-               std::to_string(last.epoch));
+  if (epoch < last.epoch && last.node != node.id()) {
+    slot_violation_(slot, last.at,
+                    node.name() + " serves slot " + std::to_string(slot) + " in epoch " +
+                        std::to_string(epoch) + " after another did so in epoch " +
+                        std::to_string(last.epoch));
   }
-  if (epoch >= last.epoch) last = {epoch, node.id()};
+  if (epoch >= last.epoch) last = {epoch, node.id(), now};
 }
 
 }  // namespace syntropy::testing

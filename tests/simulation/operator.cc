@@ -5,67 +5,134 @@
 #include <utility>
 
 #include "server/cluster/replication/term_lineage.h"
-#include "storage/base/slot.h"
-#include "tests/simulation/clients.h"
 
 namespace syntropy::testing {
 
 void Operator::clean_up() {
-  for (TimeMs ms = 0; ms < 10'000; ms += 1000) world_.in(ms, [this] { meet_forgotten(); });
-  for (TimeMs ms = 5000; ms < 15'000; ms += 1000) world_.in(ms, [this] { employ_forgotten(); });
-  world_.in(5000, [this] { assign_unowned(); });
-  if (world_.mix().witness) world_.in(10'000, [this] { give_up_lost_writes(); });
-  if (!world_.past().former_ids.empty()) world_.in(12'000, [this] { recover_set(); });
+  for (TimeMs ms = 0; ms < 20'000; ms += 1000) world_.in(ms, [this] { meet_forgotten(); });
 }
 
-// `syntropy cluster recover`: a member is gone for good, and too many of the others can't vote without it.
-void Operator::recover_set() {
-  size_t impaired = 0;
-  SimNode* best = nullptr;
-  const auto rank = [](SimNode& node) {
-    const LogPosition position = node.log().position();
+void Operator::tend() {
+  // A shard gets this long to elect a primary by itself.
+  constexpr int kPatientRounds = 3;
+  if (world_.over()) return;
+  world_.in(world_.mix().node_timeout_ms, [this] { tend(); });
+  world_.watch_faults();
+  for (const auto& [id, shard] : world_.shards().all()) {
+    if (shard.config.slots.served.empty()) continue;
+    for (const auto& node : world_.nodes()) {
+      if (has_node(shard.nodes, node->index())) homes_[node->index()] = id;
+    }
+    stalls_[id] = needs_recovery(shard) ? stalls_[id] + 1 : 0;
+    if (stalls_[id] >= kPatientRounds) recover(shard);
+  }
+  if (world_.mix().is_set()) return;
+  forget_former_ids();
+  for (const auto& node : world_.nodes()) {
+    if (node->running() && has_node(world_.past().forgotten.since(0), node->index())) employ(*node);
+  }
+}
+
+// --- lost members --------------------------------------------------------------------------------
+
+void Operator::lose_majority() {
+  SimNode& survivor = world_.any_node();
+  if (!survivor.running() || survivor.is_witness() || world_.is_forgotten(survivor) ||
+      world_.shards().is_catching_up(survivor) || !survivor.is_member() ||
+      survivor.membership().group().slots().served.empty())
+    return;
+  std::vector<SimNode*> lost = world_.peers_of(survivor);
+  const size_t half = lost.size() / 2 + 1;
+  while (lost.size() > half)
+    lost.erase(lost.begin() + static_cast<ptrdiff_t>(world_.random().below(lost.size())));
+  for (SimNode* const node : lost) {
+    if (!node->can_start()) continue;
+    disks_.lose_for_good(*node);
+    processes_.start_in(world_.downtime_ms(4 * world_.mix().node_timeout_ms), *node);
+  }
+}
+
+// Whether the shard can't elect, though the operator reaches all that is left of it. Recovering members
+// vote only if all members take part, and a witness only for a node that has reached its mark.
+bool Operator::needs_recovery(const WatchedShard& shard) {
+  const WatchedMembers& members = shard.members;
+  const NodeBits left = shard.nodes | members.nodes();
+  const bool is_in_reach = std::ranges::any_of(world_.health().sound_groups(world_.now()),
+                                               [left](NodeBits group) { return group == left; });
+  if (shard.leader != nullptr || !is_in_reach) return false;
+  if (!members.do_all_exist() && !members.has_majority(shard.intact())) return true;
+  const NodeBits keepers = members.data_nodes() & shard.intact();
+  const bool has_lost_one = keepers != members.data_nodes() || !members.do_all_exist();
+  return members.witnesses != 0 && has_lost_one && (keepers & ~shard.behind_witness) == 0;
+}
+
+// The tool chooses the most complete survivor. CLUSTER RECOVER also takes any other one, and the better
+// one must then set its writes aside.
+void Operator::recover(const WatchedShard& shard) {
+  const auto rank = [](SimNode* node) {
+    const LogPosition position = node->log().position();
     return std::tuple(!position.owed, term_of(position), position.offset);
   };
+  std::vector<SimNode*> survivors;
   for (const auto& node : world_.nodes()) {
-    if (!node->running()) return;
-    // A new node that has no place yet is the majority of a shard of its own.
-    const Membership& membership = node->membership();
-    if (membership.group().leadership().has_majority && !membership.epochs().slots.empty()) return;
-    impaired += world_.impairments().is_impaired(*node);
-    if (!node->is_witness() && (best == nullptr || rank(*node) > rank(*best))) best = node.get();
+    if (has_node(shard.nodes, node->index()) && !node->is_witness())
+      survivors.push_back(node.get());
   }
+  if (survivors.empty()) return;
+  SimNode* heir = std::ranges::max(survivors, {}, rank);
+  SimNode* const any = survivors[world_.random().below(survivors.size())];
+  if (world_.random().one_in(4) && has_node(shard.intact(), any->index())) heir = any;
   std::vector<NodeId> lost = world_.past().former_ids;
-  std::erase_if(lost, [best](const NodeId& id) { return !best->membership().member(id); });
-  if (lost.empty() || 2 * (impaired + lost.size()) < world_.nodes().size()) return;
-  world_.trace(best->name() + " recovers the set");
-  world_.past().forced = world_.past().took_over = true;
-  world_.impairments().recover();
-  const Status begun = best->membership().recover(lost, best->now());
-  if (!begun.ok())
-    return world_.fail("the set can't be recovered: " + std::string(begun.message()));
-  best->cluster().obey_membership();
+  std::erase_if(lost, [heir](const NodeId& id) {
+    return heir->membership().group().known().find(id) == nullptr;
+  });
+  // It is refused while the heir takes a lost node for alive.
+  const Status begun = heir->membership().recover(lost, heir->now());
+  world_.trace(heir->name() + " recovers its shard: " + std::string(begun.message()));
+  if (!begun.ok()) return;
+  stalls_[heir->membership().shard()] = 0;
+  world_.reach(RareState::kRecovery);
+  world_.excuses().note_recovery(*heir);
+  world_.observer().took_over(*heir);
+  heir->cluster().obey_membership();
 }
 
-// A disk with the only copy of committed writes is gone, so the witness lets no node be elected.
-void Operator::give_up_lost_writes() {
-  SimNode& witness = *world_.nodes().back();
-  if (world_.past().changed_disks == 0 || !witness.running()) return;
-  const LogPosition mark = witness.log().position();
-  if (mark.history.empty()) return;
-  for (const auto& node : world_.nodes()) {
-    if (node->is_witness() || !node->running()) continue;
-    // A salvaged node keeps its position, and may lack any row.
-    const LogPosition position = node->log().position();
-    if (!position.owed && position.contains({mark.history.back().id, mark.offset})) return;
+// Not those that a shard without a leader still counts: that would be a reset without a choice of the
+// best survivor.
+void Operator::forget_former_ids() {
+  SimNode& node = world_.any_node();
+  if (!node.running()) return;
+  for (const NodeId& id : world_.past().former_ids) {
+    const bool is_needed = std::ranges::any_of(world_.shards().all(), [&id](const auto& named) {
+      const auto& [shard_id, shard] = named;
+      return shard.nodes != 0 && shard.leader == nullptr &&
+             (shard.config.contains(id) || shard.config.contains(witness_id(id, shard_id)));
+    });
+    if (is_needed || !node.membership().member(id)) continue;
+    if (!node.membership().forget(id, node.now()).ok()) continue;
+    world_.trace(node.name() + " forgets the former id " + id.hex().substr(0, 8));
+    node.cluster().obey_membership();
   }
-  world_.trace("the disk of the witness is emptied");
-  witness.kill();
-  witness.empty_disk();
-  ++world_.past().changed_disks;
-  world_.impairments().lose_writes(witness);
-  world_.observer().disk_changed(witness.id(), [](const NodeId&) { return UINT64_MAX; });
-  processes_.start_again(witness);
 }
+
+// A new node has no place. Nobody remembers what a node was that was forgotten and has lost its disk.
+void Operator::employ(SimNode& node) {
+  Membership& membership = node.membership();
+  if (membership.primary() || !membership.epochs().slots.empty()) return;
+  meet(node);
+  const auto& shards = world_.shards().all();
+  const auto has_slots = [](const auto& shard) {
+    return !shard.second.config.slots.served.empty();
+  };
+  auto home = shards.find(homes_[node.index()]);
+  if (home == shards.end() || !has_slots(*home)) home = std::ranges::find_if(shards, has_slots);
+  if (home == shards.end() || home->second.leader == nullptr) return;
+  if (!membership.replicate(home->second.leader->id(), node.now()).ok()) return;
+  world_.trace(node.name() + " is to replicate " + home->second.leader->name());
+  node.cluster().obey_membership();
+}
+
+// --- failovers -----------------------------------------------------------------------------------
 
 void Operator::fail_over() {
   SimNode& node = world_.any_node();
@@ -77,17 +144,14 @@ void Operator::fail_over() {
   FailoverMode mode = FailoverMode::kDefault;
   if (world_.random().one_in(4))
     mode = world_.random().one_in(2) ? FailoverMode::kForce : FailoverMode::kTakeover;
-  // It may not know of a slot that its primary was just given, and would leave it there: two
-  // primaries of one shard, of which neither hands anything over.
-  if (mode == FailoverMode::kTakeover && !set_slots_.empty()) return;
   const std::vector<NodeId> members = node.membership().group().state().config.members;
   const Status begun = node.membership().fail_over(mode, node.now());
   if (!begun.ok()) return;
   world_.trace("failover to " + node.name() + ", mode " + std::to_string(static_cast<int>(mode)));
-  if (mode != FailoverMode::kDefault) world_.past().forced = true;
   if (mode == FailoverMode::kTakeover) {
-    world_.past().took_over = true;
-    world_.impairments().take_over(node, members);
+    world_.past().has_changed_members = true;
+    world_.excuses().note_takeover(node, members);
+    world_.observer().took_over(node);
   }
   node.cluster().obey_membership();
 }
@@ -107,11 +171,9 @@ void Operator::fail_over_after_long_write() {
 void Operator::fail_over_to_filled() {
   SimNode& heir = world_.any_node();
   if (!heir.up() || !heir.membership().primary() || heir.is_witness()) return;
-  if (!disks_.lose_writes_of(heir, DiskTrouble::Loss::kEmptied)) return;
+  if (!disks_.lose_writes_of(heir, DiskLoss::kEmptied)) return;
   processes_.start_in(1 + world_.random().below(300), heir);
-  const auto is_filled = [this, &heir](SimNode&) {
-    return !world_.impairments().is_impaired(heir);
-  };
+  const auto is_filled = [this, &heir](SimNode&) { return !world_.shards().is_catching_up(heir); };
   replace_primary_when(heir, is_filled, world_.now() + 3000 + 3 * world_.mix().node_timeout_ms);
 }
 
@@ -139,82 +201,53 @@ void Operator::replace_primary(SimNode& primary, SimNode& heir) {
   heir.cluster().obey_membership();
 }
 
-void Operator::switch_mode() {
-  world_.past().left_strict = true;
-  world_.settings().strict = !world_.settings().strict;
-  world_.trace(world_.settings().strict ? "the nodes are to be strict" : "the nodes are to merge");
-  for (auto& node : world_.nodes())
-    world_.in(world_.random().below(50), [&node] { node->configure(); });
-}
+// --- forgotten nodes -----------------------------------------------------------------------------
 
 void Operator::forget_and_meet() {
   SimNode& node = world_.any_node();
   SimNode& other = world_.any_node();
   if (!node.running() || !other.running() || !other.membership().primary()) return;
-  if (!forget(node, other)) return;
+  if (!node.membership().forget(other.id(), node.now()).ok()) return;
+  world_.trace(node.name() + " forgets " + other.name());
+  node.cluster().obey_membership();
+  world_.past().forgotten.note(bit_of(other.index()), world_.now());
+  world_.past().has_changed_members = true;
+  world_.shards().forget(other);
+  world_.observer().left(other);
+  world_.watch_faults();
   world_.in(world_.random().below(3 * world_.settings().node_timeout),
             [this] { meet_forgotten(); });
 }
 
-bool Operator::forget(SimNode& node, SimNode& other) {
-  if (!node.running()) return false;
-  // A move that waits for it would go on, and what it alone has would come too late.
-  for (const auto& mover : world_.nodes()) {
-    if (!mover->up()) continue;
-    const SlotRanges& given = mover->membership().epochs().given;
-    if (!given.contains(mover->cluster().mover().leaving())) return false;
-  }
-  if (!node.membership().forget(other.id(), node.now()).ok()) return false;
-  world_.trace(node.name() + " forgets " + other.name());
+void Operator::meet(SimNode& other) {
+  SimNode& node = world_.any_node();
+  if (&node == &other || !node.running() || !other.running()) return;
+  (void)node.membership().meet(other.host(), SimNode::kBusPort, node.now());
   node.cluster().obey_membership();
-  world_.past().forgotten.insert(other.index());
-  world_.impairments().forget(other);
-  world_.past().may_have_lost = true;
-  world_.figures().lost_with_disks +=
-      world_.ledger().give_up(world_.held_by(other), world_.other_stores(other));
-  world_.observer().left(other);
-  return true;
 }
 
 // Until it is a member everywhere, for what is told may be lost.
 void Operator::meet_forgotten() {
-  for (const size_t index : world_.past().forgotten) {
-    SimNode& other = world_.node(index);
-    SimNode& node = world_.any_node();
-    if (&node == &other || !node.running() || !other.running()) continue;
-    (void)node.membership().meet(other.host(), SimNode::kBusPort, node.now());
-    node.cluster().obey_membership();
-  }
-}
-
-// Nobody remembers what a node was that was forgotten and has lost its disk.
-void Operator::employ_forgotten() {
-  for (const size_t index : world_.past().forgotten) {
-    SimNode& node = world_.node(index);
-    if (!node.running()) continue;
-    Membership& membership = node.membership();
-    const std::vector<NodeId> owners = membership.slots().owners();
-    if (membership.primary() || owners.empty() || membership.slots().owns_slots(node.id()))
-      continue;
-    (void)membership.replicate(owners.front(), node.now());
-    node.cluster().obey_membership();
+  for (const auto& node : world_.nodes()) {
+    if (world_.is_forgotten(*node)) meet(*node);
   }
 }
 
 // --- slots ---------------------------------------------------------------------------------------
 
-// Two, as the first sees it, of which the first has slots.
+// Two that have slots, and that the first takes for primaries.
 bool Operator::choose_primaries(SimNode** source, SimNode** target) {
   std::vector<SimNode*> primaries;
   for (auto& node : world_.nodes()) {
-    if (node->running() && !node->membership().primary()) primaries.push_back(node.get());
+    if (node->running() && !node->membership().epochs().slots.empty())
+      primaries.push_back(node.get());
   }
   if (primaries.size() < 2) return false;
   *source = primaries[world_.random().below(primaries.size())];
   *target = primaries[world_.random().below(primaries.size())];
   if (*source == *target) return false;
   const std::optional<MemberView> view = (*source)->membership().member((*target)->id());
-  return !(*source)->membership().epochs().slots.empty() && view && view->role.is_primary();
+  return view && view->role.is_primary();
 }
 
 void Operator::move_slots() {
@@ -234,93 +267,13 @@ void Operator::move_slots() {
   }
   world_.trace(node.name() + " moves slots " + slots.text() + " to " + target.name());
   ++world_.figures().moves;
+  world_.past().has_changed_members = true;
   node.cluster().mover().start(slots, target.id());
   node.cluster().obey_membership();
   // What the target has by then it alone may have.
   if (world_.random().one_in(3))
     world_.in(10 + world_.random().below(120),
               [this, &node] { processes_.lose_power_of_shard(node); });
-  if (world_.random().one_in(4) && !world_.mix().strict)
-    lose_receiver(node, target.membership().shard(), world_.now() + 1000);
-}
-
-// The shard that slots are given to dies, most often before it is heard of that it has them, and its
-// nodes are forgotten while they are away.
-void Operator::lose_receiver(SimNode& source, const NodeId& shard, TimeMs until) {
-  if (!world_.troubled() || !source.running() || world_.now() >= until) return;
-  if (source.membership().epochs().given_to != shard) {
-    return world_.in(1, [this, &source, shard, until] { lose_receiver(source, shard, until); });
-  }
-  const TimeMs away = 3 * world_.settings().node_timeout;
-  for (auto& node : world_.nodes()) {
-    if (!node->up() || node->membership().shard() != shard) continue;
-    world_.trace("kill " + node->name() + ", whose shard has been given slots");
-    node->kill();
-    world_.in(away + world_.random().below(away),
-              [this, &source, &node = *node] { forget(source, node); });
-    world_.in(2 * away + world_.random().below(away),
-              [this, &node = *node] { processes_.start_again(node); });
-    world_.in(3 * away + world_.random().below(away), [this] { meet_forgotten(); });
-  }
-}
-
-// As redis-cli's reshard does with a slot that has no keys: all are told one by one whose it is, the
-// target and the source first. It refuses to where nodes don't see each other. Some moves of the other
-// kind begin in the midst of it.
-void Operator::set_slot() {
-  SimNode* source = nullptr;
-  SimNode* target = nullptr;
-  if (world_.past().took_over || !world_.network().is_whole() ||
-      !choose_primaries(&source, &target))
-    return;
-  const OwnershipState& own = source->membership().epochs();
-  const SlotRange range = own.slots.ranges()[world_.random().below(own.slots.ranges().size())];
-  const auto slot = static_cast<uint16_t>(range.first + world_.random().below(range.count()));
-  if (Clients::slots().contains(slot) || own.given.contains(slot)) return;
-  if (source->cluster().mover().leaving().contains(slot)) return;
-  world_.trace("slot " + std::to_string(slot) + " is set to be " + target->name() + "'s, was " +
-               source->name() + "'s");
-  if (!target->membership().set_slot_importing(slot, source->id(), target->now()).ok()) return;
-  if (!source->membership().set_slot_migrating(slot, target->id(), source->now()).ok()) return;
-  source->cluster().obey_membership();
-  target->cluster().obey_membership();
-  set_slots_.insert(slot);
-  world_.observer().assigned(slot);
-  std::vector<SimNode*> to = {target, source};
-  for (auto& node : world_.nodes()) {
-    if (node.get() != source && node.get() != target) to.push_back(node.get());
-  }
-  if (world_.random().one_in(2)) world_.in(world_.random().below(10), [this] { move_slots(); });
-  tell_owner(slot, *target, std::move(to));
-}
-
-void Operator::tell_owner(uint16_t slot, SimNode& owner, std::vector<SimNode*> to) {
-  SimNode& node = *to.front();
-  to.erase(to.begin());
-  if (world_.over() || !node.running() || node.membership().primary()) return;
-  if (node.cluster().mover().leaving().contains(slot)) return;
-  if (!node.membership().set_slot_owner(slot, owner.id(), node.now()).ok()) return;
-  if (!node.cluster().commit_membership().ok()) return;
-  // Replicas aren't told.
-  std::erase_if(to,
-                [](SimNode* other) { return other->running() && other->membership().primary(); });
-  if (to.empty()) return;
-  world_.in(world_.random().below(8), [this, slot, &owner, to] { tell_owner(slot, owner, to); });
-}
-
-// Whom such a slot was given to may have lost its disk before anybody heard of it: fix.
-void Operator::assign_unowned() {
-  for (const uint16_t slot : set_slots_) {
-    const bool claimed = std::ranges::any_of(world_.nodes(), [slot](const auto& node) {
-      return node->running() && node->membership().epochs().slots.contains(slot);
-    });
-    for (auto& node : world_.nodes()) {
-      if (claimed || !node->running() || node->membership().primary()) continue;
-      (void)node->membership().add_slots({{slot, slot}}, node->now());
-      node->cluster().obey_membership();
-      break;
-    }
-  }
 }
 
 }  // namespace syntropy::testing

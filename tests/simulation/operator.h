@@ -1,11 +1,11 @@
-// Operator: fails over, forgets nodes and moves slots in a simulation, while other things go wrong.
+// Operator: fails over, forgets nodes, moves slots and recovers shards in a simulation, while other things go wrong.
 //
 // Thread safety: none.
 #pragma once
 
 #include <cstdint>
 #include <functional>
-#include <set>
+#include <map>
 #include <vector>
 
 #include "tests/simulation/disk_trouble.h"
@@ -25,13 +25,16 @@ class Operator {
   void fail_over_after_long_write();
   /// A replica gets an empty disk, and replaces its primary as soon as it is in sync.
   void fail_over_to_filled();
-  /// From strict to merge, or back.
-  void switch_mode();
   void forget_and_meet();
   void move_slots();
-  void set_slot();
+  /// Half or more of a shard's nodes are lost for good. New nodes take their places, after
+  /// `syntropy cluster recover` if the shard needs that.
+  void lose_majority();
 
-  /// After the trouble: brings forgotten nodes back, and gives slots without an owner to one.
+  /// From now on, about once in a node timeout: recovers shards that can't go on, and gives new nodes
+  /// their places.
+  void tend();
+  /// After the trouble: brings forgotten nodes back.
   void clean_up();
 
  private:
@@ -39,20 +42,19 @@ class Operator {
   void replace_primary_when(SimNode& heir, std::function<bool(SimNode& primary)> is_due,
                             TimeMs until);
   void replace_primary(SimNode& primary, SimNode& heir);
-  bool forget(SimNode& node, SimNode& other);
+  void meet(SimNode& other);
   void meet_forgotten();
-  void employ_forgotten();
+  void employ(SimNode& node);
+  void forget_former_ids();
   bool choose_primaries(SimNode** source, SimNode** target);
-  void lose_receiver(SimNode& source, const NodeId& shard, TimeMs until);
-  void tell_owner(uint16_t slot, SimNode& owner, std::vector<SimNode*> to);
-  void assign_unowned();
-  void give_up_lost_writes();
-  void recover_set();
+  bool needs_recovery(const WatchedShard& shard);
+  void recover(const WatchedShard& shard);
 
   World& world_;
   ProcessTrouble& processes_;
   DiskTrouble& disks_;
-  std::set<uint16_t> set_slots_;  // that set_slot() has given to another node
+  std::map<size_t, NodeId> homes_;  // by node: the last shard with slots that it was in
+  std::map<NodeId, int> stalls_;  // by shard: at how many rounds in a row it has needed a recovery
 };
 
 }  // namespace syntropy::testing

@@ -11,18 +11,6 @@ bool knows_only_contacts(const MembershipState& state) {
                              [](const MemberRecordPtr& other) { return other->entries.empty(); });
 }
 
-// A write from before the last loss of a disk may be rolled back. It seems to be held again once a later
-// write of its row is under way, and a power cut may take that one.
-void note_rolled_back(World& world, std::vector<Ledger::Number> held) {
-  const TimeMs last_loss = std::ranges::max(world.past().lost_at);
-  std::erase_if(held, [&](Ledger::Number number) {
-    return world.ledger().write(number).acknowledged_at > last_loss;
-  });
-  std::vector<MemoryDisk*> disks;
-  for (const auto& node : world.nodes()) disks.push_back(&node->disk());
-  world.ledger().note_unsynced(held, disks);
-}
-
 }  // namespace
 
 void ProcessTrouble::start_again(SimNode& node) {
@@ -91,24 +79,9 @@ void ProcessTrouble::restart_replica_and_kill_primary() {
   });
 }
 
-void ProcessTrouble::upgrade() {
-  SimNode& node = world_.any_node();
-  if (!node.up() || node.formats() == kNewestFormatLevel) return;
-  world_.trace(node.name() + " is upgraded");
-  kill_for(node, world_.settings().node_timeout);
-  node.install(kNewestFormatLevel);
-}
-
 void ProcessTrouble::kill() {
   SimNode& node = world_.any_node();
   if (node.up()) kill_for(node, 4 * world_.settings().node_timeout);
-}
-
-// Nobody hears from it, not even that its connections are gone.
-void ProcessTrouble::power_off(SimNode& node) {
-  world_.past().lost_at[node.index()] = world_.now();
-  links_.go_dark(node);
-  if (node.up()) node.lose_power();
 }
 
 void ProcessTrouble::lose_power() {
@@ -133,32 +106,14 @@ void ProcessTrouble::lose_power_of_shard(SimNode& primary) {
   lose_power_of(shard, 2 * world_.settings().node_timeout);
 }
 
-// At one moment.
+// At one moment. Nobody hears from them, not even that their connections are gone.
 void ProcessTrouble::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs most_ms) {
-  std::vector<std::vector<Ledger::Number>> held;
   for (SimNode* const node : nodes) {
     world_.trace("power cut of " + node->name());
-    held.push_back(world_.held_by(*node));
-  }
-  if (world_.excuse() != Excuse::kNone) {
-    for (const auto& numbers : held) note_rolled_back(world_, numbers);
-  }
-  for (SimNode* const node : nodes) power_off(*node);
-  const bool is_synced = world_.settings().sync == SyncPolicy::kAlways || world_.is_always_strict();
-  size_t lost = 0;
-  for (size_t i = 0; i < nodes.size(); ++i) {
-    SimNode& node = *nodes[i];
-    world_.past().may_have_lost |= !is_synced;
-    world_.past().lost_unnoticed |= !is_synced;
-    is_synced ? world_.impairments().lose_power(node)
-              : world_.impairments().lose_writes_unnoticed(node);
-    lost += world_.ledger().lose_since(held[i], node.engine(), world_.other_stores(node));
-    world_.ledger().disk_changed(node.index(), node.engine());
-    start_in(world_.downtime_ms(most_ms), node);
-  }
-  world_.figures().lost_with_disks += lost;
-  if (lost != 0 && is_synced) {
-    world_.fail("a power cut lost what was acknowledged as synced");
+    world_.past().lost_power.note(bit_of(node->index()), world_.now());
+    links_.go_dark(*node);
+    if (node->up()) node->lose_power();
+    start_in(world_.downtime_ms(most_ms), *node);
   }
 }
 

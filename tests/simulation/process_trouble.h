@@ -20,7 +20,6 @@ class ProcessTrouble {
   void lose_all_power();
   void stop_process();
   void die_unheard();
-  void upgrade();
   /// Each in half of the cases. The others then have to dial nodes to which they had no connection.
   void restart_replica_and_kill_primary();
 
@@ -35,7 +34,6 @@ class ProcessTrouble {
   void start_again(SimNode& node);
 
  private:
-  void power_off(SimNode& node);
   void lose_power_of(const std::vector<SimNode*>& nodes, TimeMs most_ms);
 
   World& world_;

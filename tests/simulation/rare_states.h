@@ -4,9 +4,12 @@
 // Thread safety: none.
 #pragma once
 
+#include <algorithm>
 #include <bitset>
 #include <cstdint>
+#include <iterator>
 #include <string_view>
+#include <utility>
 
 namespace syntropy::testing {
 
@@ -14,7 +17,7 @@ enum class RareState : uint8_t {
   kPromotion,
   kPromotionWithPendingSpool,
   kPromotionOfFilledMember,
-  kPromotionBesideOldVersion,
+  kPromotionByHostedWitness,
   kPromotionOverHungDisk,
   kPromotionOverSlowDisk,
   kPromotionWithoutResolver,
@@ -25,16 +28,21 @@ enum class RareState : uint8_t {
   kStartAfterStoreSalvage,
   kDamageBesideLaggingMember,
   kCommitWithoutReplica,
+  kCommitWithHostedWitness,
   kCommitWithStandingFault,
+  kCommitBesideStalledShard,
   kDeletionAtReserve,
   kMemberReplaced,
   kCommittedWriteSetAside,
-  kTransactionSetAside,
-  kMostDisksLost,
+  kEarlyWriteSetAside,
+  kWitnessReplaced,
+  kRecovery,
   kPatchChain,
   kFinishedMove,
+  kFlushDuringMove,
   kPurge,
   kCopyFromFeed,
+  kCopyFromEndedFeed,
   kRelayAnsweredByReceipt,
   kRelayRepeated,
   kRelayWatchMoved,
@@ -49,74 +57,54 @@ inline constexpr size_t kRareStateCount = static_cast<size_t>(RareState::kCount)
 /// Those that one seed has reached.
 using RareStates = std::bitset<kRareStateCount>;
 
+/// In the order of RareState.
+inline constexpr std::pair<RareState, std::string_view> kRareStateTexts[] = {
+    {RareState::kPromotion, "a promotion"},
+    {RareState::kPromotionWithPendingSpool, "a promotion with a pending spool"},
+    {RareState::kPromotionOfFilledMember, "a promotion of a member that has just been filled"},
+    {RareState::kPromotionByHostedWitness,
+     "a promotion in a shard of two while the old primary is down"},
+    {RareState::kPromotionOverHungDisk, "a promotion while the old primary's disk hangs"},
+    {RareState::kPromotionOverSlowDisk, "a promotion while the old primary's disk is slow"},
+    {RareState::kPromotionWithoutResolver, "a promotion while DNS is down"},
+    {RareState::kCopyDuringLongWrite,
+     "a replica copies rows while its primary has a pending spool"},
+    {RareState::kLoopBlockedByDisk, "the cluster's loop waits for its disk"},
+    {RareState::kStartWithTornTail, "a start with a torn tail of the log"},
+    {RareState::kStartAfterLogSalvage, "a start with wal-recovery salvage"},
+    {RareState::kStartAfterStoreSalvage, "a start after damage to the log has broken the tables"},
+    {RareState::kDamageBesideLaggingMember, "a disk loses writes that another member has missed"},
+    {RareState::kCommitWithoutReplica, "primary and witness commit without the replica"},
+    {RareState::kCommitWithHostedWitness, "primary and hosted witness commit without the replica"},
+    {RareState::kCommitWithStandingFault,
+     "a commit while a fault has stood for five node timeouts"},
+    {RareState::kCommitBesideStalledShard,
+     "a commit while another shard has had none for five node timeouts"},
+    {RareState::kDeletionAtReserve, "a deletion commits while full disks refuse other writes"},
+    {RareState::kMemberReplaced, "a member comes back with an empty folder, as a new node"},
+    {RareState::kCommittedWriteSetAside, "a committed write is set aside"},
+    {RareState::kEarlyWriteSetAside, "a write with an early reply is set aside"},
+    {RareState::kWitnessReplaced, "a shard gives its witness to another host"},
+    {RareState::kRecovery, "a shard is recovered without its majority"},
+    {RareState::kPatchChain, "a patch chain in the write-ahead log"},
+    {RareState::kFinishedMove, "a move of slots comes to its end"},
+    {RareState::kFlushDuringMove, "a shard is flushed while slots move"},
+    {RareState::kPurge, "a deletion is purged"},
+    {RareState::kCopyFromFeed, "a copy from a feed equals the store"},
+    {RareState::kCopyFromEndedFeed, "a copy from a feed equals the store after a shard has ended"},
+    {RareState::kRelayAnsweredByReceipt, "a relayed request is answered by its receipt"},
+    {RareState::kRelayRepeated, "a relayed request runs again at the next primary"},
+    {RareState::kRelayWatchMoved, "a watching client moves to the next primary"},
+    {RareState::kRelayNoSuccessor, "a relayed client is closed: no next primary"},
+    {RareState::kRelayIndirect, "a relayed client is closed: the primary has changed twice"},
+    {RareState::kRelayReportLost, "a relayed client is closed: the last report is lost"},
+    {RareState::kRelayNotRepeatable, "a relayed client is closed: its requests can't run again"},
+};
+static_assert(std::size(kRareStateTexts) == kRareStateCount &&
+              std::ranges::is_sorted(kRareStateTexts));
+
 constexpr std::string_view describe(RareState state) {
-  switch (state) {
-    case RareState::kPromotion:
-      return "a promotion";
-    case RareState::kPromotionWithPendingSpool:
-      return "a promotion with a pending spool";
-    case RareState::kPromotionOfFilledMember:
-      return "a promotion of a member that has just been filled";
-    case RareState::kPromotionBesideOldVersion:
-      return "a promotion while a node runs an older version";
-    case RareState::kPromotionOverHungDisk:
-      return "a promotion while the old primary's disk hangs";
-    case RareState::kPromotionOverSlowDisk:
-      return "a promotion while the old primary's disk is slow";
-    case RareState::kPromotionWithoutResolver:
-      return "a promotion while DNS is down";
-    case RareState::kCopyDuringLongWrite:
-      return "a replica copies rows while its primary has a pending spool";
-    case RareState::kLoopBlockedByDisk:
-      return "the cluster's loop waits for its disk";
-    case RareState::kStartWithTornTail:
-      return "a start with a torn tail of the log";
-    case RareState::kStartAfterLogSalvage:
-      return "a start with wal-recovery salvage";
-    case RareState::kStartAfterStoreSalvage:
-      return "a start after damage to the log has broken the tables";
-    case RareState::kDamageBesideLaggingMember:
-      return "a disk loses writes that another member has missed";
-    case RareState::kCommitWithoutReplica:
-      return "primary and witness commit without the replica";
-    case RareState::kCommitWithStandingFault:
-      return "a commit while a fault has stood for five node timeouts";
-    case RareState::kDeletionAtReserve:
-      return "a deletion commits while full disks refuse other writes";
-    case RareState::kMemberReplaced:
-      return "a member comes back with an empty folder, as a new node";
-    case RareState::kCommittedWriteSetAside:
-      return "a strict shard has set a committed write aside";
-    case RareState::kTransactionSetAside:
-      return "a transaction is set aside";
-    case RareState::kMostDisksLost:
-      return "most members of a strict shard have lost writes at once";
-    case RareState::kPatchChain:
-      return "a patch chain in the write-ahead log";
-    case RareState::kFinishedMove:
-      return "a move of slots comes to its end";
-    case RareState::kPurge:
-      return "a deletion is purged";
-    case RareState::kCopyFromFeed:
-      return "a copy from a feed equals the store";
-    case RareState::kRelayAnsweredByReceipt:
-      return "a relayed request is answered by its receipt";
-    case RareState::kRelayRepeated:
-      return "a relayed request runs again at the next primary";
-    case RareState::kRelayWatchMoved:
-      return "a watching client moves to the next primary";
-    case RareState::kRelayNoSuccessor:
-      return "a relayed client is closed: no next primary";
-    case RareState::kRelayIndirect:
-      return "a relayed client is closed: the primary has changed twice";
-    case RareState::kRelayReportLost:
-      return "a relayed client is closed: the last report is lost";
-    case RareState::kRelayNotRepeatable:
-      return "a relayed client is closed: its requests can't run again";
-    case RareState::kCount:
-      break;
-  }
-  return {};
+  return kRareStateTexts[static_cast<size_t>(state)].second;
 }
 
 }  // namespace syntropy::testing

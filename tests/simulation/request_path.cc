@@ -7,8 +7,10 @@
 #include "server/execution/reply_gate.h"
 
 namespace syntropy::testing {
+namespace {
 
-std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish& wish) {
+std::optional<Admitted> admit_request(SimNode& node, std::optional<std::string_view> key,
+                                      const Wish& wish) {
   if (!node.running() || (wish.writes && node.is_frozen())) return std::nullopt;
   const std::shared_ptr<const Routing> routing = node.cluster().gate().routing();
   const NodeState state{
@@ -26,16 +28,19 @@ std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish
                   .writes = wish.writes,
                   .may_write = wish.writes,
                   .needs_room = wish.writes && !wish.only_deletes};
-  request.keys.add(key);
-  Admission admission = admit(request, own_client(), state);
-  if (admission.action == Admission::Action::kLookUp) {
-    Tick tick(node.keyspace());
-    tick.begin_command(node.clock().wall_ms(), ReadTier::kDisk);
-    request.keys.note_lookup(tick.get(0, key.substr(0, key.find(kElementBorder))).has_value());
-    admission = admit(request, own_client(), state);
-  }
-  if (admission.action != Admission::Action::kRun) return std::nullopt;
+  if (key) request.keys.add(*key, node.keyspace().feeds(), 0);
+  if (admit(request, own_client(), state).action != Admission::Action::kRun) return std::nullopt;
   return Admitted{&node, routing, node.began(), guarantee_of(request, wish.acks, *routing)};
+}
+
+}  // namespace
+
+std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish& wish) {
+  return admit_request(node, key, wish);
+}
+
+std::optional<Admitted> admit_flush_at(SimNode& node) {
+  return admit_request(node, std::nullopt, {.only_deletes = true});
 }
 
 std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const Wish& wish) {
@@ -54,7 +59,8 @@ bool may_still_execute(const Admitted& request) {
 
 Status execute_admitted(const Admitted& request, const std::function<void(Tick&)>& command) {
   return request.node->write(request.routing->generation, [&](Tick& tick) {
-    if (request.routing->quorum.is_strict()) tick.note_expired_keys();
+    tick.note_expired_keys();
+    if (request.guarantee.is_early_write) tick.note_early_reply();
     command(tick);
   });
 }

@@ -30,13 +30,15 @@ struct Admitted {
 
 /// What kind of request a client sends.
 struct Wish {
-  WriteAcks acks = WriteAcks::kOne;
+  WriteAcks acks = WriteAcks::kMajority;
   bool writes = true;
   bool only_deletes = false;
 };
 
 /// Nullopt if the node would not execute the request for the key now.
 std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish& wish = {});
+/// Nullopt if the node would not execute FLUSHDB now.
+std::optional<Admitted> admit_flush_at(SimNode& node);
 /// At a random one of the nodes that admit it, be it an old primary. Nullopt if none does.
 std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const Wish& wish = {});
 /// For a request that has waited since: the same process runs, it has a lease, and its volume is not

@@ -29,7 +29,7 @@ void ReshapingClients::request() {
   SimNode& node = *admitted->node;
   const Status done =
       execute_admitted(*admitted, [&](Tick& tick) { change(tick, key, node.clock().wall_ms()); });
-  if (done.ok()) world_.observer().served(node, slot_of(key), world_.past().forced);
+  if (done.ok()) world_.observer().served(node, slot_of(key));
 }
 
 void ReshapingClients::change(Tick& tick, const std::string& key, uint64_t now_ms) {

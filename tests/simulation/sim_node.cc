@@ -5,6 +5,7 @@
 
 #include "server/cluster/announce_disk.h"
 #include "server/cluster/opening/open_store.h"
+#include "server/cluster/replication/term_lineage.h"
 #include "storage/feed/feed_listing.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
@@ -58,8 +59,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   ClusterNodeOptions options;
   options.membership.detector.node_timeout = settings_.node_timeout;
   options.membership.software = "simulation";
-  options.membership.wants_strict = settings_.strict;
-  options.formats = formats_;
+  options.membership.require_full_coverage = false;
   options.membership.place = place();
   options.membership.election.replica_no_failover = is_witness() || place().priority == 0;
   options.formation = settings_.formation;
@@ -134,9 +134,7 @@ Status SimNode::open_keyspace() {
   if (keyspace_->replication_log() != nullptr) return {};
   // As SITE CREATE does.
   purge_.set_mode(PurgePolicy::Mode::kNever);
-  Status begun = keyspace_->start_replication(options.log, LineageId::random(random_));
-  (void)keyspace_->all_heard(UINT64_MAX);
-  return begun;
+  return keyspace_->start_replication(options.log, LineageId::random(random_));
 }
 
 void SimNode::start() {
@@ -370,7 +368,7 @@ void SimNode::finish_salvage(Status done) {
 bool SimNode::clients_wait() const { return network_.now() < clients_wait_until_; }
 
 bool SimNode::is_member() const {
-  if (!up() || !cluster_->membership().group().known().reads_terms) return true;
+  if (!up()) return true;
   const ShardState& state = cluster_->membership().group().state();
   return !state.recovering && !state.config.is_joint() &&
          std::ranges::binary_search(state.config.members, id_);
@@ -408,6 +406,20 @@ std::vector<SetAsideEntry> SimNode::set_aside() {
   std::vector<SetAsideEntry> entries;
   for (const SetAsideSummary& one : *list) entries.push_back(*read_set_aside(tick, one.id));
   return entries;
+}
+
+std::set<std::string> SimNode::keys_set_aside() {
+  std::set<std::string> keys;
+  for (const SetAsideEntry& entry : set_aside()) {
+    for (const EncodedRow& row : entry.rows) keys.emplace(decode_row_key(row.first)->key);
+  }
+  return keys;
+}
+
+LogMark SimNode::witnessed(const NodeId& shard) {
+  if (!is_witness()) return cluster_->witness_marks().mark_of(shard);
+  const LogPosition position = log().position();
+  return {term_of(position), position.offset, /*is_whole=*/true};
 }
 
 }  // namespace syntropy::testing

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "server/cluster/cluster_node.h"
@@ -41,7 +42,6 @@ struct SimSettings {
   bool syncs_lie = false;      // nothing is ever durable but by the store of the cluster's state
   bool purge = false;          // compactions drop what is dead
   bool no_linger = false;      // slots that were given up have no owner at once
-  bool strict = false;         // cluster-consistency
   bool is_standalone = false;  // there is no cluster, so no function that needs one may be called
   MemoryDns* dns = nullptr;    // the nodes announce names; null: addresses. It outlives them
   MessageTrouble messages;
@@ -120,10 +120,6 @@ class SimNode {
   void live_standalone(const std::function<void(Tick&)>& write);
   /// Takes up changed settings, as after CONFIG SET.
   void configure();
-  /// While down: comes back as a version that announces this level. It runs the present code all the same,
-  /// and asks for terms unless another node of its shard is too old for them.
-  void install(FormatLevel formats) { formats_ = formats; }
-  FormatLevel formats() const { return formats_; }
   /// While down: comes back with another address.
   void change_address();
   bool has_moved() const { return addresses_ > 1; }
@@ -150,10 +146,6 @@ class SimNode {
   bool is_at_reserve() const { return is_at_reserve_; }
   /// False: a start would hang or fail.
   bool can_start() { return disk_hang_ == DiskHang::kNone && !disk_->log().is_full(); }
-  /// Whether a commit waits for a sync.
-  bool syncs_writes() {
-    return settings_.sync == SyncPolicy::kAlways || membership().group().is_strict();
-  }
 
   /// The disk as it is now.
   std::unique_ptr<MemoryDisk> copy_disk() { return disk_->copy(); }
@@ -201,12 +193,16 @@ class SimNode {
   bool renew_id() { return std::exchange(id_, membership().self()) != membership().self(); }
   WriterId writer() const { return keyspace_->stats().writer_id; }
   bool clients_wait() const;
-  /// Whether it is down, or has no terms, or has settled as a member of its shard's config.
+  /// Whether it is down, or has settled as a member of its shard's config.
   bool is_member() const;
   /// Not cut off, as far as it knows.
   bool with_majority() const;
   /// What the store of this running node holds of it.
   std::vector<SetAsideEntry> set_aside();
+  /// The keys of all rows of set_aside().
+  std::set<std::string> keys_set_aside();
+  /// How far the log of that shard has come for the witness that this node is, or that it hosts.
+  LogMark witnessed(const NodeId& shard);
 
  private:
   ClusterNodeOptions cluster_options();
@@ -223,7 +219,6 @@ class SimNode {
   const size_t index_;
   std::string host_;
   int addresses_ = 1;  // that it has had
-  FormatLevel formats_ = kNewestFormatLevel;
   MemoryNetwork& network_;
   const SimSettings& settings_;
   SeededRandom random_;

@@ -23,11 +23,12 @@ constexpr const char* kUsage =
   --seeds N      so many seeds; --keep-going goes on after a violation
 Each seed draws its own mix. These flags narrow it:
   --set, --cluster, --few-primaries    the layout; few primaries can't elect, so their shards do
-  --machines                           machines that place their own shards; only the mode narrows that
-  --strict, --merge                    the mode
+  --machines                           machines that place their own shards; no other flag narrows that
+  --shard-size N                       each shard has so many nodes, from 1 to 5; a set has at least 2
   --witness, --was-standalone          a set with a witness, or whose first member has older values
   --long-writes, --long-rows, --patches   clients that write through spools, in place, or as patches
-  --feeds                                 feeds record all changes, if all nodes read their format
+  --feeds                                 feeds record all changes
+  --early-replies, --flushes           some clients have write-acks 1; some flush their shard
   --moves, --disks                     slots move all the time; writes and syncs fail often
   --troubles A,B                       only these of: %s
 A run of %llu seeds or more that is not narrowed fails unless it reaches every rare state.
@@ -55,6 +56,8 @@ bool parse_flag(std::string_view word, Arguments* arguments) {
       {"--long-rows", &narrowing.long_rows},
       {"--patches", &narrowing.patches},
       {"--feeds", &narrowing.feeds},
+      {"--early-replies", &narrowing.early_replies},
+      {"--flushes", &narrowing.flushes},
       {"--machines", &narrowing.machines},
       {"--moves", &narrowing.moves},
       {"--disks", &narrowing.disks}};
@@ -67,8 +70,6 @@ bool parse_flag(std::string_view word, Arguments* arguments) {
     narrowing.layout = Layout::kCluster;
   } else if (word == "--few-primaries") {
     narrowing.layout = Layout::kFewPrimaries;
-  } else if (word == "--strict" || word == "--merge") {
-    narrowing.strict = word == "--strict";
   } else {
     return false;
   }
@@ -94,6 +95,12 @@ bool parse_number(std::string_view text, uint64_t* number) {
 bool parse_option(std::string_view word, std::string_view value, Arguments* arguments) {
   if (word == "--troubles") return parse_troubles(value, &arguments->narrowing.troubles);
   if (word == "--seeds") return parse_number(value, &arguments->seeds);
+  if (word == "--shard-size") {
+    uint64_t size = 0;
+    if (!parse_number(value, &size) || size == 0 || size > kMaxShardSize) return false;
+    arguments->narrowing.shard_size = size;
+    return true;
+  }
   if (word == "--from") return parse_number(value, &arguments->from);
   if (word == "--seed") {
     arguments->seeds = 1;
@@ -119,9 +126,7 @@ bool parse(int count, char** words, Arguments* arguments) {
 void add(const SimulationFigures& figures, SimulationFigures* sum) {
   using Figures = SimulationFigures;
   for (const auto count :
-       {&Figures::writes, &Figures::acknowledged, &Figures::guaranteed, &Figures::ordered,
-        &Figures::linearized, &Figures::set_aside, &Figures::refused, &Figures::lost_with_disks,
-        &Figures::events, &Figures::compared, &Figures::purged, &Figures::absent, &Figures::flushes,
+       {&Figures::writes, &Figures::acknowledged, &Figures::unchanged, &Figures::early, &Figures::linearized, &Figures::refused, &Figures::events, &Figures::compared, &Figures::flushes,
         &Figures::moves, &Figures::moved, &Figures::trace_hash}) {
     sum->*count += figures.*count;
   }
@@ -138,21 +143,25 @@ size_t print_rare_states(const std::array<uint64_t, kRareStateCount>& seeds) {
   return static_cast<size_t>(std::ranges::count(seeds, 0));
 }
 
+void print_excuses(const std::array<uint64_t, kExcuseCount>& seeds) {
+  std::printf("seeds that have needed each excuse of docs/guarantees.md:\n");
+  for (size_t excuse = 0; excuse < kExcuseCount; ++excuse) {
+    std::printf("%7llu  %s\n", static_cast<unsigned long long>(seeds[excuse]),
+                std::string(sentence_for(static_cast<Excuse>(excuse))).c_str());
+  }
+}
+
 void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
   const auto number = [](uint64_t value) { return static_cast<unsigned long long>(value); };
   std::printf(
-      "%llu seeds in %.1f s: %llu writes, %llu acknowledged, %llu of them by several nodes, %llu "
-      "ordered by majorities, %llu replies linearized, %llu transfers set aside, %llu lost with "
-      "disks, %llu refused, %llu "
-      "troubles, %llu comparisons, "
-      "%llu deletions purged, %llu "
-      "left no row, %llu flushes, %llu of %llu moves of slots ended well, at rest after %llu ms at "
-      "most; trace %016llx\n",
-      number(seeds), seconds, number(sum.writes), number(sum.acknowledged), number(sum.guaranteed),
-      number(sum.ordered), number(sum.linearized), number(sum.set_aside),
-      number(sum.lost_with_disks), number(sum.refused), number(sum.events), number(sum.compared),
-      number(sum.purged), number(sum.absent), number(sum.flushes), number(sum.moved),
-      number(sum.moves), number(sum.rest_ms), number(sum.trace_hash));
+      "%llu seeds in %.1f s: %llu writes, %llu acknowledged, %llu requests changed nothing, %llu "
+      "early replies, %llu replies linearized, %llu refused, %llu troubles, %llu comparisons, %llu "
+      "flushes, %llu of %llu moves of slots ended well, at rest after %llu ms at most; trace "
+      "%016llx\n",
+      number(seeds), seconds, number(sum.writes), number(sum.acknowledged), number(sum.unchanged),
+      number(sum.early), number(sum.linearized), number(sum.refused), number(sum.events),
+      number(sum.compared), number(sum.flushes), number(sum.moved), number(sum.moves),
+      number(sum.rest_ms), number(sum.trace_hash));
 }
 
 double seconds_since(std::chrono::steady_clock::time_point start) {
@@ -173,6 +182,7 @@ bool run_seeds(const Arguments& arguments) {
   const auto began = std::chrono::steady_clock::now();
   SimulationFigures sum;
   std::array<uint64_t, kRareStateCount> reached{};
+  std::array<uint64_t, kExcuseCount> excused{};
   uint64_t violations = 0;
   uint64_t done = 0;
   for (; done < arguments.seeds && (violations == 0 || arguments.keep_going); ++done) {
@@ -187,6 +197,8 @@ bool run_seeds(const Arguments& arguments) {
     add(simulation.figures(), &sum);
     for (size_t state = 0; state < kRareStateCount; ++state)
       reached[state] += simulation.figures().reached[state];
+    for (size_t excuse = 0; excuse < kExcuseCount; ++excuse)
+      excused[excuse] += simulation.figures().excuses[excuse];
     if (violation.empty()) continue;
     std::printf("seed %llu: %s\n  its mix: %s\n", static_cast<unsigned long long>(seed),
                 violation.c_str(), simulation.mix().text().c_str());
@@ -196,6 +208,7 @@ bool run_seeds(const Arguments& arguments) {
   print(done, sum, seconds_since(began));
   if (arguments.one || arguments.narrowing.machines || done < arguments.seeds)
     return violations == 0;
+  print_excuses(excused);
   const size_t missed = print_rare_states(reached);
   if (missed == 0 || done < kSeedsForRareStates || arguments.narrowing != Narrowing())
     return violations == 0;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "server/cluster/trees/reconcile_conversation.h"
 #include "server/cluster/trees/tree_verifier.h"
@@ -18,7 +19,8 @@ namespace {
 constexpr TimeMs kSetUpMs = 60'000;
 constexpr TimeMs kRestMs = 30'000;
 constexpr TimeMs kLookMs = 20;
-constexpr TimeMs kNoticeMs = 100;  // until a node's timer sees that its clock was set back
+constexpr TimeMs kFaultLookMs = 10;  // no fault is shorter
+constexpr TimeMs kNoticeMs = 100;    // until a node's timer sees that its clock was set back
 
 // But for those that a flush has killed: each store is rid of them in its own time.
 std::map<std::string, std::string> rows_of(Engine& engine) {
@@ -43,16 +45,6 @@ std::string first_difference(const std::map<std::string, std::string>& a,
   return std::string(decode_row_key((is_a ? in_a : in_b)->first)->key);
 }
 
-std::set<std::string> keys_set_aside(const World& world) {
-  std::set<std::string> keys;
-  for (const auto& node : world.nodes()) {
-    for (const SetAsideEntry& entry : node->set_aside()) {
-      for (const EncodedRow& row : entry.rows) keys.emplace(decode_row_key(row.first)->key);
-    }
-  }
-  return keys;
-}
-
 SlotRange share(size_t index, size_t of) {
   return {static_cast<uint16_t>(kSlotCount * index / of),
           static_cast<uint16_t>(kSlotCount * (index + 1) / of - 1)};
@@ -68,54 +60,48 @@ std::string Simulation::run() {
   while (!world_.over() && world_.now() < world_.spell_end()) world_.run_for(kLookMs);
   if (!world_.over()) rest();
   if (!world_.over()) check();
+  world_.judge_rollbacks();
   return world_.violation();
 }
 
 // --- all the time --------------------------------------------------------------------------------
 
+void Simulation::watch_faults() {
+  if (world_.over()) return;
+  world_.in(kFaultLookMs, [this] { watch_faults(); });
+  world_.watch_faults();
+}
+
 void Simulation::look() {
   if (world_.over()) return;
   world_.in(kLookMs, [this] { look(); });
-  world_.impairments().look([this](const SimNode& node) { return world_.is_forgotten(node); });
   for (auto& node : world_.nodes()) {
-    world_.observer().look(*node, world_.past().took_over);
+    world_.observer().look(*node);
     look_at_comparisons(*node);
-    world_.note_purges(*node);
-    look_at_deletions(*node);
+    note_set_aside(*node);
     note_moves(*node);
-    if (world_.options().world_fault == WorldFault::kAllHeard && node->up()) {
-      (void)node->keyspace().all_heard(UINT64_MAX);
-    }
     if (world_.options().trace) world_.trace_change(*node);
     note_rare_states(*node);
     if (world_.settings().purge && world_.random().one_in(20)) (void)node->engine().compact({}, {});
   }
 }
 
-// Replicas that stand where their primary does hold the same rows. Not where one of them was forgotten:
-// its rows were given up meanwhile, and it has come back with them.
+// Replicas that stand where their primary does hold the same rows.
 void Simulation::look_at_comparisons(SimNode& node) {
   if (!node.running()) return;
   const ReplicationStatus replication = node.cluster().replication();
-  const bool returned = std::ranges::any_of(world_.nodes(), [&](const auto& other) {
-    return world_.past().forgotten.contains(other->index()) && other->up() &&
-           other->membership().shard() == node.membership().shard();
-  });
-  if (replication.mended_rows > 0 && !returned)
-    world_.fail("a replica of " + node.name() + " had other rows");
-  if (replication.missed_patches > 0 && !returned)
-    world_.fail(node.name() + " lacked the base of a patch");
+  if (replication.mended_rows > 0) world_.fail("a replica of " + node.name() + " had other rows");
+  if (replication.missed_patches > 0) world_.fail(node.name() + " lacked the base of a patch");
   for (const auto& replica : replication.replicas)
     world_.figures().compared += replica.equal_ms < kLookMs;
 }
 
-void Simulation::look_at_deletions(SimNode& node) {
-  // A replica that has yet to hear all that it has handed over goes through it once more.
-  if (!node.running() || node.log().position().owed) return;
-  if (world_.excuse() != Excuse::kNone) return;
-  const std::string returned =
-      world_.ledger().find_returned(node.index(), node.began(), node.engine());
-  if (!returned.empty()) world_.fail(returned);
+// A later loss of disks may take the entries too.
+void Simulation::note_set_aside(SimNode& node) {
+  if (!node.running() || node.membership().primary()) return;
+  const uint64_t entries = node.keyspace().set_aside().entries;
+  if (std::exchange(roles_[node.index()].set_aside_entries, entries) != entries)
+    world_.past().set_aside_keys.merge(node.keys_set_aside());
 }
 
 void Simulation::note_moves(SimNode& node) {
@@ -139,6 +125,11 @@ void Simulation::note_rare_states(SimNode& node) {
   // To ask a disk reads all its rows.
   const bool may_chain = world_.mix().long_rows && !world_.has_reached(RareState::kPatchChain);
   if (may_chain && node.disk().chained_bytes() != 0) world_.reach(RareState::kPatchChain);
+  if (node.keyspace().purged_up_to() != 0) world_.reach(RareState::kPurge);
+  if (const NodeId host = node.membership().witness_host()) {
+    const NodeId former = std::exchange(role.witness_host, host);
+    if (former && former != host) world_.reach(RareState::kWitnessReplaced);
+  }
   const NodeId primary = node.membership().primary();
   if (role.primary && !primary) note_promotion(node, role);
   role.primary = primary;
@@ -158,12 +149,12 @@ void Simulation::note_promotion(SimNode& node, const Role& before) {
   reach_if(before.copied_at != 0 && world_.now() < before.copied_at + world_.mix().node_timeout_ms,
            RareState::kPromotionOfFilledMember);
   reach_if(world_.now() < world_.past().resolver_fails_until, RareState::kPromotionWithoutResolver);
+  reach_if(node.membership().witness_host() && world_.peers_of(node).empty(),
+           RareState::kPromotionByHostedWitness);
   for (const SimNode* const peer : world_.peers_of(node)) {
-    reach_if(peer->formats() != node.formats(), RareState::kPromotionBesideOldVersion);
     if (peer->id() != before.primary) continue;
     reach_if(peer->disk_hang() != DiskHang::kNone, RareState::kPromotionOverHungDisk);
-    reach_if(peer->sync_delay_ms() >= LivenessCheck::kSlowSyncMs,
-             RareState::kPromotionOverSlowDisk);
+    reach_if(peer->sync_delay_ms() >= HealthWatch::kSlowSyncMs, RareState::kPromotionOverSlowDisk);
   }
 }
 
@@ -191,11 +182,11 @@ void Simulation::create_cluster() {
   }
   for (size_t i = 0; i < world_.nodes().size(); ++i) {
     SimNode& node = world_.node(i);
+    const Mix& mix = world_.mix();
     const Status done =
-        i < world_.mix().primaries
-            ? node.membership().add_slots({share(i, world_.mix().primaries)}, world_.now())
-            : node.membership().replicate(world_.nodes()[i % world_.mix().primaries]->id(),
-                                          world_.now());
+        i < mix.shards()
+            ? node.membership().add_slots({share(i, mix.shards())}, world_.now())
+            : node.membership().replicate(world_.node(mix.shard_of(i)).id(), world_.now());
     if (!done.ok()) return world_.fail("set up: " + std::string(done.message()));
     node.cluster().obey_membership();
   }
@@ -212,6 +203,7 @@ void Simulation::set_up() {
     }
   }
   look();
+  watch_faults();
   if (!world_.mix().is_set()) create_cluster();
   if (!world_.run_until([this] { return unrest().empty(); }, kSetUpMs)) {
     world_.fail("the new cluster doesn't come to rest: " + unrest());
@@ -276,10 +268,11 @@ std::string Simulation::unrest() {
     if (!membership.primary() && !membership.group().leadership().has_all) {
       return node->name() + " lacks members";
     }
-    if (membership.group().is_strict() != world_.settings().strict) {
-      return node->name() + " is in the other mode";
-    }
-    if (!membership.primary() && !membership.has_settled_slots()) {
+    const size_t peers = world_.peers_of(*node).size();
+    const bool needs_host = peers == 1 && world_.nodes().size() > 2;
+    if (needs_host != bool{membership.witness_host()})
+      return node->name() + (needs_host ? " lacks a witness" : " has a needless witness");
+    if (!membership.primary() && !membership.custodian().is_settled()) {
       return node->name() + " changes its slots";
     }
     if (node->keyspace().overrun_ms() != 0) return node->name() + " has early expiries to settle";
@@ -290,9 +283,6 @@ std::string Simulation::unrest() {
     if (!node->cluster().mover().leaving().empty()) return node->name() + " moves slots";
     const OwnershipState& own = membership.epochs();
     if (!own.given.empty()) return node->name() + " has given slots that nobody took";
-    if (!membership.primary() && !own.spare.empty()) {
-      return node->name() + " has spare rows of " + own.spare.text();
-    }
     if (!membership.primary() && has_strays(*node, *node)) {
       return node->name() + " has rows of slots that aren't its own";
     }
@@ -356,14 +346,14 @@ std::string Simulation::compare_trees(SimNode& node, SimNode& primary) {
 }
 
 void Simulation::check() {
-  relay_.check();
+  world_.watch_faults();
   for (auto& node : world_.nodes()) {
-    world_.observer().look(*node, world_.past().took_over);
+    world_.observer().look(*node);
+    world_.past().set_aside_keys.merge(node->keys_set_aside());
     if (node->membership().primary()) check_replica(*node);
   }
-  if (world_.mix().strict && world_.impairments().has_lost_most_disks())
-    world_.reach(RareState::kMostDisksLost);
-  if (world_.excuse() != Excuse::kAll) check_writes();
+  relay_.check();
+  clients_.check();
 }
 
 void Simulation::check_replica(SimNode& node) {
@@ -385,49 +375,6 @@ void Simulation::check_replica(SimNode& node) {
   }
   const std::string trees = compare_trees(node, primary);
   if (!trees.empty()) world_.fail(trees);
-}
-
-void Simulation::check_writes() {
-  for (const auto& node : world_.nodes()) world_.note_purges(*node);
-  const auto owner_of = [this](const std::string& key) {
-    return world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
-  };
-  const auto store_of = [&owner_of](const std::string& key) -> Engine* {
-    SimNode* const owner = owner_of(key);
-    return owner == nullptr ? nullptr : &owner->engine();
-  };
-  const std::set<std::string> set_aside = keys_set_aside(world_);
-  if (world_.is_always_strict() && !set_aside.empty())
-    world_.reach(RareState::kCommittedWriteSetAside);
-  if (world_.excuse() == Excuse::kSetAside) {
-    const std::string destroyed = world_.ledger().find_destroyed(store_of, set_aside);
-    if (!destroyed.empty()) world_.fail(destroyed);
-    return;
-  }
-  const bool may_have_lost = world_.may_have_lost() || world_.figures().flushes != 0;
-  if (world_.mix().was_standalone) clients_.inherited().check(may_have_lost);
-  for (const char* const key : StreamClients::kKeys) {
-    SimNode* const owner = owner_of(key);
-    const std::string wrong =
-        owner == nullptr ? "" : clients_.streams().check(*owner, key, may_have_lost);
-    if (!wrong.empty()) world_.fail(wrong);
-  }
-  if (SimNode* const owner = owner_of(DocumentClients::kBookKey)) {
-    if (std::string wrong = clients_.documents().check(*owner, may_have_lost); !wrong.empty())
-      world_.fail(wrong);
-  }
-  if (world_.mix().feeds) {
-    if (std::string wrong = clients_.feeds().check(); !wrong.empty()) world_.fail(wrong);
-  }
-  clients_.banks().check();
-  clients_.long_writes().check();
-  std::string violation = world_.ledger().check(store_of, set_aside);
-  if (violation.empty() && !world_.may_have_lost()) {
-    violation = world_.ledger().find_erased_increment(store_of, set_aside);
-  }
-  if (!violation.empty()) world_.fail(violation);
-  world_.figures().purged += world_.ledger().purged();
-  if (world_.figures().purged != 0) world_.reach(RareState::kPurge);
 }
 
 }  // namespace syntropy::testing

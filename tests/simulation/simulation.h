@@ -8,7 +8,7 @@
 //   4. check: nothing acknowledged is lost, nothing deleted is back, all replicas are equal
 //
 // During all of it the observer looks at every node (observer.h). What the parts share is
-// in world.h.
+// in world.h, and what they let pass is in excuses.h.
 //
 // Thread safety: none.
 #pragma once
@@ -39,11 +39,14 @@ class Simulation {
   struct Role {
     NodeId primary;        // that it followed
     TimeMs copied_at = 0;  // when it last copied rows; 0: never
+    NodeId witness_host;   // of its shard, when that last had one
+    uint64_t set_aside_entries = 0;
   };
 
   void look();
+  void watch_faults();
   void look_at_comparisons(SimNode& node);
-  void look_at_deletions(SimNode& node);
+  void note_set_aside(SimNode& node);
   void note_moves(SimNode& node);
   void note_rare_states(SimNode& node);
   void note_promotion(SimNode& node, const Role& before);
@@ -57,14 +60,13 @@ class Simulation {
   static bool has_strays(SimNode& node, SimNode& primary);
   void check();
   void check_replica(SimNode& node);
-  void check_writes();
   static std::string compare_trees(SimNode& node, SimNode& primary);
 
   World world_;
   Clients clients_{world_};
   Troubles troubles_{world_};
   LivenessCheck liveness_{world_};
-  RelayClients relay_{world_, liveness_};
+  RelayClients relay_{world_};
   std::vector<Role> roles_{world_.nodes().size()};  // by node
   std::set<std::string> moved_;                     // moves that came to their end
 };

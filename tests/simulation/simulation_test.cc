@@ -6,7 +6,9 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <fstream>
 #include <string>
+#include <vector>
 
 #include "tests/simulation/machines/machine_simulation.h"
 #include "tests/support/soak.h"
@@ -22,6 +24,10 @@ class ClusterSimulation : public ::testing::Test {
   static void SetUpTestSuite() { spdlog::set_level(spdlog::level::off); }
 };
 
+bool has_reached(const SimulationFigures& figures, RareState state) {
+  return figures.reached[static_cast<size_t>(state)];
+}
+
 // SYNTROPY_SEED=n runs that seed alone.
 TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   const char* only = std::getenv("SYNTROPY_SEED");
@@ -33,24 +39,24 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
     ASSERT_EQ(simulation.run(), "") << "replay: SYNTROPY_SEED=" << seed;
     sum.writes += simulation.figures().writes;
     sum.acknowledged += simulation.figures().acknowledged;
-    sum.guaranteed += simulation.figures().guaranteed;
+    sum.linearized += simulation.figures().linearized;
     sum.events += simulation.figures().events;
     sum.compared += simulation.figures().compared;
-    sum.purged += simulation.figures().purged;
-    sum.absent += simulation.figures().absent;
+    sum.reached |= simulation.figures().reached;
+    sum.unchanged += simulation.figures().unchanged;
     sum.flushes += simulation.figures().flushes;
   }
-  std::printf("%llu seeds: %llu writes, %llu acknowledged, %llu by several nodes, %llu troubles\n",
+  std::printf("%llu seeds: %llu writes, %llu acknowledged, %llu replies linearized, %llu troubles\n",
               static_cast<unsigned long long>(last - first + 1),
               static_cast<unsigned long long>(sum.writes),
               static_cast<unsigned long long>(sum.acknowledged),
-              static_cast<unsigned long long>(sum.guaranteed),
+              static_cast<unsigned long long>(sum.linearized),
               static_cast<unsigned long long>(sum.events));
   EXPECT_GT(sum.acknowledged, 0u);
-  EXPECT_GT(sum.guaranteed, 0u);
+  EXPECT_GT(sum.linearized, 0u);
   EXPECT_GT(sum.compared, 0u);
-  EXPECT_GT(sum.purged, 0u);
-  EXPECT_GT(sum.absent, 0u) << "healthy shards pay for deletions of what isn't there";
+  EXPECT_TRUE(has_reached(sum, RareState::kPurge));
+  EXPECT_GT(sum.unchanged, 0u) << "healthy shards pay for deletions of what isn't there";
   EXPECT_GT(sum.flushes, 0u);
 }
 
@@ -60,7 +66,7 @@ SimulationFigures run_narrowed(const Narrowing& narrowing, const char* flags, ui
   for (uint64_t seed = 1; seed <= quick_share(seeds); ++seed) {
     Simulation simulation({.seed = seed, .narrowing = narrowing});
     EXPECT_EQ(simulation.run(), "") << "replay: simulate_cluster " << flags << " --seed " << seed;
-    sum.ordered += simulation.figures().ordered;
+    sum.excuses |= simulation.figures().excuses;
     sum.linearized += simulation.figures().linearized;
     sum.reached |= simulation.figures().reached;
   }
@@ -69,7 +75,7 @@ SimulationFigures run_narrowed(const Narrowing& narrowing, const char* flags, ui
 
 TEST_F(ClusterSimulation, LongRowsChangeInPlace) {
   const SimulationFigures sum = run_narrowed({.long_rows = true}, "--long-rows", 6);
-  EXPECT_TRUE(sum.reached[static_cast<size_t>(RareState::kPatchChain)]);
+  EXPECT_TRUE(has_reached(sum, RareState::kPatchChain));
 }
 
 TEST_F(ClusterSimulation, ReplicasHaveTheBasesOfAllPatches) {
@@ -77,20 +83,39 @@ TEST_F(ClusterSimulation, ReplicasHaveTheBasesOfAllPatches) {
 }
 
 TEST_F(ClusterSimulation, ShardsElectByThemselves) {
-  const Narrowing narrowing{.layout = Layout::kFewPrimaries, .strict = false};
-  EXPECT_GT(run_narrowed(narrowing, "--few-primaries --merge", 9).ordered, 0u);
+  const Narrowing narrowing{.layout = Layout::kFewPrimaries, .shard_size = 3};
+  EXPECT_GT(run_narrowed(narrowing, "--few-primaries --shard-size 3", 6).linearized, 0u);
 }
 
-TEST_F(ClusterSimulation, TransactionsOfAReplacedPrimaryAreSetAside) {
+TEST_F(ClusterSimulation, ShardsOfTwoFailOverAndLoseNothing) {
   const Narrowing narrowing{
-      .layout = Layout::kCluster, .strict = false, .troubles = {Trouble::kDieUnheard}};
+      .layout = Layout::kCluster, .shard_size = 2, .troubles = {Trouble::kKill}};
   const SimulationFigures sum =
-      run_narrowed(narrowing, "--cluster --merge --troubles die-unheard", 9);
-  EXPECT_TRUE(sum.reached[static_cast<size_t>(RareState::kTransactionSetAside)]);
+      run_narrowed(narrowing, "--cluster --shard-size 2 --troubles kill", 6);
+  EXPECT_TRUE(has_reached(sum, RareState::kPromotionByHostedWitness));
+  EXPECT_FALSE(sum.excuses[static_cast<size_t>(Excuse::kOnlyCopyLost)]);
 }
 
-TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
-  EXPECT_GT(run_narrowed({.strict = true}, "--strict", 15).linearized, 0u);
+TEST_F(ClusterSimulation, EarlyRepliesOfAReplacedPrimaryAreSetAside) {
+  const Narrowing narrowing{.layout = Layout::kSet,
+                            .shard_size = 3,
+                            .early_replies = true,
+                            .troubles = {Trouble::kDieUnheard}};
+  const SimulationFigures sum =
+      run_narrowed(narrowing, "--set --shard-size 3 --early-replies --troubles die-unheard", 6);
+  EXPECT_TRUE(has_reached(sum, RareState::kEarlyWriteSetAside));
+}
+
+TEST_F(ClusterSimulation, AShardWithoutItsMajorityIsRecovered) {
+  const Narrowing narrowing{.shard_size = 3, .troubles = {Trouble::kRecover}};
+  const SimulationFigures sum = run_narrowed(narrowing, "--shard-size 3 --troubles recover", 6);
+  EXPECT_TRUE(has_reached(sum, RareState::kRecovery));
+}
+
+TEST_F(ClusterSimulation, FeedsAndFlushesGoWithMoves) {
+  const Narrowing narrowing{.feeds = true, .flushes = true, .moves = true};
+  const SimulationFigures sum = run_narrowed(narrowing, "--feeds --flushes --moves", 6);
+  EXPECT_TRUE(has_reached(sum, RareState::kFlushDuringMove));
 }
 
 TEST_F(ClusterSimulation, MachinesSettleAndLoseNothing) {
@@ -129,10 +154,10 @@ TEST_F(ClusterSimulation, AShardGoesOnIfAMachineIsLostWhileItsReplicasCompare) {
 
 TEST(SimulationMix, SeedsDrawEveryFeatureAndEveryTroubleWithoutAFlag) {
   std::string mixes;
-  for (uint64_t seed = 1; seed <= 100; ++seed) mixes += draw_mix(seed, {}).text() + " \n";
+  for (uint64_t seed = 1; seed <= 200; ++seed) mixes += draw_mix(seed, {}).text() + " \n";
   for (const char* const feature :
-       {"strict set", "merging set", "strict cluster of 3", "merging cluster of 1", "witness",
-        "was standalone", "format level", "long writes", "long rows", "patches", "flushes"}) {
+       {"set of 2", "set of 3", "set of 5", "shards of 2 2 2", "shards of 3 3 3", "shards of 1", "witness",
+        "was standalone", "long writes", "long rows", "patches", "feeds", "early replies", "flushes"}) {
     EXPECT_NE(mixes.find(feature), std::string::npos) << feature;
   }
   for (size_t kind = 0; kind <= static_cast<size_t>(Trouble::kRepair); ++kind) {
@@ -146,13 +171,33 @@ TEST(SimulationMix, FlagForWhatASeedHasDrawnChangesNothing) {
   for (uint64_t seed = 1; seed <= 100; ++seed) {
     const Mix mix = draw_mix(seed, {});
     const Narrowing same{.layout = mix.layout,
-                         .strict = mix.strict,
                          .witness = mix.witness,
                          .was_standalone = mix.was_standalone,
                          .long_writes = mix.has_long_writes(),
                          .long_rows = mix.long_rows,
-                         .patches = mix.patches};
+                         .patches = mix.patches,
+.feeds = mix.feeds,
+.early_replies = mix.early_replies,
+.flushes = mix.flushes};
     EXPECT_EQ(draw_mix(seed, same).text(), mix.text());
+  }
+}
+
+TEST(SimulationMix, EachNodeBeginsInOneShard) {
+  Mix mix;
+  mix.shard_sizes = {1, 3, 1, 2};
+  std::vector<size_t> shards;
+  for (size_t node = 0; node < mix.nodes(); ++node) shards.push_back(mix.shard_of(node));
+  EXPECT_EQ(shards, (std::vector<size_t>{0, 1, 2, 3, 1, 1, 3}));
+}
+
+TEST(SimulationExcuses, EachQuotesASentenceOfTheManual) {
+  std::ifstream page(SYNTROPY_SOURCE_DIR "/docs/guarantees.md");
+  std::string text;
+  for (std::string word; page >> word;) text += " " + word;
+  for (size_t excuse = 0; excuse < kExcuseCount; ++excuse) {
+    const std::string sentence(sentence_for(static_cast<Excuse>(excuse)));
+    EXPECT_TRUE(sentence.ends_with('.') && text.contains(" " + sentence)) << excuse << sentence;
   }
 }
 
@@ -182,7 +227,7 @@ class ClusterMutant : public ::testing::TestWithParam<Mutant> {
 
 TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
   const Narrowing narrowing{
-      .layout = Layout::kCluster, .strict = false, .troubles = {GetParam().trouble}};
+      .layout = Layout::kCluster, .troubles = {GetParam().trouble}};
   for (uint64_t seed = GetParam().first_seed; seed <= kMutantSeeds; ++seed) {
     Simulation simulation({.seed = seed,
                            .narrowing = narrowing,
@@ -198,18 +243,17 @@ TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
 
 constexpr Mutant kMutants[] = {
     {.name = "SyncsLie",
-     .breaks = "as synced",
+     .breaks = "should have synced",
      .world = WorldFault::kSyncsLie,
      .trouble = Trouble::kLoseAllPower},
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
-     .trouble = Trouble::kMoveSlots,
-     .first_seed = 28},
-    {.name = "HearsOfAllAtOnce",
-     .breaks = "deleted key is back",
-     .world = WorldFault::kAllHeard,
-     .trouble = Trouble::kDieUnheard},
+     .trouble = Trouble::kMoveSlots},
+    {.name = "SyncsLieAndWritesAreLost",
+     .breaks = "an acknowledged write is lost",
+     .world = WorldFault::kSyncsLie,
+     .trouble = Trouble::kLoseAllPower},
     {.name = "PurgesTombstones",
      .breaks = "other rows",
      .world = WorldFault::kPurge,

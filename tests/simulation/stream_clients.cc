@@ -1,10 +1,12 @@
 #include "tests/simulation/stream_clients.h"
 
+#include "storage/base/slot.h"
 #include "storage/types/streams/stream_producers.h"
 
 namespace syntropy::testing {
 namespace {
 
+constexpr const char* kStreamKeys[] = {"{k1}stream", "{k2}stream", "{k3}stream"};
 // Nothing is forgotten within a run, in which a clock may be days ahead.
 constexpr Deduplication kLongMemory{.duration_s = 86'400'000, .max_messages = 10'000};
 
@@ -13,17 +15,18 @@ constexpr Deduplication kLongMemory{.duration_s = 86'400'000, .max_messages = 10
 void StreamClients::add(Tick& tick, const std::string& key, Effects* effects) {
   Stream stream(tick, 0, key);
   // One stream counts its ids, so that two primaries give out the same.
-  const EntryId id = *stream.automatic_id(stream.last_id(), key == kKeys[0] ? 0 : tick.now_ms());
+  const EntryId id =
+      *stream.automatic_id(stream.last_id(), key == kStreamKeys[0] ? 0 : tick.now_ms());
   stream.add(id, {{"field", "value"}});
   effects->added = stream.entries({id, id});
-  if (key != kKeys[1]) return;
+  if (key != kStreamKeys[1]) return;
   const std::string& message = effects->messages.emplace_back(std::to_string(++messages_));
   StreamProducers(tick, 0, key, kLongMemory).remember("producer", message, id);
 }
 
-void StreamClients::consume(Stream& stream, const std::string& name, Known& known,
-                            Effects* effects) {
-  std::set<TaggedId>& delivered = known.groups[name].delivered;
+void StreamClients::consume(Stream& stream, const std::string& key, Effects* effects) {
+  const std::string& name = effects->group;
+  std::set<TaggedId>& delivered = streams_[key].groups[name].delivered;
   if (random_.one_in(2)) {
     if (random_.one_in(3))
       stream.reclaim({name, "d"}, 0, 2, [](TaggedId, std::string_view, const StreamDelivery&) {});
@@ -44,10 +47,16 @@ void StreamClients::consume(Stream& stream, const std::string& name, Known& know
   for (const TaggedId entry : pending) ids.push_back(entry.id);
   stream.acknowledge(name, ids);
   effects->acknowledged = std::move(pending);
-  if (random_.one_in(4)) delete_acknowledged(stream, known);
+  if (random_.one_in(4)) delete_acknowledged(stream, key);
 }
 
-void StreamClients::delete_acknowledged(Stream& stream, Known& known) {
+// A leader whose rows are not whole may have a group's place without the entries before it.
+void StreamClients::report_undelivered(const std::string& key, const std::string& what) {
+  world_.fail_unless_rolled_back({slot_of(key), 0, world_.now()}, what);
+}
+
+void StreamClients::delete_acknowledged(Stream& stream, const std::string& key) {
+  Known& known = streams_[key];
   const std::vector<TaggedId> before = stream.entries({});
   if (before.empty()) return;
   if (random_.one_in(2)) {
@@ -59,34 +68,40 @@ void StreamClients::delete_acknowledged(Stream& stream, Known& known) {
     if (!stream.fields(entry).empty()) continue;
     known.deleted.insert(entry);
     for (const auto& [name, state] : stream.groups()) {
-      if (!known.groups[name].delivered.contains(entry) && violation_.empty())
-        violation_ = "entry " + entry.id.text() + " was deleted before it reached " + name;
+      if (!known.groups[name].delivered.contains(entry))
+        report_undelivered(key,
+                           "entry " + entry.id.text() + " was deleted before it reached " + name);
     }
   }
 }
 
 StreamClients::Effects StreamClients::execute(Tick& tick, const std::string& key) {
   Effects effects;
+  effects.at = world_.now();
   effects.group = random_.one_in(3) ? "slow" : "quick";
-  Known& known = streams_[key];
   Stream stream(tick, 0, key);
   if (!stream.group(effects.group)) {
-    ++known.groups[effects.group].creations;
     stream.set_group(effects.group, {}, 0);
   } else if (random_.one_in(3)) {
     add(tick, key, &effects);
   } else {
-    consume(stream, effects.group, known, &effects);
+    consume(stream, key, &effects);
   }
   return effects;
 }
 
 void StreamClients::note_reply(const std::string& key, const Effects& effects) {
   Known& known = streams_[key];
-  known.added.insert(effects.added.begin(), effects.added.end());
-  known.messages.insert(effects.messages.begin(), effects.messages.end());
-  known.groups[effects.group].acknowledged.insert(effects.acknowledged.begin(),
-                                                  effects.acknowledged.end());
+  for (const TaggedId entry : effects.added) known.added[entry] = effects.at;
+  for (const std::string& message : effects.messages) known.messages[message] = effects.at;
+  for (const TaggedId entry : effects.acknowledged)
+    known.groups[effects.group].acknowledged[entry] = effects.at;
+}
+
+void StreamClients::request() {
+  const std::string key = kStreamKeys[random_.below(std::size(kStreamKeys))];
+  const std::optional<Admitted> admitted = admit_anywhere(world_, key);
+  if (admitted && request(*admitted, key)) world_.observer().served(*admitted->node, slot_of(key));
 }
 
 bool StreamClients::request(const Admitted& admitted, const std::string& key) {
@@ -102,40 +117,42 @@ bool StreamClients::request(const Admitted& admitted, const std::string& key) {
   return true;
 }
 
-std::string StreamClients::check(SimNode& owner, const std::string& key, bool may_have_lost) {
-  Tick tick(owner.keyspace());
+void StreamClients::check() {
+  for (auto& [key, known] : streams_) check(key, known);
+}
+
+void StreamClients::check(const std::string& key, Known& known) {
+  Tick tick(world_.owner_of(slot_of(key)).keyspace());
   tick.begin_command(0, ReadTier::kDisk);
   tick.begin_write();
   Stream stream(tick, 0, key);
-  std::string violation = violation_;
-  const auto expect = [&](bool holds, TaggedId entry, const std::string& otherwise) {
-    if (!holds && violation.empty())
-      violation = "entry " + entry.id.text() + " of " + key + otherwise;
-    return holds;
-  };
-  const Known& known = streams_[key];
-  for (const TaggedId entry : known.added) {
-    expect(may_have_lost || known.deleted.contains(entry) || !stream.fields(entry).empty(), entry,
-           " is lost");
+  const auto named = [&key](TaggedId entry) { return "entry " + entry.id.text() + " of " + key; };
+  for (const auto& [entry, at] : known.added) {
+    if (!known.deleted.contains(entry) && stream.fields(entry).empty())
+      world_.report_loss(key, at, named(entry) + " is lost");
   }
-  for (const std::string& message : known.messages) {
-    if (!may_have_lost && !StreamProducers(tick, 0, key, kLongMemory).find("producer", message))
-      return "message " + message + " of " + key + " is forgotten";
+  for (const auto& [message, at] : known.messages) {
+    if (!StreamProducers(tick, 0, key, kLongMemory).find("producer", message))
+      world_.report_loss(key, at, "message " + message + " of " + key + " is forgotten");
   }
-  for (const auto& named : stream.groups()) {
-    const std::string& name = named.first;
-    Group& group = streams_[key].groups[name];
+  for (const auto& [name, state] : stream.groups()) {
+    Group& group = known.groups[name];
     stream.deliver({name, "c"}, UINT64_MAX, true,
                    [&](TaggedId entry, std::string_view) { group.delivered.insert(entry); });
-    for (const TaggedId entry : stream.entries({}))
-      expect(group.delivered.contains(entry), entry, " never reaches the group " + name);
-    if (may_have_lost || group.creations != 1) continue;
+    for (const TaggedId entry : stream.entries({})) {
+      if (!group.delivered.contains(entry))
+        report_undelivered(key, named(entry) + " never reaches the group " + name);
+    }
     stream.walk_pending(name, {}, [&](TaggedId entry, const StreamDelivery&) {
-      return expect(!group.acknowledged.contains(entry), entry,
-                    " was acknowledged, and is back in " + name);
+      if (group.acknowledged.contains(entry)) {
+        world_.report_loss(key, group.acknowledged.at(entry),
+                           named(entry) + " was acknowledged, and is back in " + name);
+      }
+      return true;
     });
   }
-  return tick.error().ok() ? violation : std::string(tick.error().message());
+  if (!tick.error().ok())
+    world_.fail(key + " can't be read: " + std::string(tick.error().message()));
 }
 
 }  // namespace syntropy::testing

@@ -7,6 +7,7 @@ namespace syntropy::testing {
 void Troubles::begin() {
   until_ = world_.now() + world_.options().trouble_ms;
   clocks_.skew_clocks();
+  operator_.tend();
   world_.in(100, [this] { strike(); });
 }
 
@@ -51,10 +52,6 @@ void Troubles::end() {
     }
     if (node->up()) node->resume();
     node->disk().mend();
-    if (node->formats() < FormatLevel::kTerms) {
-      node->kill();
-      node->install(kNewestFormatLevel);
-    }
     processes_.start_again(*node);
   }
   repair(/*is_complete=*/true);
@@ -67,7 +64,6 @@ void Troubles::fail_resolver() {
 }
 
 void Troubles::cause(Trouble trouble) {
-  using Loss = DiskTrouble::Loss;
   // clang-format off
   switch (trouble) {
     case Trouble::kKill: return processes_.kill();
@@ -75,18 +71,17 @@ void Troubles::cause(Trouble trouble) {
     case Trouble::kLoseAllPower: return processes_.lose_all_power();
     case Trouble::kStopProcess: return processes_.stop_process();
     case Trouble::kDieUnheard: return processes_.die_unheard();
-    case Trouble::kUpgrade: return processes_.upgrade();
     case Trouble::kFailDisk: return disks_.fail_disk();
     case Trouble::kSlowDisk: return disks_.slow_disk();
     case Trouble::kFillDisk: return disks_.fill_disk();
     case Trouble::kReachReserve: return disks_.reach_reserve();
     case Trouble::kHangDisk: return disks_.hang_disk(DiskHang::kSyncs);
     case Trouble::kFreezeDisk: return disks_.hang_disk(DiskHang::kWrites);
-    case Trouble::kOldDisk: return disks_.lose_writes(Loss::kOldCopy);
-    case Trouble::kEmptyDisk: return disks_.lose_writes(Loss::kEmptied);
-    case Trouble::kLostFile: return disks_.lose_writes(Loss::kLostFile);
-    case Trouble::kFlipBit: return disks_.lose_writes(Loss::kFlippedBit);
-    case Trouble::kCutLog: return disks_.lose_writes(Loss::kCutLog);
+    case Trouble::kOldDisk: return disks_.lose_writes(DiskLoss::kOldCopy);
+    case Trouble::kEmptyDisk: return disks_.lose_writes(DiskLoss::kEmptied);
+    case Trouble::kLostFile: return disks_.lose_writes(DiskLoss::kLostFile);
+    case Trouble::kFlipBit: return disks_.lose_writes(DiskLoss::kFlippedBit);
+    case Trouble::kCutLog: return disks_.lose_writes(DiskLoss::kCutLog);
     case Trouble::kPartition: return links_.partition();
     case Trouble::kIsolate: return links_.isolate();
     case Trouble::kOneWay: return links_.one_way();
@@ -102,8 +97,7 @@ void Troubles::cause(Trouble trouble) {
     case Trouble::kFailOverToFilled: return operator_.fail_over_to_filled();
     case Trouble::kForgetAndMeet: return operator_.forget_and_meet();
     case Trouble::kMoveSlots: return operator_.move_slots();
-    case Trouble::kSetSlot: return operator_.set_slot();
-    case Trouble::kSwitchMode: return operator_.switch_mode();
+    case Trouble::kRecover: return operator_.lose_majority();
     case Trouble::kRepair: return repair(/*is_complete=*/false);
   }
   // clang-format on

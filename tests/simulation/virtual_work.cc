@@ -45,7 +45,6 @@ void VirtualWork::run_first(Lane& lane) {
   const TimeMs taken_ms = busy_ms();
   job_spools_.reset();
   if (taken_ms == 0) return next(lane);
-  applies_until_ = process_.network().now() + taken_ms;
   process_.in(taken_ms, [this, &lane] { next(lane); });
 }
 

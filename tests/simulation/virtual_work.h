@@ -50,9 +50,6 @@ class VirtualWork final : public StoreWork {
   /// How long the job that runs now has taken so far. 0 outside of a job.
   TimeMs busy_ms() const;
 
-  /// Whether such a job is under way.
-  bool applies_spool() const { return process_.network().now() < applies_until_; }
-
   /// What a tick waits for, as Durability::end_tick() says it. 0: no sync.
   Durability::Point sync_point() const { return policy_ == SyncPolicy::kAlways ? 1 : 0; }
 
@@ -88,7 +85,6 @@ class VirtualWork final : public StoreWork {
   const TimeMs* spool_step_ms_ = nullptr;
   std::optional<size_t> job_spools_;  // pending when the running job began; unset: none runs
   uint64_t job_commits_ = 0;
-  TimeMs applies_until_ = 0;
 };
 
 }  // namespace syntropy::testing

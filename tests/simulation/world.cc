@@ -23,7 +23,6 @@ SimSettings settings_for(const Mix& mix, WorldFault fault, MemoryDns& dns) {
   settings.node_timeout = mix.node_timeout_ms;
   settings.replication_timeout_ms = mix.replication_timeout_ms;
   settings.sync = mix.sync;
-  settings.strict = mix.strict;
   settings.backlog_bytes = mix.backlog_bytes;
   if (mix.staged_bytes) settings.staged_bytes = *mix.staged_bytes;
   if (mix.row_elements) settings.part_limits.elements = *mix.row_elements;
@@ -35,7 +34,8 @@ SimSettings settings_for(const Mix& mix, WorldFault fault, MemoryDns& dns) {
     settings.spool_step_ms = mix.spool_step_ms;
     settings.jobs_take_spool_steps = true;
   }
-  if (mix.is_set()) settings.declare({"set", 1, static_cast<uint32_t>(mix.nodes - 1)}, mix.nodes);
+  if (mix.is_set())
+    settings.declare({"set", 1, static_cast<uint32_t>(mix.nodes() - 1)}, mix.nodes());
   if (mix.witness) settings.places[2].is_witness = true;
   settings.syncs_lie = fault == WorldFault::kSyncsLie;
   settings.purge = fault == WorldFault::kPurge;
@@ -45,6 +45,11 @@ SimSettings settings_for(const Mix& mix, WorldFault fault, MemoryDns& dns) {
 
 }  // namespace
 
+bool Past::may_have_flushed(uint16_t slot, TimeMs since) const {
+  return std::ranges::any_of(
+      flushes, [&](const Flush& flush) { return flush.at >= since && flush.slots.contains(slot); });
+}
+
 World::World(const SimulationOptions& options)
     : options_(options),
       mix_(draw_mix(options.seed, options.narrowing)),
@@ -53,6 +58,9 @@ World::World(const SimulationOptions& options)
       network_(random_.next()),
       settings_(settings_for(mix_, options.world_fault, dns_)),
       observer_([this](std::string what) { fail(std::move(what)); },
+                [this](uint16_t slot, TimeMs since, std::string what) {
+                  fail_unless_rolled_back({slot, since, now()}, std::move(what));
+                },
                 [this](uint16_t slot) { return claimed_out_of_reach(slot); }) {
   network_.run_until(kStartMs);
   network_.set_latency_ms(1);
@@ -63,13 +71,12 @@ World::World(const SimulationOptions& options)
         XXH3_64bits_withSeed(payload.data(), payload.size(), XXH3_64bits(state, sizeof(state)));
     observer_.sent(from, to, type, payload);
   };
-  for (size_t i = 0; i < mix_.nodes; ++i) add_node().install(mix_.formats[i]);
+  for (size_t i = 0; i < mix_.nodes(); ++i) add_node();
 }
 
 SimNode& World::add_node() {
   nodes_.push_back(
       std::make_unique<SimNode>(nodes_.size(), network_, settings_, random_.next(), watch_));
-  past_.lost_at.push_back(0);
   return *nodes_.back();
 }
 
@@ -82,6 +89,29 @@ void World::fail(std::string what) {
   violation_ = "at " + std::to_string(network_.now()) + " ms: " + std::move(what);
   trace(violation_);
   if (options_.trace) trace_nodes();
+}
+
+void World::fail_unless_rolled_back(const Loss& loss, std::string what) {
+  if (!excuses_.may_allow(loss)) return fail(std::move(what));
+  doubts_.emplace_back(loss, std::move(what));
+}
+
+void World::report_loss(std::string_view key, TimeMs written_at, std::string what) {
+  if (past_.may_have_flushed(slot_of(key), written_at)) return;
+  fail_unless_rolled_back({slot_of(key), written_at, now()}, std::move(what));
+}
+
+void World::judge_rollbacks() {
+  for (const auto& [loss, what] : std::exchange(doubts_, {})) {
+    if (!excuses_.allow(loss)) fail(what + ", as seen at " + std::to_string(loss.seen_at) + " ms");
+  }
+  figures_.excuses = excuses_.used();
+}
+
+void World::watch_faults() {
+  shards_.look();
+  health_.look();
+  excuses_.look();
 }
 
 std::string World::describe(SimNode& node, bool all) {
@@ -109,15 +139,17 @@ std::string World::describe(SimNode& node, bool all) {
   if (node.process().is_blocked()) text += ", blocked";
   if (const size_t spools = node.keyspace().spools().pending_count(); spools != 0)
     text += ", " + std::to_string(spools) + " spools";
-  if (mix_.strict) {
-    const ShardGroup& group = membership.group();
-    text += ", " + std::string(consistency_name(group.state().config.mode)) + " in term " +
-            std::to_string(round_of(group.state().promised)) +
-            (group.state().recovering ? ", recovering" : "") +
-            (membership.has_lost_data() ? ", hollow" : "") +
-            (group.leadership().has_commits ? ", leads" : "") + ", serves '" +
-            group.slots().served.text() + "' gives '" + group.slots().leaving.text() + "'";
-  }
+  const ShardGroup& group = membership.group();
+  text += ", term " + std::to_string(round_of(group.state().promised)) + " of " +
+          std::to_string(group.state().config.members.size()) +
+          (group.state().config.is_joint() ? " (joint)" : "") +
+          (group.state().recovering ? ", recovering" : "") +
+          (membership.has_lost_data() ? ", hollow" : "") +
+          (group.leadership().has_majority ? ", leads" : "") + ", serves '" +
+          group.slots().served.text() + "' gives '" + group.slots().leaving.text() + "'";
+  if (const SimNode* const host =
+          membership.witness_host() ? find(membership.witness_host()) : nullptr)
+    text += ", witness at " + host->name();
   if (!options_.trace_key.empty()) {
     text += ", sets aside " + std::to_string(node.keyspace().set_aside().entries) + ", has " +
             describe_row(node);
@@ -127,8 +159,6 @@ std::string World::describe(SimNode& node, bool all) {
   const ShardState& shard = membership.group().state();
   text += ", members";
   for (const NodeId& id : shard.config.nodes()) text += " " + id.hex().substr(0, 4);
-  if (shard.config.is_joint()) text += " (joint)";
-  if (shard.recovering && !mix_.strict) text += ", recovering";
   if (!told->replication.complete) text += ", incomplete";
   return text + ", knows " + std::to_string(membership.members().size()) + ", told '" +
          told->claim.slots.text() + "' in " + std::to_string(told->claim.epoch) + ", current " +
@@ -202,15 +232,6 @@ std::vector<SimNode*> World::peers_of(SimNode& node) {
   return peers;
 }
 
-// Of members: what only others have is given up.
-std::vector<Engine*> World::other_stores(const SimNode& but) {
-  std::vector<Engine*> stores;
-  for (auto& node : nodes_) {
-    if (node.get() != &but && !is_forgotten(*node)) stores.push_back(&node->engine());
-  }
-  return stores;
-}
-
 SimNode& World::owner_of(uint16_t slot) {
   const auto owner = std::ranges::find_if(nodes_, [slot](const auto& node) {
     return node->up() && node->membership().slots().owner(slot) == node->id();
@@ -239,66 +260,12 @@ bool World::claimed_out_of_reach(uint16_t slot) const {
   });
 }
 
-// By a node that is up, and hasn't heard of it again.
 bool World::is_forgotten(const SimNode& node) const {
-  if (!past_.forgotten.contains(node.index())) return false;
+  if (node.index() >= kMaxWatchedNodes || !has_node(past_.forgotten.since(0), node.index()))
+    return false;
   return std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
     return other->up() && other->cluster().membership().members().find(node.id()) == nullptr;
   });
-}
-
-void World::note_purges(SimNode& node) {
-  if (!node.running() || node.is_witness()) return;
-  ledger_.find_again(node.engine());
-  const NodeId primary = node.membership().primary();
-  SimNode* owner = primary ? find(primary) : &node;
-  if (owner == nullptr || !owner->running() || owner->membership().primary()) return;
-  // Who comes from another shard may have purged there.
-  const LogPosition position = node.log().position();
-  if (position.lineage() != owner->log().position().lineage() || position.owed) return;
-  const SlotRanges& slots = owner->membership().epochs().slots;
-  ledger_.note_purges(node.index(), node.engine(),
-                      [&](const std::string& key) { return slots.contains(slot_of(key)); });
-}
-
-// What the store has of the required writes, before something happens to it.
-std::vector<Ledger::Number> World::held_by(SimNode& node) {
-  note_purges(node);  // what it has purged since the last look it will have no more
-  return ledger_.held(node.engine());
-}
-
-Write World::write_at(SimNode& node, const std::string& key) {
-  Write write;
-  write.key = key;
-  write.node = node.index();
-  write.began = node.began();
-  write.clock_set = node.clock().set_at();
-  write.slow = past_.slow.count(node.index()) != 0;
-  const bool is_replaced = std::ranges::any_of(nodes_, [&](const auto& other) {
-    return other.get() != &node && other->up() &&
-           other->membership().epochs().slots.contains(slot_of(key)) &&
-           other->membership().epochs().config_epoch >= node.membership().epochs().config_epoch;
-  });
-  write.replaced = observer_.may_be_split() && is_replaced;
-  write.is_beside_older = !node.keyspace().formats().allows(FormatLevel::kTerms);
-  write.history = node.log().position().history;
-  if (const auto at = past_.skewed_at.find(node.log().position().lineage());
-      at != past_.skewed_at.end())
-    write.skewed_at = at->second;
-  write.at = now();
-  const bool is_outsider =
-      past_.forgotten.contains(node.index()) && std::ranges::any_of(nodes_, [&](const auto& other) {
-        return other->up() && other->membership().members().find(node.id()) == nullptr;
-      });
-  write.as_outsider = is_outsider && past_.took_over;
-  // The others purge without an outsider, up to any time.
-  if (is_outsider) write.lost_watermark = UINT64_MAX;
-  if (past_.lost_at[node.index()] == 0 || network_.is_whole()) return write;
-  for (const auto& other : nodes_) {
-    if (other->up() && other->membership().shard() == node.membership().shard())
-      write.lost_watermark = std::max(write.lost_watermark, other->keyspace().purged_up_to());
-  }
-  return write;
 }
 
 }  // namespace syntropy::testing

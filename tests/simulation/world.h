@@ -1,5 +1,6 @@
 // World: what the clients, the troubles and the checks of one simulation (simulation.h) share: the
-// mix, the nodes, their network, the random numbers, the ledger, the observer, and what has happened so far.
+// mix, the nodes, their network, the random numbers, the ledger, the observer, the excuses, and what has
+// happened so far.
 //
 // The order of the random draws decides what a seed does.
 //
@@ -12,15 +13,18 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "storage/base/random.h"
-#include "tests/simulation/impairments.h"
+#include "tests/simulation/excuses.h"
+#include "tests/simulation/health_watch.h"
 #include "tests/simulation/ledger.h"
 #include "tests/simulation/mix.h"
 #include "tests/simulation/observer.h"
 #include "tests/simulation/rare_states.h"
+#include "tests/simulation/shard_watch.h"
 #include "tests/simulation/sim_node.h"
 #include "tests/support/memory_network.h"
 
@@ -33,7 +37,6 @@ enum class WorldFault : uint8_t {
   kSyncsLie,  // a sync says that it is done, and forgets everything at the loss of power
   kPurge,     // tombstones go at once, whoever may still have what they delete
   kNoLinger,  // whose slot it was is forgotten before whose it is now is heard
-  kAllHeard,  // a primary believes at once that nobody has rows that it lacks
 };
 
 struct SimulationOptions {
@@ -50,14 +53,10 @@ struct SimulationOptions {
 struct SimulationFigures {
   uint64_t writes = 0;
   uint64_t acknowledged = 0;
-  uint64_t guaranteed = 0;  // by several nodes
-  uint64_t ordered = 0;     // writes that MajorityClients have checked
+  uint64_t unchanged = 0;   // requests that found nothing to change, such as DEL of a missing key
+  uint64_t early = 0;       // early replies
   uint64_t linearized = 0;  // replies that BankClients have checked
-  uint64_t set_aside = 0;   // transfers of BankClients
   uint64_t refused = 0;     // nobody served the slot
-  uint64_t lost_with_disks = 0;
-  uint64_t purged = 0;  // deletions of which nothing is left
-  uint64_t absent = 0;  // deletions of keys that weren't there
   uint64_t flushes = 0;
   uint64_t compared = 0;    // looks at a replica that had just been found equal to its primary
   uint64_t moves = 0;       // of slots, that were begun
@@ -66,28 +65,31 @@ struct SimulationFigures {
   TimeMs rest_ms = 0;       // from the end of trouble until the cluster was one
   uint64_t trace_hash = 0;  // of everything sent
   RareStates reached;
+  UsedExcuses excuses;  // at the end of the run
 };
 
-/// What has happened in a run that the checks of merge mode must allow for. Impairments has what those of
-/// strict mode do. Nodes are named by their index.
+/// What has happened in a run. Nodes are named by their index.
 struct Past {
-  bool may_have_lost = false;   // acknowledged writes: with a disk, the power or a member
-  bool forced = false;          // a failover without the primary's consent was asked for
-  bool took_over = false;       // a failover without an election was asked for
-  std::set<size_t> forgotten;   // nodes that were forgotten at some time
-  std::set<size_t> slow;        // nodes whose links are, or were, slow
-  std::vector<TimeMs> lost_at;  // by node: when its disk last lost something; 0: never
-  std::map<LineageId, uint64_t> skewed_at;  // Write::skewed_at
-  TimeMs resolver_fails_until = 0;          // lookups may fail until then; UINT64_MAX: DNS is down
-  std::vector<NodeId> former_ids;           // of members that have come back as new nodes
-  size_t changed_disks = 0;                 // empty, salvaged or older ones
-  bool lost_unnoticed = false;              // a node may lack acknowledged writes, and not know it
-  bool left_strict = false;                 // the nodes were told to merge for a while
+  struct Flush {
+    SlotRanges slots;  // whose keys it may have deleted
+    TimeMs at = 0;
+  };
 
-  /// Whether a write that a majority has acknowledged may be missing at a later primary.
-  bool breaks_majority() const {
-    return took_over || !forgotten.empty() || changed_disks > 1 || lost_unnoticed;
+  NodeTimes lost_disk;  // its disk was emptied, salvaged, damaged or replaced by an older one
+  NodeTimes lost_power;
+  NodeTimes forgotten;                   // another node was told to forget it, or it got a new id
+  TimeMs resolver_fails_until = 0;       // lookups may fail until then; UINT64_MAX: DNS is down
+  std::vector<NodeId> former_ids;        // of members that have come back as new nodes
+  bool has_changed_members = false;      // an operator or a lost disk may have resized a shard
+  std::vector<Flush> flushes;            // with or without a reply
+  std::set<std::string> set_aside_keys;  // of all rows that a shard has had set aside
+
+  /// The nodes whose disks have counted for nothing at that time or later.
+  NodeBits given_up_since(TimeMs time) const {
+    return lost_disk.since(time) | forgotten.since(time);
   }
+  /// Whether a flush at that time or later may have deleted the keys of the slot.
+  bool may_have_flushed(uint16_t slot, TimeMs since) const;
 };
 
 class World {
@@ -109,22 +111,13 @@ class World {
   Past& past() { return past_; }
   SimulationFigures& figures() { return figures_; }
   const SimulationFigures& figures() const { return figures_; }
-  Impairments& impairments() { return impairments_; }
+  ShardWatch& shards() { return shards_; }
+  const HealthWatch& health() const { return health_; }
+  Excuses& excuses() { return excuses_; }
+  /// Brings shards(), health() and excuses() up to date. Without any call, nothing is excused.
+  void watch_faults();
   void reach(RareState state) { figures_.reached.set(static_cast<size_t>(state)); }
   bool has_reached(RareState state) const { return figures_.reached[static_cast<size_t>(state)]; }
-
-  // --- what the checks allow for -----------------------------------------------------------------
-
-  /// kNone if the shards were never strict.
-  Excuse excuse() const { return mix_.strict ? impairments_.excuse() : Excuse::kNone; }
-  bool is_always_strict() const { return mix_.strict && !past_.left_strict; }
-  bool is_linearizable() const {
-    return is_always_strict() && excuse() == Excuse::kNone && !impairments_.has_merged_tails();
-  }
-  /// Whether an acknowledged write may be missing in the end.
-  bool may_have_lost() const {
-    return excuse() != Excuse::kNone || (!is_always_strict() && past_.may_have_lost);
-  }
 
   // --- time --------------------------------------------------------------------------------------
 
@@ -162,18 +155,19 @@ class World {
   std::vector<SimNode*> peers_of(SimNode& node);
   /// SimNode::Watch::goes_on.
   void on_resume(std::function<void(SimNode&)> resumed) { watch_.goes_on = std::move(resumed); }
+  /// Whether a node that is up has forgotten this one, and has not met it again.
   bool is_forgotten(const SimNode& node) const;
-  std::vector<Engine*> other_stores(const SimNode& but);
-  /// Tells the ledger of deletions that the node has purged.
-  void note_purges(SimNode& node);
-  std::vector<Ledger::Number> held_by(SimNode& node);
-  /// For the ledger: a write of that key, executed by that node now.
-  Write write_at(SimNode& node, const std::string& key);
 
   // --- violations and the trace ------------------------------------------------------------------
 
   /// The first violation ends the run.
   void fail(std::string what);
+  /// The same, unless a rollback excuses it. judge_rollbacks() has the last word on that.
+  void fail_unless_rolled_back(const Loss& loss, std::string what);
+  /// The same for a write of the key, which is missing now. A later flush is no violation.
+  void report_loss(std::string_view key, TimeMs written_at, std::string what);
+  /// At the end of the run.
+  void judge_rollbacks();
   bool over() const { return !violation_.empty(); }
   const std::string& violation() const { return violation_; }
   void trace(const std::string& what) const;
@@ -196,7 +190,10 @@ class World {
   SimNode::Watch watch_;
   Observer observer_;
   std::vector<std::unique_ptr<SimNode>> nodes_;
-  Impairments impairments_{nodes_};
+  ShardWatch shards_{*this};
+  HealthWatch health_{*this};
+  Excuses excuses_{*this};
+  std::vector<std::pair<Loss, std::string>> doubts_;  // that wait for judge_rollbacks()
   Ledger ledger_;
   Past past_;
   bool troubled_ = false;

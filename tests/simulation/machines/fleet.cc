@@ -84,17 +84,17 @@ void Fleet::change() {
     if (may_lose_one()) take_away(/*is_for_good=*/kind != 1);
   } else if (SimMachine& machine = *staying_[world_.random().below(staying_.size())];
              count > kMachineCopies && machine.front().running()) {
-    remove(machine, machine);
+    remove(machine);
     std::erase(staying_, &machine);
     leaving_.push_back(&machine);
   }
 }
 
-void Fleet::remove(SimMachine& machine, SimMachine& told) {
-  world_.trace(told.name() + " is told to remove " + machine.name());
-  (void)set_machine_leaving(told.front().membership(), machine.front().id(), /*is_leaving=*/true,
-                            told.front().now());
-  told.front().cluster().obey_membership();
+void Fleet::remove(SimMachine& machine) {
+  world_.trace(machine.name() + " is told to leave");
+  SimNode& front = machine.front();
+  (void)set_machine_leaving(front.membership(), front.id(), /*is_leaving=*/true, front.now());
+  front.cluster().obey_membership();
 }
 
 bool Fleet::may_lose_one() const {
@@ -147,7 +147,7 @@ void Fleet::look() {
     // The command has failed if the front could not store it.
     if (SimNode& front = machine->front();
         front.running() && front.membership().machine()->front->leaving.empty())
-      remove(*machine, *machine);
+      remove(*machine);
     if (!are_all_on || !machine->is_on() || !machine->nodes().empty() ||
         is_known(machine->front().membership().self()))
       return false;
@@ -155,13 +155,7 @@ void Fleet::look() {
     machine->kill();
     return true;
   });
-  if (away_ == nullptr || !is_lost_ || !are_all_on) return;
-  if (!is_known(away_->front().id())) {
-    away_ = nullptr;
-  } else if (SimMachine& told = any_machine(); !world_.mix().strict && told.front().running()) {
-    // Only the operator gives up a member of a shard that merges.
-    if (world_.random().one_in(50)) remove(*away_, told);
-  }
+  if (away_ != nullptr && is_lost_ && are_all_on && !is_known(away_->front().id())) away_ = nullptr;
 }
 
 // --- faults --------------------------------------------------------------------------------------

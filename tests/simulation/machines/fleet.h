@@ -61,7 +61,7 @@ class Fleet {
   void change();
   bool may_lose_one() const;
   void take_away(bool is_for_good);
-  void remove(SimMachine& machine, SimMachine& told);
+  void remove(SimMachine& machine);
   void strike();
   void cause(Fault fault, TimeMs span_ms);
   void restart_in(TimeMs ms, SimMachine& machine);

@@ -12,14 +12,13 @@ void KeyClients::write() {
   if (keys_.empty() || random.one_in(4)) keys_.emplace_back();
   const size_t key = random.one_in(4) ? keys_.size() - 1 : random.below(keys_.size());
   const std::string name = name_of(key);
-  const std::optional<Admitted> request = admit_anywhere(world_, name, {WriteAcks::kMajority});
+  const std::optional<Admitted> request = admit_anywhere(world_, name);
   if (!request) return;
   const size_t index = keys_[key].values.size();
   const std::string value = random.one_in(3) ? "" : std::to_string(index);
-  bool is_missing = false;
   const Status done = execute_admitted(*request, [&](Tick& tick) {
     if (value.empty()) {
-      is_missing = !tick.erase(0, name);
+      (void)tick.erase(0, name);
     } else {
       (void)tick.put(0, name, RowKind::kString, value, 0);
     }
@@ -28,8 +27,7 @@ void KeyClients::write() {
   ++world_.figures().writes;
   if (name == world_.options().trace_key)
     world_.trace(request->node->name() + " writes '" + value + "'");
-  // A deletion that finds nothing is a read, and only a strict shard promises that a read isn't stale.
-  if (!done.ok() || (is_missing && !world_.mix().strict)) return;
+  if (!done.ok()) return;
   when_released(*request->node, /*wrote=*/true, request->guarantee, [this, key, index] {
     keys_[key].acknowledged = std::max(keys_[key].acknowledged, index);
     ++world_.figures().acknowledged;

@@ -5,7 +5,6 @@
 
 #include "membership/machines/forecast.h"
 #include "storage/base/slot.h"
-#include "storage/merge/set_aside.h"
 
 namespace syntropy::testing {
 namespace {
@@ -14,8 +13,7 @@ constexpr TimeMs kMachineLookMs = 100;
 constexpr TimeMs kSettleMs = 120'000;
 
 SimulationOptions for_machines(SimulationOptions options) {
-  const bool is_strict = options.narrowing.strict.value_or(options.seed % 5 != 0);
-  options.narrowing = {.layout = Layout::kCluster, .strict = is_strict, .machines = true};
+  options.narrowing = {.layout = Layout::kCluster, .machines = true};
   return options;
 }
 
@@ -23,8 +21,6 @@ SimulationOptions for_machines(SimulationOptions options) {
 
 MachineSimulation::MachineSimulation(const SimulationOptions& options)
     : world_(for_machines(options)) {
-  // A strict shard syncs each write anyway. One that merges promises no more than its policy.
-  if (!world_.mix().strict) world_.settings().sync = SyncPolicy::kAlways;
   world_.settings().spool_step_ms = 0;  // no client writes through a spool
 }
 
@@ -46,7 +42,7 @@ std::string MachineSimulation::run() {
   settle("the cluster");
   world_.figures().rest_ms = world_.now() - began;
   if (!world_.over()) keys_.check();
-  if (!world_.over() && world_.mix().strict) banks_.check();
+  if (!world_.over()) banks_.check();
   return world_.violation();
 }
 
@@ -56,9 +52,8 @@ void MachineSimulation::look() {
   fleet_.look();
   for (const auto& node : world_.nodes()) {
     if (!node->up()) continue;
-    world_.observer().look(*node, /*took_over=*/false);
+    world_.observer().look(*node);
     look_at_members(*node);
-    if (!world_.troubled() && !fleet_.leaving().empty()) drop_set_aside_writes(*node);
     if (world_.options().trace) world_.trace_change(*node);
   }
 }
@@ -74,26 +69,11 @@ void MachineSimulation::look_at_members(SimNode& node) {
   }
 }
 
-// A shard keeps its last slots while it has such writes, and the status asks the operator to drop them.
-// The check of the keys doesn't look there.
-void MachineSimulation::drop_set_aside_writes(SimNode& node) {
-  if (world_.mix().strict || !node.running() || node.membership().primary()) return;
-  std::vector<SetAsideSummary> entries;
-  {
-    Tick reading(node.keyspace());
-    reading.begin_command(node.keyspace().clock().wall_ms(), ReadTier::kDisk);
-    if (Result<std::vector<SetAsideSummary>> listed = list_set_aside(reading); listed.ok())
-      entries = *std::move(listed);
-  }
-  for (const SetAsideSummary& entry : entries)
-    (void)node.write(node.generation(), [&](Tick& tick) { (void)drop_set_aside(tick, entry.id); });
-}
-
 // Clients go on while the cluster settles.
 void MachineSimulation::send_requests() {
   if (world_.over()) return;
   world_.in(1 + world_.random().below(world_.troubled() ? 100 : 400), [this] { send_requests(); });
-  world_.mix().strict&& world_.random().one_in(2) ? banks_.request() : keys_.write();
+  world_.random().one_in(2) ? banks_.request() : keys_.write();
 }
 
 void MachineSimulation::settle(const std::string& what) {
@@ -151,8 +131,7 @@ std::string MachineSimulation::unrest_of(const std::vector<Placed>& members, siz
     machines.insert(machine);
     zones.insert(machine->zone());
     const Membership& membership = node->membership();
-    if (!node->is_member() || membership.group().is_strict() != world_.mix().strict)
-      return node->name() + " doesn't count in its shard";
+    if (!node->is_member()) return node->name() + " doesn't count in its shard";
     if (node->log().offset() != members.front().node->log().offset() ||
         node->keyspace().key_count(0) != members.front().node->keyspace().key_count(0))
       return shard + " has unequal members";

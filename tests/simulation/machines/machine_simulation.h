@@ -5,7 +5,7 @@
 //   3. The faults end, and the cluster must settle.
 //
 // It checks all the time what observer.h says, and that a shard with slots never goes below three members.
-// In the end the layout is even, the copies are equal, and no acknowledged write is lost.
+// In the end the layout is even, the copies are equal, and no acknowledged write is lost. Nothing is excused.
 //
 // Thread safety: none.
 #pragma once
@@ -24,7 +24,7 @@ namespace syntropy::testing {
 
 class MachineSimulation {
  public:
-  /// Of the narrowing, only the mode counts.
+  /// The narrowing doesn't count.
   explicit MachineSimulation(const SimulationOptions& options);
 
   /// Runs to the end; the first violation in words, or nothing.
@@ -41,7 +41,6 @@ class MachineSimulation {
 
   void look();
   void look_at_members(SimNode& node);
-  void drop_set_aside_writes(SimNode& node);
   void send_requests();
   void settle(const std::string& what);
   std::string unrest();  // why the layout is not as it should be; empty: it is

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "storage/types/list.h"
+#include "tests/simulation/liveness.h"
 #include "tests/simulation/relay/sim_connection.h"
 #include "tests/simulation/relay/sim_server.h"
 
@@ -16,7 +17,7 @@ constexpr uint64_t kRequestsPerRound = 40;
 constexpr size_t kMaxOpenCommands = 12;
 constexpr TimeMs kWaitCheckMs = 100;
 
-// A set's default is five node timeouts. The short one ends before most elections do.
+// The default is five node timeouts. The short one ends before most elections do.
 TimeMs draw_timeout_ms(const SimSettings& settings, Random& random) {
   return random.one_in(3) ? SimNode::kWriteAcksTimeoutMs : 5 * settings.node_timeout;
 }
@@ -59,9 +60,8 @@ std::vector<uint64_t> read_numbers(SimNode& node, const std::string& key) {
 
 }  // namespace
 
-RelayClients::RelayClients(World& world, LivenessCheck& liveness)
+RelayClients::RelayClients(World& world)
     : world_(world),
-      liveness_(liveness),
       random_(SeededRandom(world.options().seed).next()),
       timeout_ms_(draw_timeout_ms(world.settings(), random_)) {
   if (!world_.mix().is_set()) return;
@@ -81,6 +81,7 @@ RelayClients::~RelayClients() {
 
 void RelayClients::begin() {
   if (servers_.empty()) return;
+  new_round();
   constexpr auto kMaxPausesMs = std::to_array<TimeMs>({20, 60, 200});
   for (uint64_t left = 2 + random_.below(3); left != 0; --left)
     act(nullptr, world_.mix().pause_factor * kMaxPausesMs[random_.below(kMaxPausesMs.size())]);
@@ -147,8 +148,8 @@ void RelayClients::send_requests(SimConnection& connection) {
 }
 
 uint64_t RelayClients::new_round() {
-  flushes_before_.push_back(world_.figures().flushes);
-  return flushes_before_.size() - 1;
+  began_at_.push_back(world_.now());
+  return began_at_.size() - 1;
 }
 
 uint64_t RelayClients::next_round() {
@@ -170,18 +171,15 @@ void RelayClients::check_waits() {
   world_.in(kWaitCheckMs, [this] { check_waits(); });
   for (const ConnectionPtr& connection : connections_) {
     SimNode& member = connection->server().node();
-    // With `appendfsync always`, each reply of a node waits for the sync of its last commit.
-    // With `everysec`, a write waits for an overdue sync for as long as its node serves as the primary.
-    const SyncPolicy sync = world_.settings().sync;
-    const bool serves = member.running() && !member.membership().primary() && member.may_serve();
-    const bool awaits_disk =
-        member.disk_hang() != DiskHang::kNone &&
-        (sync == SyncPolicy::kAlways || (sync == SyncPolicy::kEverySecond && serves));
-    if (!member.running() || member.is_frozen() || awaits_disk) connection->excuse_wait();
+    if (connection->open_commands() == 0) continue;
+    if (world_.excuses().may_hold_replies(member)) connection->note_hold();
     const TimeMs waited_ms = world_.now() - connection->progress_at();
-    if (connection->open_commands() == 0 ||
-        waited_ms <= max_wait_ms(world_.settings(), timeout_ms_))
+    const TimeMs limit_ms = max_wait_ms(world_.settings(), timeout_ms_);
+    if (waited_ms <= limit_ms) continue;
+    if (world_.now() - connection->held_at() <= limit_ms) {
+      world_.excuses().note_long_wait();
       continue;
+    }
     world_.fail("a client of " + member.name() + " has had no reply for " +
                 std::to_string(waited_ms) + " ms");
   }
@@ -206,20 +204,19 @@ void RelayClients::probe_members() {
 
 void RelayClients::check_liveness() {
   const TimeMs since = world_.now() - LivenessCheck::kNodeTimeouts * world_.settings().node_timeout;
-  const LivenessCheck::NodeBits majority =
-      liveness_.sound_majority_since(since, LivenessCheck::Writes::kAdding);
-  std::string names;
+  if (since < began_at_.front()) return;
+  NodeBits relaying = 0;
   for (size_t i = 0; i < servers_.size(); ++i) {
-    if ((majority >> i & 1) == 0) continue;
-    if (relayed_at_[i] >= since) return;
-    names += " " + std::to_string(i);
+    if (relayed_at_[i] >= since) relaying |= bit_of(i);
   }
-  if (majority == 0) return;
+  world_.watch_faults();
+  const NodeBits majority = world_.excuses().find_majority(0, since, Writes::kAdding).value_or(0);
+  // A primary that is the only member has nobody to pass writes on to it.
+  if (count_nodes(majority) <= 1 || (majority & relaying) != 0) return;
   world_.fail(
       "none of these nodes has passed on a write for five node timeouts, though they were sound "
-      "and "
-      "connected:" +
-      names);
+      "and connected:" +
+      node_numbers(majority));
 }
 
 std::string RelayClients::unrest() const {
@@ -232,17 +229,16 @@ std::string RelayClients::unrest() const {
 
 void RelayClients::check() {
   if (servers_.empty()) return;
-  SimNode* const primary = world_.find(world_.node(0).membership().slots().owner(0));
-  if (primary == nullptr) return world_.fail("the set has no primary");
-  // A request that was repeated may now have the effect of its first attempt too.
-  if (world_.impairments().has_merged_tails()) return;
-  // A flush has deleted the lists of the rounds that began before it.
-  const auto first_unflushed = std::ranges::find(flushes_before_, world_.figures().flushes);
-  const auto first_whole = static_cast<uint64_t>(first_unflushed - flushes_before_.begin());
-  const std::string violation =
-      history_.check([primary](const std::string& key) { return read_numbers(*primary, key); },
-                     world_.is_linearizable() ? first_whole : UINT64_MAX);
-  if (!violation.empty()) world_.fail("of the set's clients, " + violation);
+  SimNode& primary = world_.owner_of(0);
+  const auto read = [&primary](const std::string& key) { return read_numbers(primary, key); };
+  for (uint64_t round = 0; round < began_at_.size(); ++round) {
+    const std::string always = history_.check(read, round, /*is_linearizable=*/false);
+    if (!always.empty()) return world_.fail("of the set's clients, " + always);
+    // A set has all slots, so any key stands for the round's lists.
+    const std::string wrong = history_.check(read, round, /*is_linearizable=*/true);
+    if (!wrong.empty())
+      world_.report_loss("relay", began_at_[round], "of the set's clients, " + wrong);
+  }
 }
 
 }  // namespace syntropy::testing

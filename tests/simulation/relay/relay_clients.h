@@ -1,12 +1,11 @@
 // RelayClients: applications that connect to any member of a simulated replica set, and speak the Redis
 // protocol with it (sim_server.h). They send single requests, pipelines, transactions and blocking pops.
 //
-// relay_history.h says what is checked at the end, unless Impairments::has_merged_tails(). All the time,
-// this is checked too:
+// relay_history.h says what is checked at the end. All the time, this is checked too:
 //   1. Each reply fits its command, and no error reveals that the member isn't the primary. A transaction
 //      runs only if the key that it has watched is unchanged, and gets nil only after a WATCH.
 //   2. While its member runs, a client that waits gets a reply or loses its connection in bounded time.
-//   3. While a majority is sound and connected (liveness.h), one of its members that isn't the primary
+//   3. While a majority is sound and connected (excuses.h), one of its members that isn't the primary
 //      passes on a write that is acknowledged, within five node timeouts.
 //
 // A trace with the key "relay" shows each command and each reply. Outside of a replica set, nothing happens.
@@ -20,7 +19,6 @@
 #include <vector>
 
 #include "storage/base/random.h"
-#include "tests/simulation/liveness.h"
 #include "tests/simulation/relay/relay_history.h"
 #include "tests/simulation/world.h"
 
@@ -31,12 +29,12 @@ class SimServer;
 
 class RelayClients {
  public:
-  /// Before any node starts. The references outlive this.
-  RelayClients(World& world, LivenessCheck& liveness);
+  /// Before any node starts. The world outlives this.
+  explicit RelayClients(World& world);
   /// Kills the members.
   ~RelayClients();
 
-  /// After LivenessCheck::begin(). The clients send requests while the world is troubled.
+  /// The clients send requests while the world is troubled.
   void begin();
   /// Why the clients aren't at rest. Empty: no request is open.
   std::string unrest() const;
@@ -58,7 +56,6 @@ class RelayClients {
   void check_liveness();
 
   World& world_;
-  LivenessCheck& liveness_;
   SeededRandom random_;                              // so that the clients move no other draw
   const TimeMs timeout_ms_;                          // cluster-write-acks-timeout of the members
   std::vector<std::unique_ptr<SimServer>> servers_;  // by node
@@ -66,9 +63,8 @@ class RelayClients {
   std::vector<ConnectionPtr> connections_;  // all that are open, and some that have just closed
   uint64_t next_connection_ = 1;
   uint64_t requests_ = 0;
-  uint64_t shared_round_ = 0;  // that next_round() has given last
-  std::vector<uint64_t>
-      flushes_before_;  // by round: the flushes of the run before its first request
+  uint64_t shared_round_ = 0;     // that next_round() has given last
+  std::vector<TimeMs> began_at_;  // by round
   std::vector<TimeMs>
       relayed_at_;  // by node: when a probe that it has passed on was last acknowledged
 };

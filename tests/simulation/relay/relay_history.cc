@@ -55,7 +55,7 @@ class Round {
       case Kind::kTransaction:
         return std::max(count(journal_, request), count(copy_, request));
       case Kind::kOffer:
-        // In a set that merges, two primaries may each give the same job to a client.
+        // A leader whose rows are not whole may have a job both waiting and taken.
         return std::max(count(waiting_jobs_, request),
                         std::min<size_t>(count(all_jobs_, request), 1));
       case Kind::kTake:
@@ -157,14 +157,13 @@ void RelayHistory::end_in_conflict(uint64_t number, uint64_t watch) {
   requests_.at(number - 1).broken_watch = watch;
 }
 
-std::string RelayHistory::check(const ListReader& read, uint64_t first_linearizable) const {
-  std::map<uint64_t, std::vector<RelayRequest>> rounds;
-  for (const RelayRequest& request : requests_) rounds[request.round].push_back(request);
-  for (auto& [round, requests] : rounds) {
-    std::string violation = Round(std::move(requests), read).check(round >= first_linearizable);
-    if (!violation.empty()) return violation;
+std::string RelayHistory::check(const ListReader& read, uint64_t round,
+                                bool is_linearizable) const {
+  std::vector<RelayRequest> requests;
+  for (const RelayRequest& request : requests_) {
+    if (request.round == round) requests.push_back(request);
   }
-  return {};
+  return requests.empty() ? "" : Round(std::move(requests), read).check(is_linearizable);
 }
 
 }  // namespace syntropy::testing

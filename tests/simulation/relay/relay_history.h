@@ -4,7 +4,7 @@
 // Each write leaves its own number in a list, so the lists say which requests have happened, how often, and
 // in which order. The lists belong to *rounds*. A round ends after some requests, which keeps them short.
 //
-//   In any mode, whatever has failed
+//   Whatever has failed
 //     1. No request has changed the data twice.
 //     2. A request that was refused has changed nothing.
 //   In a round that is linearizable
@@ -69,8 +69,8 @@ class RelayHistory {
   /// the number of the request that was sent with WATCH.
   void end_in_conflict(uint64_t number, uint64_t watch);
 
-  /// The first violation in words, or nothing. The rounds from `first_linearizable` on are linearizable.
-  std::string check(const ListReader& read, uint64_t first_linearizable) const;
+  /// The round's first violation in words, or nothing.
+  std::string check(const ListReader& read, uint64_t round, bool is_linearizable) const;
 
  private:
   std::vector<RelayRequest> requests_;  // by number - 1

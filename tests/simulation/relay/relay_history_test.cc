@@ -19,7 +19,7 @@ class RelayHistoryTest : public ::testing::Test {
   }
   std::string check(bool is_linearizable = true) {
     return history_.check([this](const std::string& key) { return lists_[key]; },
-                          is_linearizable ? 0 : 1);
+                          /*round=*/0, is_linearizable);
   }
   std::vector<uint64_t>& journal() { return lists_[RelayRequest().journal_key()]; }
 
@@ -28,7 +28,7 @@ class RelayHistoryTest : public ::testing::Test {
   uint64_t connections_ = 0;
 };
 
-TEST_F(RelayHistoryTest, WriteWithoutReplyHappensAtMostOnceInAnyMode) {
+TEST_F(RelayHistoryTest, WriteWithoutReplyHappensAtMostOnceWhateverHasFailed) {
   ask(Kind::kAppend, Outcome::kUnknown);
   EXPECT_EQ(check(), "");
   journal() = {1};
@@ -37,7 +37,7 @@ TEST_F(RelayHistoryTest, WriteWithoutReplyHappensAtMostOnceInAnyMode) {
   EXPECT_EQ(check(false), "request 1 has changed the data twice");
 }
 
-TEST_F(RelayHistoryTest, RefusedWriteHasNoEffectInAnyMode) {
+TEST_F(RelayHistoryTest, RefusedWriteHasNoEffectWhateverHasFailed) {
   ask(Kind::kAppend, Outcome::kRefused);
   journal() = {1};
   EXPECT_EQ(check(false), "request 1 was refused, and has changed the data");

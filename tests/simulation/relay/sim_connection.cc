@@ -164,7 +164,6 @@ void SimConnection::take(const RespReply& reply) {
   if (answered_) close();
 }
 
-// This holds in any mode: only a strict set takes a watch to its next primary.
 void SimConnection::check_watch(Reply expected, std::optional<uint64_t> result) {
   const bool follows_ok = std::exchange(was_last_reply_ok_, expected == Reply::kOk && result);
   if (expected == Reply::kWatchedLength && follows_ok) watched_length_ = result;

@@ -34,9 +34,12 @@ class SimConnection {
   bool is_writable() const { return !is_closed() && !is_finishing_; }
   /// The commands whose replies have yet to come. 0 if it is closed.
   size_t open_commands() const { return awaited_.size(); }
-  /// The last time at which a reply came, the client began to wait, or excuse_wait() was called.
+  /// The last time at which a reply came, or the client began to wait.
   TimeMs progress_at() const { return progress_at_; }
-  void excuse_wait() { progress_at_ = world_.now(); }
+  /// When note_hold() was called last. 0: never.
+  TimeMs held_at() const { return held_at_; }
+  /// Its member can't answer now (Excuses::may_hold_replies()).
+  void note_hold() { held_at_ = world_.now(); }
   /// The connection closes at its first reply, and calls `answered` if that answers a request. The member
   /// may be dying then.
   void use_once(std::function<void()> answered) { answered_ = std::move(answered); }
@@ -81,6 +84,7 @@ class SimConnection {
   bool was_last_reply_ok_ = false;
   std::optional<uint64_t> watched_length_;  // that was read under WATCH; until the reply to EXEC
   uint64_t watch_ = 0;  // the request that was sent with WATCH; 0 after the reply to EXEC
+  TimeMs held_at_ = 0;
   TimeMs progress_at_ = 0;
   std::function<void()> answered_;  // empty: the connection stays after a reply
 };

@@ -72,7 +72,7 @@ struct SimServer::Life {
                 .active_io_threads = {},
                 .stall = {},
                 .cluster = &node.cluster(),
-                .is_set = true},
+                .forwards_requests = true},
         workers(stats, threads,
                 [&server](std::function<void()> job) {
                   server.in(server.random_.below(kMaxFetchMs), std::move(job));
