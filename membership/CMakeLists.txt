@@ -39,6 +39,8 @@ syntropy_library(
           detector/voter_set.cc
           detector/witnesses.cc
           member_roster.cc
+          own_record.cc
+          shard_driver.cc
           topology.cc
           shard/hosted_witnesses.cc
           shard/witness_choice.cc

@@ -15,8 +15,6 @@
 namespace syntropy {
 namespace {
 
-// How many versions are reserved at once: with an entry every second, a write to the disk an hour.
-constexpr EntryVersion kVersionBlock = 4096;
 constexpr TimeMs kMinStallMs = 250;  // a busy loop is late by less
 
 Joining::Disk what_disk_knows(const MembershipState& state) {
@@ -80,21 +78,18 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
           std::move(cache)),
       detector_(options.detector, state.id, roster_, random),
       election_(ownership_, *this, random, election_options(options)),
-      group_(state.id, state.shard, now),
-      hosted_(state.id, state.witnesses, std::bind_front(&Membership::know_hosted, this), now),
+      shard_(state, gossip_, ownership_, role_, std::bind_front(&Membership::presence_of, this), now),
       joining_(state.id, options.detector.node_timeout, now),
+      own_(gossip_, joining_, state.version_bound, options.machine),
       lost_data_(state.store, state.lost_clock),
-      forgotten_(gossip_, [this](const NodeId& node) { return needed(node); }),
-      version_bound_(state.version_bound) {
+      forgotten_(gossip_, [this](const NodeId& node) { return needed(node); }) {
   ownership_.allow_replica_migration(options.allow_replica_migration);
   gossip_.set_avoided([this](const NodeId& id) { return detector_.is_failed(id); });
   gossip_.start_with(view);
   roster_.assign(gossip_.members());
-  // What has damaged the node's own log may have taken promises or marks of its witnesses too.
-  if (state.shard.recovering) hosted_.lose_data();
   detector_.start(now);
   recall();
-  recall_machine();
+  own_.recall_machine();
 }
 
 Membership::~Membership() = default;
@@ -110,17 +105,13 @@ void Membership::recall() {
   }
   role_.no_failover = options_.election.replica_no_failover;
   ownership_.set_primary(role_.primary);
-  if (const auto told = decode_fact<IncarnationFact>(own.value(EntryKey::kIncarnation));
-      told.ok()) {
-    incarnation_ = told->incarnation;
-  }
+  own_.recall();
   addresses_.recall(own);
   if (seed_ == 0) seed_ = fact_or_default<PlaceFact>(own.value(EntryKey::kPlace)).seed;
   gossiped_ = fact_or_default<ReplicationFact>(own.value(EntryKey::kReplication));
   clock_bound_ = fact_or_default<ClockFact>(own.value(EntryKey::kClock));
   // Beside those that it was told to forget before it heard what the others remember.
   for (const NodeStamp& stamp : forgotten_by(own)) forgotten_.add_own(stamp);
-  joined_ = std::max(joined_, join_stamp(own));
 }
 
 // Tells all that a member tells. From then on the record has every key. Before, it is what others
@@ -128,36 +119,24 @@ void Membership::recall() {
 void Membership::introduce(TimeMs now) {
   if (!joining_.listening()) return;
   joining_.stop_listening();
-  gossip_.speak(version_bound_, now);
-  ++incarnation_;
-  tell(EntryKey::kStore, encode(StoreFact{lost_data_.published_store()}), now);
-  tell(EntryKey::kAddress, encode(addresses_.own()), now);
+  own_.introduce(now);
+  own_.tell(EntryKey::kStore, encode(StoreFact{lost_data_.published_store()}), now);
+  own_.tell(EntryKey::kAddress, encode(addresses_.own()), now);
   tell_place(now);
-  tell_machine(now);
-  tell_incarnation(now);
   tell_role(now);
-  tell(EntryKey::kSoftware, encode(SoftwareFact{announce_formats(options_.software)}), now);
+  own_.tell(EntryKey::kSoftware, encode(SoftwareFact{announce_formats(options_.software)}), now);
   tell_slots(now);
   // The detector reports only changes, and may have found a suspect while this node listened.
-  tell(EntryKey::kSuspects, encode(fact_of(detector_.published_suspects())), now);
-  tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
-  tell(EntryKey::kJoined, encode_join_stamp(joined_), now);
+  own_.tell(EntryKey::kSuspects, encode(fact_of(detector_.published_suspects())), now);
+  own_.tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
   tell_replication(now);
   tell_clock(now);
   ready_.store = ready_.shard_changed = true;
 }
 
-void Membership::tell(EntryKey key, std::string_view value, TimeMs now) {
-  if (!joining_.listening()) gossip_.set_own(key, value, now);
-}
+void Membership::tell_role(TimeMs now) { own_.tell(EntryKey::kRole, encode(role_), now); }
 
-void Membership::tell_role(TimeMs now) { tell(EntryKey::kRole, encode(role_), now); }
-
-void Membership::tell_slots(TimeMs now) { tell(EntryKey::kSlots, encode(ownership_.claim()), now); }
-
-void Membership::tell_incarnation(TimeMs now) {
-  tell(EntryKey::kIncarnation, encode(IncarnationFact{incarnation_}), now);
-}
+void Membership::tell_slots(TimeMs now) { own_.tell(EntryKey::kSlots, encode(ownership_.claim()), now); }
 
 void Membership::become_primary(TimeMs now) {
   role_changed_ = true;
@@ -167,7 +146,8 @@ void Membership::become_primary(TimeMs now) {
   ready_.follow = NodeId();
   ready_.store = true;
   ready_.routing_changed = true;
-  election_due_ = shard_stale_ = true;
+  election_due_ = true;
+  shard_.review();
   // First, or the others would take a primary whose last word was "incomplete" for hollow.
   tell_replication(now);
   tell_role(now);
@@ -186,7 +166,8 @@ void Membership::become_replica(const NodeId& primary, TimeMs now) {
   ready_.promoted_over = NodeId();
   ready_.store = true;
   ready_.routing_changed = true;
-  election_due_ = shard_stale_ = true;
+  election_due_ = true;
+  shard_.review();
   tell_role(now);
   tell_replication(now);
 }
@@ -236,7 +217,7 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
   } else if (const auto* note = std::get_if<ProgressNote>(&message)) {
     on_note(from, *note, now);
   } else if (const auto* shard = std::get_if<ShardMessage>(&message)) {
-    on_shard_message(from, *shard, now);
+    if (!joining_.listening()) shard_.step(from, *shard, now);
   } else if (!joining_.listening()) {
     const auto& election = std::get<ElectionMessage>(message);
     if (!std::holds_alternative<VoteRequest>(election) || lost_data_.may_vote(now)) {
@@ -244,17 +225,6 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     }
   }
   pump(now);
-}
-
-void Membership::on_shard_message(const NodeId& from, const ShardMessage& message, TimeMs now) {
-  if (joining_.listening()) return;
-  const auto* const call = std::get_if<ShardCall>(&message);
-  if (call != nullptr && call->to_witness) return hosted_.step(from, *call, now);
-  const bool is_of_witness = call == nullptr && std::get<ShardAnswer>(message).from_witness;
-  const ConfigStamp before = group_.state().config.stamp;
-  group_.step(is_of_witness ? witness_id(from, role_.shard) : from, message, now);
-  group_due_ = true;
-  if (before != group_.state().config.stamp) shard_stale_ = true;  // it may name another witness
 }
 
 // What a peer says of it: taken where nothing is known, else for the owner to look into.
@@ -301,12 +271,7 @@ void Membership::tick(TimeMs now) {
   if (detector_.next_deadline() <= now) detector_.tick(now);
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
   if (election_.next_deadline() <= now) election_due_ = true;
-  if (std::min(group_.next_deadline(), custodian_.next_deadline()) <= now) group_due_ = true;
-  // A silence that began while this node listened was never published, so gossip misses its end.
-  for (const KnownShard::Node& node : group_.known().nodes) {
-    const bool is_back = liveness(node.host ? node.host : node.id) == Liveness::kAlive;
-    if (node.silent && !node.is_hollow && is_back) shard_stale_ = true;
-  }
+  shard_.tick(now);
   send_meets(now);
   forgotten_.tick(now);
   check_lost_data(now);
@@ -318,8 +283,8 @@ TimeMs Membership::next_deadline() const {
       std::min({gossip_.next_deadline(), detector_.next_deadline(), ownership_.next_deadline(),
                 joining_.next_deadline(), forgotten_.next_deadline(), lost_data_.next_deadline(),
                 joining_.listening() ? UINT64_MAX : election_.next_deadline()});
-  if (runs_group()) next = std::min({next, group_.next_deadline(), custodian_.next_deadline()});
-  if (!joining_.listening()) next = std::min(next, hosted_.next_deadline());
+  if (runs_group()) next = std::min(next, shard_.next_deadline());
+  if (!joining_.listening()) next = std::min(next, shard_.hosted().next_deadline());
   return std::min({next, meets_.next_deadline(), doubt_.next_deadline(node_timeout_ms())});
 }
 
@@ -330,8 +295,8 @@ void Membership::take_ready(MembershipReady& into) {
 
 void Membership::lose_time(TimeMs span, TimeMs now) {
   detector_.lose_time(span, now);
-  group_.lose_time(now);
-  group_due_ = true;
+  shard_.group().lose_time(now);
+  shard_.wake();
   pump(now);
 }
 
@@ -362,7 +327,8 @@ void Membership::set_options(const MembershipOptions& options, TimeMs now) {
   role_.no_failover = options.election.replica_no_failover;
   tell_role(now);
   tell_place(now);
-  election_due_ = group_due_ = true;
+  election_due_ = true;
+  shard_.wake();
   pump(now);
 }
 
@@ -412,7 +378,7 @@ void Membership::check_lost_data(TimeMs now) {
   const std::vector<ReplicaView> replicas = replicas_of(self_);
   // The disk may not know that the shard has a config. This node must not found a second one.
   const auto may_have_config = [this](const ReplicaView& replica) {
-    return group_.state().config.empty() && term_of(replica.lineage) != 0 &&
+    return shard_.group().state().config.empty() && term_of(replica.lineage) != 0 &&
            liveness(replica.id) != Liveness::kAlive;
   };
   const bool learning =
@@ -438,7 +404,7 @@ void Membership::end_loss(TimeMs now) {
   const bool store_changed = lost_data_.end();
   raise_lost_clock(clock_bound_in_shard(), now);
   if (!store_changed) return;
-  tell(EntryKey::kStore, encode(StoreFact{lost_data_.store()}), now);
+  own_.tell(EntryKey::kStore, encode(StoreFact{lost_data_.store()}), now);
   ready_.store = true;
 }
 
@@ -457,7 +423,7 @@ void Membership::pump(TimeMs now) {
   }
   pump_hosted(now);
   notice_lapse(now);
-  reserve_versions();
+  if (own_.reserve_versions()) ready_.store = true;
 }
 
 // Others hear this node, and withhold their leases.
@@ -491,13 +457,6 @@ void Membership::notice_lapse(TimeMs now) {
   }
 }
 
-void Membership::reserve_versions() {
-  const EntryVersion told = gossip_.own()->max_version;
-  if (told <= version_bound_) return;
-  version_bound_ = told + kVersionBlock;
-  ready_.store = true;
-}
-
 bool Membership::pump_gossip(TimeMs now) {
   if (!gossip_.has_ready()) return false;
   gossip_.take_ready(gossip_ready_);
@@ -529,7 +488,7 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
                                EntryKey::kIncarnation, EntryKey::kPlace, EntryKey::kAddress,
                                EntryKey::kDiskFull};
   const bool of_primary = id == role_.primary;  // it may say that it has lost its data
-  if (!change.after || change.keys.intersects(kOfShard) || of_primary) shard_stale_ = true;
+  if (!change.after || change.keys.intersects(kOfShard) || of_primary) shard_.review();
   roster_.apply(change);
   if (change.after == nullptr) {
     progress_.remove_peer(id);
@@ -577,12 +536,11 @@ void Membership::on_own_change(const MemberChange& change, TimeMs now) {
     note_elsewhere(change.after->value(EntryKey::kAddress));
   }
   const NodeId before = role_.primary;
-  const uint64_t stored_incarnation = incarnation_;
+  const uint64_t stored_incarnation = own_.incarnation();
   recall();
   // Both are stored before they are told.
-  if (incarnation_ > stored_incarnation || change.after->max_version > version_bound_) {
-    group_.lose_data();
-    hosted_.lose_data();
+  if (own_.incarnation() > stored_incarnation || change.after->max_version > own_.version_bound()) {
+    shard_.lose_data();
   }
   if (role_.primary != before) {
     ready_.follow = role_.primary;
@@ -600,7 +558,7 @@ void Membership::on_own_change(const MemberChange& change, TimeMs now) {
 void Membership::on_forgotten(const MemberRecord& lister, TimeMs now) {
   for (const NodeStamp& stamp : forgotten_by(lister)) {
     forgotten_.keep_out(stamp, now, node_timeout_ms());
-    if (stamp.node != self_ || joined_ > stamp.stamp) continue;
+    if (stamp.node != self_ || own_.joined_ms() > stamp.stamp) continue;
     ready_.forgotten = true;
     // It was elected before the voters heard that it was forgotten.
     if (slots().owns_slots(self_)) renew_join_stamp(stamp.stamp, now);
@@ -619,12 +577,11 @@ bool Membership::pump_detector(TimeMs now) {
   if (!detector_.has_ready()) return false;
   detector_.take_ready(detector_ready_);
   if (detector_ready_.raise_incarnation) {
-    incarnation_ = *detector_ready_.raise_incarnation;
-    tell_incarnation(now);
+    own_.set_incarnation(*detector_ready_.raise_incarnation, now);
     ready_.store = true;
   }
   if (detector_ready_.suspects)
-    tell(EntryKey::kSuspects, encode(fact_of(*detector_ready_.suspects)), now);
+    own_.tell(EntryKey::kSuspects, encode(fact_of(*detector_ready_.suspects)), now);
   for (const Suspect& suspect : detector_ready_.failed) {
     ready_.failed.push_back(suspect.subject);
     forgotten_.reconsider(suspect.subject);
@@ -634,7 +591,8 @@ bool Membership::pump_detector(TimeMs now) {
     gossip_.exchange_with(node, now);
   }
   if (!detector_ready_.failed.empty() || !detector_ready_.refuted.empty()) {
-    ready_.routing_changed = election_due_ = shard_stale_ = true;
+    ready_.routing_changed = election_due_ = true;
+    shard_.review();
   }
   for (FailureDetector::Outgoing& out : detector_ready_.send) {
     ready_.sends.push_back({out.to, std::move(out.message)});
@@ -660,7 +618,8 @@ bool Membership::pump_ownership(TimeMs now) {
     for (const SlotMove& move : ownership.moves) {
       if (move.to == self_ && is_member(move.from)) gossip_.tell(move.from);
     }
-    election_due_ = shard_stale_ = true;
+    election_due_ = true;
+    shard_.review();
     for (const SlotMove& move : ownership.moves) {
       if (move.from) forgotten_.reconsider(move.from);
     }
@@ -669,7 +628,7 @@ bool Membership::pump_ownership(TimeMs now) {
   // Its successor may have given some of the slots to another shard meanwhile.
   const NodeId successor = ownership.follow ? owner_in_shard() : NodeId();
   const NodeId& follow = successor ? successor : ownership.follow;
-  const bool is_held_back = custodian_.holds_slots() && follow && shard_of(follow) != role_.shard;
+  const bool is_held_back = shard_.custodian().holds_slots() && follow && shard_of(follow) != role_.shard;
   if (follow && follow != self_ && follow != role_.primary && !is_held_back) {
     become_replica(follow, now);
   }
@@ -707,56 +666,14 @@ bool Membership::pump_election(TimeMs now) {
 }
 
 void Membership::on_won(const ElectionEvent& event, TimeMs now) {
-  custodian_.trim_claim();
+  shard_.custodian().trim_claim();
   become_primary(now);
   ready_.promoted_over = event.primary;
 }
 
-// Tells the group what the other cores know.
-void Membership::update_group(TimeMs now) {
-  if (std::exchange(shard_stale_, false)) {
-    const auto presence = std::bind_front(&Membership::presence_of, this);
-    const auto know = [&] {
-      group_.set_known(known_shard(self_, role_, group_.state().config, witness_choice_.host(),
-                                   members(), slots(), presence));
-    };
-    know();
-    const NodeId before = witness_choice_.host();
-    witness_choice_.choose(group_, members(), presence);
-    if (witness_choice_.host() != before) {
-      know();
-      ready_.routing_changed = true;
-    }
-    hosted_.review();
-    group_due_ = true;
-  }
-  ShardWishes wishes{std::clamp<uint64_t>(node_timeout_ms() / 3, 1, kMaxLeaseMs)};
-  if (election_.is_pausing()) wishes.stance = ShardWishes::Stance::kHandsOver;
-  if (steps_aside()) wishes.stance = ShardWishes::Stance::kStepsAside;
-  wishes.claimed = custodian_.claimed();
-  // A stored primary without a config founds its shard only when the others let it serve. By then they
-  // have told it if it was replaced.
-  wishes.may_found = !group_.state().config.empty() || epochs().slots.empty() ||
-                     health(now) != ClusterHealth::kCutOff;
-  if (witness_choice_.host()) wishes.witness = witness_id(witness_choice_.host(), role_.shard);
-  group_due_ = group_.set_wishes(std::move(wishes)) || group_due_;
-  group_due_ = group_.seek(election_.asked_epoch()) || group_due_;
-}
-
-// A call for a hosted witness goes to its host. A node that the group doesn't know is a former witness.
-void Membership::send_shard_messages(ShardReady& shard) {
-  for (auto& [to, message] : shard.send) {
-    const NodeId host = host_of_witness(to, role_.shard);
-    auto* const call = std::get_if<ShardCall>(&message);
-    const bool is_hosted = call != nullptr && is_member(host);
-    if (is_hosted) call->to_witness = true;
-    ready_.sends.push_back({is_hosted ? host : to, std::move(message)});
-  }
-}
-
 void Membership::pump_hosted(TimeMs now) {
   if (joining_.listening()) return;
-  ShardReady hosted = hosted_.tick(now);
+  ShardReady hosted = shard_.hosted().tick(now);
   ready_.store = ready_.store || hosted.store;
   for (auto& [to, message] : hosted.send) ready_.sends.push_back({to, std::move(message)});
 }
@@ -764,17 +681,19 @@ void Membership::pump_hosted(TimeMs now) {
 bool Membership::pump_group(TimeMs now) {
   if (!runs_group()) return false;
   const auto chances = [this] {
-    return std::tuple(group_.can_elect_alone(), group_.may_be_elected());
+    return std::tuple(shard_.group().can_elect_alone(), shard_.group().may_be_elected());
   };
   const auto before = chances();
-  update_group(now);
-  if (!std::exchange(group_due_, false)) return false;
-  const std::vector<NodeId> nodes = group_.state().config.nodes();
-  group_.tick(now);
-  ShardReady shard = group_.take_ready();
-  send_shard_messages(shard);
-  if (witness_choice_.watch(group_, now) || nodes != group_.state().config.nodes())
-    shard_stale_ = true;
+  ShardDriver::Orders orders{std::clamp<TimeMs>(node_timeout_ms() / 3, 1, kMaxLeaseMs)};
+  if (election_.is_pausing()) orders.stance = ShardWishes::Stance::kHandsOver;
+  if (steps_aside()) orders.stance = ShardWishes::Stance::kStepsAside;
+  orders.epoch = election_.asked_epoch();
+  orders.is_cut_off = health(now) == ClusterHealth::kCutOff;
+  std::optional<ShardReady> pumped = shard_.pump(orders, now);
+  if (!pumped) return false;
+  ShardReady& shard = *pumped;
+  for (auto& [to, message] : shard.send) ready_.sends.push_back({to, std::move(message)});
+  ready_.routing_changed = ready_.routing_changed || shard.has_other_witness;
   ready_.store = ready_.store || shard.store;
   ready_.shard_changed = ready_.shard_changed || shard.changed;
   ready_.members_reset = ready_.members_reset || shard.reset;
@@ -788,9 +707,10 @@ bool Membership::pump_group(TimeMs now) {
     lose_data(now);
     return true;
   }
-  if (custodian_.align(members(), health(now) == ClusterHealth::kCutOff, now)) return group_due_ = true;
-  if (before == chances()) return shard_stale_;
-  return election_due_ = shard_stale_ = true;
+  if (shard_.align_slots(orders.is_cut_off, now)) return true;
+  if (before == chances()) return shard_.is_due();
+  shard_.review();
+  return election_due_ = true;
 }
 
 }  // namespace syntropy

@@ -11,9 +11,7 @@
 //                                   |  FailureDetector  who is FAIL, may we serve
 //                                   |  Ownership        epochs, claims, slot map
 //                                   |  Election         votes, manual failover
-//                                   |  ShardGroup       the shard's members and term
-//                                   |  SlotCustodian    the slots in the shard's config
-//                                   |  HostedWitnesses  members that it runs for other shards
+//                                   |  ShardDriver      the shard's members, term and slots
 //
 // Smaller parts keep the rest of its state:
 //   Joining           how long it listens after a start, before it tells anything
@@ -22,9 +20,9 @@
 //   ForgottenMembers  which nodes CLUSTER FORGET has removed
 //   MemberAddresses   its own address, and the members that aren't at theirs
 //   MemberRoster      the members as the detector reads them
+//   OwnRecord         the entries that it publishes
 //   PendingMeets      the nodes that it tries to meet
 //   ShardProgress     the offsets and clocks within its shard
-//   WitnessChoice     which node is to host the witness of its shard
 //
 // Invariants
 //   1. Nothing that a restart must remember is told before it is stored.
@@ -54,11 +52,9 @@
 #include "membership/membership_ready.h"
 #include "membership/membership_state.h"
 #include "membership/message.h"
+#include "membership/own_record.h"
 #include "membership/pending_meets.h"
-#include "membership/shard/hosted_witnesses.h"
-#include "membership/shard/shard_group.h"
-#include "membership/shard/slot_custodian.h"
-#include "membership/shard/witness_choice.h"
+#include "membership/shard_driver.h"
 #include "membership/slots/ownership.h"
 
 namespace syntropy {
@@ -67,7 +63,7 @@ struct MembershipOptions {
   GossipOptions gossip;
   DetectorConfig detector;            // its node_timeout is cluster-node-timeout
   ElectionOptions election;           // node_timeout_ms is taken from `detector`
-  bool require_full_coverage = true;  // cluster-require-full-coverage
+  bool require_full_coverage = false;  // cluster-require-full-coverage
   TimeMs linger_ms = 2000;            // a slot that was given up, until its next owner is heard of
   bool allow_replica_migration = true;  // cluster-allow-replica-migration
   PlaceFact place;  // but for its seed
@@ -161,7 +157,7 @@ class Membership final : private ElectionView {
   /// become ready.
   bool set_progress(LogProgress progress, TimeMs now);
   /// HostedWitnesses::set_mark().
-  void set_witness_mark(const NodeId& shard, const LogMark& mark) { hosted_.set_mark(shard, mark); }
+  void set_witness_mark(const NodeId& shard, const LogMark& mark) { shard_.hosted().set_mark(shard, mark); }
 
   // --- commands (errors: kInvalidArgument, kNotFound, kAlreadyExists, kUnavailable) --------------
 
@@ -216,8 +212,8 @@ class Membership final : private ElectionView {
   /// Whom this node replicates; no node: it is a primary.
   const NodeId& primary() const { return role_.primary; }
   const NodeId& shard() const { return role_.shard; }
-  const ShardGroup& group() const { return group_; }
-  const HostedWitnesses& hosted_witnesses() const { return hosted_; }
+  const ShardGroup& group() const { return shard_.group(); }
+  const HostedWitnesses& hosted_witnesses() const { return shard_.hosted(); }
   /// Whether this id is that of a hosted witness of the own shard (KnownShard::Node::host).
   bool is_hosted_witness(const NodeId& id) const;
   /// The node that runs the witness among the own shard's members. No node: there is none, or the members
@@ -227,18 +223,18 @@ class Membership final : private ElectionView {
   /// The defaults if the node is unknown.
   PlaceFact place_of(const NodeId& node) const;
   /// Unset: this node is on no machine.
-  const std::optional<MachineFact>& machine() const { return machine_; }
-  bool is_front() const { return machine_ && machine_->front; }
+  const std::optional<MachineFact>& machine() const { return own_.machine(); }
+  bool is_front() const { return machine() && machine()->front; }
   TimeMs node_timeout_ms() const { return options_.detector.node_timeout; }
   /// What the node has told by set_disk_full(). False if the node is unknown.
   bool is_disk_full(const NodeId& node) const;
   /// Whether this node still listens after its start (joining.h).
   bool is_listening() const { return joining_.listening(); }
-  const SlotCustodian& custodian() const { return custodian_; }
+  const SlotCustodian& custodian() const { return shard_.custodian(); }
   /// No node: it is unknown, or hasn't told its role.
   NodeId shard_of(const NodeId& node) const;
   /// ShardGroup::promise(). None while the node doesn't know whether its disk is its latest.
-  Promise promise() const { return joining_.listening() ? Promise() : group_.promise(); }
+  Promise promise() const { return joining_.listening() ? Promise() : shard_.group().promise(); }
   ClusterHealth health(TimeMs now) const;
   /// The moment from which health() is kCutOff unless more is heard (FailureDetector).
   TimeMs serve_until() const { return behind_ || twin_ ? 0 : detector_.serve_until(); }
@@ -269,9 +265,9 @@ class Membership final : private ElectionView {
   bool failed(const NodeId& node) const override;
   bool is_member(const NodeId& node) const override { return members().find(node) != nullptr; }
   bool doubted() const override { return doubt_.is_doubted(); }
-  bool shard_elects() const override { return group_.can_elect_alone(); }
+  bool shard_elects() const override { return shard_.group().can_elect_alone(); }
   bool shard_confirms() const override { return has_log_; }
-  bool may_be_confirmed() const override { return !has_log_ || group_.may_be_elected(); }
+  bool may_be_confirmed() const override { return !has_log_ || shard_.group().may_be_elected(); }
   std::vector<ReplicaView> replicas_of(const NodeId& primary) const override;
   OwnReplication own_replication() const override { return replication_; }
   LineageId lineage_of(const NodeId& primary) const override;
@@ -279,22 +275,16 @@ class Membership final : private ElectionView {
 
   bool withholds_lease(const NodeId& id) const;
   Presence presence_of(const NodeId& node) const;
-  KnownShard know_hosted(const NodeId& witness, const ShardState& state) const;
   /// A node that listens may learn of a later past, in which it has promised more.
   bool runs_group() const { return has_log_ && (!joining_.listening() || joining_.is_new()); }
   bool steps_aside() const { return lost_data_.active() || is_unfit_; }
-  void tell(EntryKey key, std::string_view value, TimeMs now);
   void tell_role(TimeMs now);
   void tell_slots(TimeMs now);
-  void tell_incarnation(TimeMs now);
   void tell_replication(TimeMs now);
   void tell_clock(TimeMs now);
   void tell_place(TimeMs now);
   void tell_progress(TimeMs now);
-  void tell_machine(TimeMs now);
-  void recall_machine();
   ReplicationFact own_replication_fact() const;
-  void on_shard_message(const NodeId& from, const ShardMessage& message, TimeMs now);
   void on_won(const ElectionEvent& event, TimeMs now);
   void on_note(const NodeId& from, const ProgressNote& note, TimeMs now);
   void compare_with_past(const ReplicationFact& told, TimeMs now);
@@ -314,7 +304,6 @@ class Membership final : private ElectionView {
   void send_meets(TimeMs now);
   bool needed(const NodeId& node) const;
   void renew_join_stamp(uint64_t forgotten, TimeMs now);
-  void reserve_versions();
 
   void pump(TimeMs now);
   void notice_doubt(TimeMs now);
@@ -326,9 +315,7 @@ class Membership final : private ElectionView {
   bool pump_shard(TimeMs now);
   bool pump_election(TimeMs now);
   bool pump_group(TimeMs now);
-  void update_group(TimeMs now);
   void pump_hosted(TimeMs now);
-  void send_shard_messages(ShardReady& shard);
   void on_change(const MemberChange& change, TimeMs now);
   void on_own_change(const MemberChange& change, TimeMs now);
   void on_suspects(const MemberRecord& observer, TimeMs now);
@@ -348,11 +335,10 @@ class Membership final : private ElectionView {
   MemberRoster roster_;
   FailureDetector detector_;
   Election election_;
-  ShardGroup group_;
-  SlotCustodian custodian_{ownership_, group_, [this](const NodeId& id) { return shard_of(id); }};
-  HostedWitnesses hosted_;
-  WitnessChoice witness_choice_;
+  RoleFact role_;
+  ShardDriver shard_;
   Joining joining_;
+  OwnRecord own_;
   LostData lost_data_;
   LostClaims lost_claims_;
   LeaseDoubt doubt_;
@@ -361,25 +347,18 @@ class Membership final : private ElectionView {
   PendingMeets meets_;
   ShardProgress progress_;
 
-  RoleFact role_;
-  std::optional<MachineFact> machine_ = options_.machine;
   bool role_changed_ = false;  // in this life
-  uint64_t incarnation_ = 0;
   OwnReplication replication_;
   ReplicationFact gossiped_;  // what gossip was given last
   ClockFact clock_bound_;     // for this node's stamps; gossip may have an older one
   uint64_t seed_ = 0;         // PlaceFact::seed
-  uint64_t joined_ = 0;  // Unix ms of the last introduction
   uint64_t wall_ms_ = 0;
   TimeMs called_at_ = 0;  // of the last step() or tick()
-  EntryVersion version_bound_ = 0;
   bool twin_ = false;
   bool is_unfit_ = false;
   bool behind_ = false;         // was cut off, and hasn't been told since what happened meanwhile
   bool election_due_ = false;   // something that ElectionView tells has changed
   bool has_log_ = false;        // set_progress() was called
-  bool group_due_ = false;      // the group was told something, and tick() must follow
-  bool shard_stale_ = true;     // KnownShard may have changed
   MembershipReady ready_;
   GossipReady gossip_ready_;
   FailureDetector::Ready detector_ready_;

@@ -56,7 +56,7 @@ void Membership::on_meet(const NodeId& from, const Meet& meet, std::string_view 
   if (!meet.self.entries.empty() && meet.self.id != from) return;
   meets_.note_answer(meet.token);
   if (!meet.your_host.empty() && valid_host(meet.your_host)) learn_host(meet.your_host, now);
-  const bool rejoins = meet.forgotten >= joined_ && meet.forgotten != 0;
+  const bool rejoins = meet.forgotten >= own_.joined_ms() && meet.forgotten != 0;
   if (rejoins) renew_join_stamp(meet.forgotten, now);
   MemberRecord stranger;
   stranger.entries = meet.self.entries;
@@ -79,9 +79,8 @@ void Membership::on_meet(const NodeId& from, const Meet& meet, std::string_view 
 }
 
 void Membership::renew_join_stamp(uint64_t forgotten, TimeMs now) {
-  joined_ = std::max(wall_ms_, forgotten + 1);
+  own_.set_joined(std::max(wall_ms_, forgotten + 1), now);
   introduce(now);
-  tell(EntryKey::kJoined, encode_join_stamp(joined_), now);
   ready_.store = true;
 }
 
@@ -98,10 +97,10 @@ Status Membership::forget(const NodeId& node, TimeMs now) {
   if (needed(node)) return Status::invalid_argument("the node owns slots: move them first");
   const uint64_t stamp = std::max(wall_ms_, join_stamp(**record));
   // Machines replace all their nodes in time. A list that went with its node would let an old node return.
-  for (const NodeStamp& listed : machine_ ? forgotten_by(**record) : std::vector<NodeStamp>())
+  for (const NodeStamp& listed : machine() ? forgotten_by(**record) : std::vector<NodeStamp>())
     forgotten_.add_own(listed);
   forgotten_.add_own({node, stamp});
-  tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
+  own_.tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
   gossip_.forget(node, stamp);
   ready_.store = true;
   pump(now);
@@ -112,7 +111,7 @@ Status Membership::forget(const NodeId& node, TimeMs now) {
 
 void Membership::set_address(const AddressFact& address, TimeMs now) {
   addresses_.set_own(address);
-  tell(EntryKey::kAddress, encode(addresses_.own()), now);
+  own_.tell(EntryKey::kAddress, encode(addresses_.own()), now);
   pump(now);
 }
 
@@ -130,7 +129,7 @@ void Membership::set_seed(uint64_t seed, TimeMs now) {
 
 void Membership::set_disk_full(bool is_full, TimeMs now) {
   if (joining_.listening()) return;
-  if (is_full != is_disk_full(self_)) tell(EntryKey::kDiskFull, std::string(1, is_full ? 1 : 0), now);
+  if (is_full != is_disk_full(self_)) own_.tell(EntryKey::kDiskFull, std::string(1, is_full ? 1 : 0), now);
   ready_.routing_changed = true;
 }
 
@@ -139,28 +138,11 @@ bool Membership::is_disk_full(const NodeId& node) const {
   return record != nullptr && (*record)->value(EntryKey::kDiskFull) == "\1";
 }
 
-void Membership::tell_place(TimeMs now) { tell(EntryKey::kPlace, encode(place_of(self_)), now); }
-
-void Membership::recall_machine() {
-  const std::optional<MachineFact> stored = machine_fact_of(*gossip_.own());
-  if (!machine_ || !machine_->front || !stored || !stored->front) return;
-  machine_->front->is_founder = stored->front->is_founder;
-  machine_->front->leaving = stored->front->leaving;
-}
-
-// Other nodes keep an entry until its owner writes it anew, also if the owner has left its machine.
-void Membership::tell_machine(TimeMs now) {
-  if (machine_ || !gossip_.own()->value(EntryKey::kMachine).empty())
-    tell(EntryKey::kMachine, machine_ ? encode(*machine_) : std::string(), now);
-}
+void Membership::tell_place(TimeMs now) { own_.tell(EntryKey::kPlace, encode(place_of(self_)), now); }
 
 void Membership::set_machine(const MachineFact& fact, TimeMs now) {
-  assert(machine_ && fact.front.has_value() == is_front());
-  const FrontFact before = std::exchange(machine_, fact).value_or(fact).front.value_or(FrontFact());
-  const FrontFact after = fact.front.value_or(FrontFact());
-  if (after.is_founder != before.is_founder || after.leaving != before.leaving) ready_.store = true;
-  if (after.is_founder && members().size() == 1) introduce(now);  // as in add_slots()
-  tell_machine(now);
+  if (own_.set_machine(fact, now)) ready_.store = true;
+  if (fact.front && fact.front->is_founder && members().size() == 1) introduce(now);  // as in add_slots()
   pump(now);
 }
 
@@ -172,7 +154,7 @@ ReplicationFact Membership::own_replication_fact() const {
 
 void Membership::tell_replication(TimeMs now) {
   const ReplicationFact before = std::exchange(gossiped_, own_replication_fact());
-  tell(EntryKey::kReplication, encode(gossiped_), now);
+  own_.tell(EntryKey::kReplication, encode(gossiped_), now);
   // Offsets can wait for flow control. But the others replace a primary that is not complete.
   if (gossiped_.complete != before.complete) gossip_.flush_own(EntryKey::kReplication, now);
 }
@@ -180,7 +162,7 @@ void Membership::tell_replication(TimeMs now) {
 void Membership::tell_clock(TimeMs now) {
   if (joining_.listening() || replication_.clock == 0) return;
   clock_bound_ = lost_data_.next_clock_bound(clock_bound_, replication_.clock);
-  tell(EntryKey::kClock, encode(clock_bound_), now);
+  own_.tell(EntryKey::kClock, encode(clock_bound_), now);
 }
 
 void Membership::tell_progress(TimeMs now) {
@@ -221,8 +203,9 @@ HlcStamp Membership::clock_bound_in_shard() const {
 void Membership::set_replication(const OwnReplication& replication, TimeMs now) {
   replication_ = replication;
   const LogMark mark{replication.term, replication.offset, !replication.owes};
-  if (group_.set_mark(replication.complete ? std::optional(mark) : std::nullopt)) {
-    group_due_ = election_due_ = true;
+  if (shard_.group().set_mark(replication.complete ? std::optional(mark) : std::nullopt)) {
+    shard_.wake();
+    election_due_ = true;
   }
   tell_progress(now);
   pump(now);
@@ -239,9 +222,9 @@ void Membership::set_unfit(bool is_unfit, TimeMs now) {
 }
 
 bool Membership::set_progress(LogProgress progress, TimeMs now) {
-  const bool is_due = group_.set_progress(std::move(progress));
+  const bool is_due = shard_.group().set_progress(std::move(progress));
   if (std::exchange(has_log_, true) && !is_due) return false;
-  group_due_ = true;
+  shard_.wake();
   pump(now);
   return !ready_.empty();
 }
@@ -256,8 +239,8 @@ Status Membership::add_slots(const SlotRanges& slots, TimeMs now) {
 }
 
 Status Membership::change_slots(const std::function<Status(SlotCustodian&)>& change, TimeMs now) {
-  Status changed = change(custodian_);
-  group_due_ = true;
+  Status changed = change(shard_.custodian());
+  shard_.wake();
   pump(now);
   return changed;
 }
@@ -281,9 +264,9 @@ Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint
   if (!this->slots().slots_of(giver).contains(others)) {
     return Status::unavailable("the slots are another node's");
   }
-  if (Status taken = custodian_.take(others, giver); !taken.ok()) return taken;
+  if (Status taken = shard_.custodian().take(others, giver); !taken.ok()) return taken;
   ownership_.observe_epoch(epoch);
-  group_due_ = true;
+  shard_.wake();
   pump(now);
   return Status();
 }
@@ -291,8 +274,8 @@ Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint
 Status Membership::expect_slots(const SlotRanges& slots, const NodeId& giver, TimeMs now) {
   // The primary closes an empty shard by forgetting its members. From the first one on, no slot may come.
   constexpr size_t kCopiesOnMachines = 3;
-  if (machine_ && ownership_.state().slots.empty() &&
-      group_.state().config.members.size() < kCopiesOnMachines)
+  if (machine() && ownership_.state().slots.empty() &&
+      shard_.group().state().config.members.size() < kCopiesOnMachines)
     return Status::unavailable(
         "a shard of machines gets its first slots when it has three members");
   return change_slots([&](SlotCustodian& custodian) { return custodian.expect(slots, giver); }, now);
@@ -358,7 +341,7 @@ Status Membership::fail_over(FailoverMode mode, TimeMs now) {
   // Nobody may be left who would answer a node that has only begun to listen.
   if (started.ok() && mode == FailoverMode::kTakeover) {
     introduce(now);
-    group_.take_over();
+    shard_.group().take_over();
   }
   election_due_ = true;
   pump(now);
@@ -367,7 +350,7 @@ Status Membership::fail_over(FailoverMode mode, TimeMs now) {
 
 Status Membership::recover(const std::vector<NodeId>& lost, TimeMs now) {
   if (options_.place.is_witness) return Status::invalid_argument("a witness has no data to serve");
-  if (group_.leadership().has_majority)
+  if (shard_.group().leadership().has_majority)
     return Status::invalid_argument("a majority of the members follows this node");
   for (const NodeId& node : lost) {
     if (node == self_ || (is_member(node) && liveness(node) == Liveness::kAlive))
@@ -381,8 +364,8 @@ Status Membership::recover(const std::vector<NodeId>& lost, TimeMs now) {
   end_loss(now);
   tell_replication(now);
   ready_.routing_changed = true;
-  group_.recover();
-  group_due_ = true;
+  shard_.group().recover();
+  shard_.wake();
   Status forgotten;
   for (const NodeId& node : lost) {
     if (forgotten.ok() && is_member(node)) forgotten = forget(node, now);
@@ -409,7 +392,7 @@ MembershipState Membership::after_reset(bool hard) const {
     return state;
   }
   state.id = self_;
-  state.version_bound = version_bound_;
+  state.version_bound = own_.version_bound();
   state.ownership.current_epoch = ownership_.state().current_epoch;
   state.ownership.last_vote_epoch = ownership_.state().last_vote_epoch;
   state.ownership.voted_for = ownership_.state().voted_for;
@@ -432,11 +415,11 @@ MembershipState Membership::state() const {
   MembershipState state;
   state.id = self_;
   state.store = lost_data_.store();
-  state.version_bound = version_bound_;
+  state.version_bound = own_.version_bound();
   state.lost_clock = lost_data_.clock();
   state.ownership = ownership_.state();
-  state.shard = group_.state();
-  state.witnesses = hosted_.states();
+  state.shard = shard_.group().state();
+  state.witnesses = shard_.hosted().states();
   state.own = gossip_.own();
   for (const MemberRecordPtr& member : members()) {
     if (member->id != self_) state.others.push_back(member);
@@ -517,22 +500,14 @@ Presence Membership::presence_of(const NodeId& node) const {
   return failed(node) ? Presence::kHollow : Presence::kInReach;
 }
 
-KnownShard Membership::know_hosted(const NodeId& witness, const ShardState& state) const {
-  RoleFact role;
-  role.shard = state.shard;
-  role.primary = primary_of_shard(state.shard);
-  return known_shard(witness, role, state.config, self_, members(), slots(),
-                     std::bind_front(&Membership::presence_of, this));
-}
-
 bool Membership::is_hosted_witness(const NodeId& id) const {
-  const KnownShard::Node* const node = group_.known().find(id);
+  const KnownShard::Node* const node = shard_.group().known().find(id);
   return node != nullptr && node->host;
 }
 
 NodeId Membership::witness_host() const {
-  const ShardConfig& config = group_.state().config;
-  for (const KnownShard::Node& node : group_.known().nodes) {
+  const ShardConfig& config = shard_.group().state().config;
+  for (const KnownShard::Node& node : shard_.group().known().nodes) {
     if (node.host && !config.is_joint() && config.contains(node.id)) return node.host;
   }
   return {};

@@ -64,6 +64,7 @@ struct ShardReady {
   bool changed = false;    // promise() or leadership()
   bool reset = false;      // the members were replaced without a majority of them
   bool is_behind = false;  // this primary can't be elected, because members have more of the log
+  bool has_other_witness = false;  // ShardWishes::witness has changed; set by the group's owner
   Verdict verdict = Verdict::kNone;
   uint64_t seen_epoch = 0;  // with kRefused: the next epoch must be higher
 };

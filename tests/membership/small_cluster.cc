@@ -11,6 +11,7 @@ constexpr uint16_t kBusPort = 17000;  // of node 0; the others follow
 MembershipOptions options() {
   MembershipOptions options;
   options.detector.node_timeout = 1000;
+  options.require_full_coverage = true;
   return options;
 }
 

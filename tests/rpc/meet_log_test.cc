@@ -26,5 +26,12 @@ TEST(MeetLog, SaysTheSameAgainOnlyAfterAWhile) {
   EXPECT_TRUE(log.note(kThere, refused, 1000 + MeetLog::kRepeatMs));
 }
 
+TEST(MeetLog, NamesARefusedMemberOnceInAWhile) {
+  MeetLog log;
+  const Status why = Status::unavailable("other version");
+  EXPECT_EQ(log.note_member("a:1", why, 0), "cluster: no link to the node a:1: other version");
+  EXPECT_FALSE(log.note_member("a:1", why, 1000));
+}
+
 }  // namespace
 }  // namespace syntropy
