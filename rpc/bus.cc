@@ -21,6 +21,7 @@ uint64_t drawn(Wire& wire) {
 Unreachable kind_of(std::optional<Refusal> refusal) {
   if (refusal == Refusal::kOtherNode) return Unreachable::kOtherNode;
   if (refusal == Refusal::kItself) return Unreachable::kItself;
+  if (refusal == Refusal::kVersion) return Unreachable::kOtherVersion;
   return Unreachable::kNotAdmitted;
 }
 
@@ -54,6 +55,7 @@ Bus::Bus(const BusOptions& options, Wire& wire)
   config_.next_key = options.next_key;
   config_.keys_of_dialer = options.keys_of_dialer;
   config_.instance = options.instance;
+  config_.lowest_version = options.lowest_version;
 }
 
 Bus::~Bus() = default;

@@ -41,6 +41,7 @@ struct BusOptions {
   /// As in HandshakeConfig.
   std::function<std::vector<ClusterKey>(const NodeId&)> keys_of_dialer = {};
   ClusterKey next_key = {};  // as good as `key`, while the secret changes
+  uint8_t lowest_version = kClusterBusVersion;  // a peer that has only lower ones is refused
 };
 
 class Bus : public Transport {

@@ -106,9 +106,8 @@ void Bus::close(Link& link, const Status& why, Unreachable kind) {
 void Bus::tell_closed(const Link& link, Link::State was, const Status& why, Unreachable kind) {
   const bool ready = was == Link::State::kReady;
   if (!link.outbound && kind == Unreachable::kItself) return;  // the side that dialed is told
-  if (!ready && (!link.outbound || kind == Unreachable::kNotAdmitted)) {
-    BusCounters::add(counters_.refused);
-  }
+  const bool is_refused = kind == Unreachable::kNotAdmitted || kind == Unreachable::kOtherVersion;
+  if (!ready && (!link.outbound || is_refused)) BusCounters::add(counters_.refused);
   if (!ready && !link.outbound) return handler_->on_stranger(link.remote.address, why);
   if (!ready) {
     back_off_of(link.target).failed(link.target.address, wire_.now());

@@ -25,8 +25,6 @@ constexpr size_t kProofBytes = 2 * NodeId::kBytes + sizeof(uint64_t);  // before
 constexpr size_t kWelcomeBytes = NodeId::kBytes + sizeof(uint64_t);    // before the mac
 static_assert(kProofBytes + 2 * sizeof(Sha256) == kMaxHandshakePayload);
 
-constexpr uint8_t kTwoMacsVersion = 2;  // the first in which a proof may have two
-
 uint8_t byte_at(std::string_view payload, size_t at) { return static_cast<uint8_t>(payload[at]); }
 
 NodeId id_at(std::string_view payload, size_t at) {
@@ -50,7 +48,8 @@ std::string describe(Refusal refusal, bool by_peer) {
   const std::string who = who_refused(by_peer);
   switch (refusal) {
     case Refusal::kVersion:
-      return who + "no version of the bus protocol in common";
+      return who + "our versions of Syntropy can't work together: stop all nodes of the set or cluster, "
+                   "and upgrade them together";
     case Refusal::kSecretNeeded:
       return who + "only one of us has a cluster-secret (the one that was dialed)";
     case Refusal::kSecretUnwanted:
@@ -59,7 +58,6 @@ std::string describe(Refusal refusal, bool by_peer) {
       return who + "our cluster-secrets differ";
     case Refusal::kItself:
       return who + "the address leads back to the node itself";
-    case Refusal::kSelf:
     case Refusal::kTwin:
       return who + "it is another process with this node's id";
     case Refusal::kOtherNode:
@@ -150,16 +148,14 @@ Status Handshake::on_challenge(std::string_view payload) {
   proof.append(config_.self.bytes());
   proof.append(expected_.bytes());
   put_le<uint64_t>(&proof, config_.instance);
-  std::string macs = mac_of(config_.key, kProofLabel, proof);
-  if (version >= kTwoMacsVersion) macs += mac_of(config_.next_key, kProofLabel, proof);
-  put(kProof, proof + macs);
+  put(kProof, proof + mac_of(config_.key, kProofLabel, proof) +
+                  mac_of(config_.next_key, kProofLabel, proof));
   state_ = State::kAwaitWelcome;
   return Status();
 }
 
 Status Handshake::on_proof(std::string_view payload) {
-  const bool has_two_macs =
-      result_.version >= kTwoMacsVersion && payload.size() == kProofBytes + 2 * mac_bytes();
+  const bool has_two_macs = payload.size() == kProofBytes + 2 * mac_bytes();
   if (payload.size() != kProofBytes + mac_bytes() && !has_two_macs) return malformed();
   const std::vector<ClusterKey> keys =
       config_.keys_of_dialer ? config_.keys_of_dialer(id_at(payload, 0)) : own_keys();
@@ -198,7 +194,6 @@ Status Handshake::on_refusal(std::string_view payload) {
   if (payload.size() != 1 || payload[0] == 0) return malformed();
   state_ = State::kFailed;
   refusal_ = static_cast<Refusal>(payload[0]);
-  if (refusal_ == Refusal::kSelf) return meet_twin();
   return refusal_status(config_, *refusal_, /*by_peer=*/true);
 }
 

@@ -7,7 +7,8 @@
 //   I -> R  3 proof     := self:20 | expected:20 | instance:u64 | mac | [mac]
 //   R -> I  4 welcome   := self:20 | instance:u64 | mac
 //   either  5 refusal   := reason:u8               and the connection is closed
-//   lowest..highest  the format versions that I speaks; `version` is R's choice among them
+//   lowest..highest  the versions that I speaks; `version` is the highest one that R speaks too. From 10
+//                    on, a version is a format level (storage/base/format_level.h)
 //   auth             1: with secret, 0: without. Both must say the same, there is no falling back.
 //   purpose          what the connection is for: 0 messages, else a stream of the user's kind
 //   nonce            32 random bytes, fresh for each connection
@@ -16,7 +17,7 @@
 //                    restart from a reconnect, and one of two processes with the same node id
 //   mac              32 bytes with secret, none without
 //
-// While the secret changes, a node has two keys. From version 2 on, its proof has a mac under each, so
+// While the secret changes, a node has two keys. Its proof has a mac under each, so
 // a peer that has either key accepts it. R answers under the key that it has accepted.
 //
 // With secret, K being the cluster's key (rpc/crypto.h) and T all payloads so far:
@@ -49,11 +50,13 @@
 #include <string>
 #include <string_view>
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "membership/base/node_id.h"
 #include "rpc/crypto.h"
 #include "rpc/frame.h"
+#include "storage/base/format_level.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
@@ -64,16 +67,23 @@ inline constexpr size_t kMaxHandshakePayload = 112;
 /// Purpose of a connection that carries messages.
 inline constexpr uint8_t kMessages = 0;
 
+/// The lowest version with which two nodes of one set or cluster work together.
+inline constexpr uint8_t kClusterBusVersion = 10;
+/// The lowest version of all. Sites compare their levels themselves, behind the handshake, and a login on
+/// the port for clients needs no level.
+inline constexpr uint8_t kAnyBusVersion = 1;
+static_assert(kClusterBusVersion <= std::to_underlying(kFormatLevel) &&
+              std::to_underlying(kFormatLevel) <= UINT8_MAX);
+
 using HandshakeNonce = std::array<char, 32>;
 
 /// Numbers are part of the wire format.
 enum class Refusal : uint8_t {
-  kVersion = 1,     // no format version in common
+  kVersion = 1,     // no version in common
   kSecretNeeded,    // the dialing side has no secret, the other has one
   kSecretUnwanted,  // the other way round
   kWrongSecret,     // the mac is wrong
-  kSelf,            // said by release 0.1: one of the dialer's id, whichever process that is
-  kOtherNode,       // not the node that was expected at this address
+  kOtherNode = 6,   // not the node that was expected at this address
   kBusy,            // too many connections
   kItself,          // a process has dialed itself
   kTwin,            // never sent: the peer is another process with this node's id. The one that was
@@ -88,8 +98,8 @@ struct HandshakeConfig {
   uint64_t instance = 0;
   ClusterKey key;
   ClusterKey next_key = {};  // as good as `key`, while the secret changes
-  uint8_t lowest_version = 1;
-  uint8_t highest_version = 2;
+  uint8_t lowest_version = kAnyBusVersion;
+  uint8_t highest_version = std::to_underlying(kFormatLevel);
   /// If set, it takes the place of `key`, and gives at least one key for the id of the side that dials.
   /// That side uses the first one. The other side accepts any.
   std::function<std::vector<ClusterKey>(const NodeId&)> keys_of_dialer = {};
@@ -134,7 +144,7 @@ class Handshake {
 
   /// Why it failed, if one side refused the other.
   std::optional<Refusal> refusal() const { return refusal_; }
-  /// After kTwin: the other process' instance; 0: it can't tell, nor learn of this one.
+  /// After kTwin: the other process' instance.
   uint64_t peer_instance() const { return result_.peer_instance; }
 
  private:

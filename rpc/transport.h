@@ -70,8 +70,9 @@ enum class Unreachable : uint8_t {
   kRefused,      // a live host, nobody listens: the process is gone
   kNoAnswer,     // timeout, no route, reset
   kOtherNode,    // another node is at the address
-  kNotAdmitted,  // we were refused for another reason, or refused the peer: secret, version, TLS
+  kNotAdmitted,  // we were refused for another reason, or refused the peer: secret, TLS
   kItself,       // this process is at the address
+  kOtherVersion,  // the peer's version and this one can't work together
 };
 
 /// Bytes, milliseconds and counts. The defaults suit a node; a test makes them small.

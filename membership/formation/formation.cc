@@ -14,7 +14,7 @@ namespace {
 
 using ProblemKind = FormationProblem::Kind;
 
-constexpr TimeMs kEagerIntervalMs = 100;  // until the node has its place
+constexpr TimeMs kEagerIntervalMs = 100;  // until the node has its place in a whole shard
 constexpr TimeMs kMemberIntervalMs = 1000;
 // A healthy member asks more rarely in a large cluster, so that the seeds' load stays the same.
 constexpr TimeMs kIntervalMsPerMember = 250;
@@ -72,6 +72,7 @@ void Formation::step(const NodeId& from, const std::string& host, const Declarat
   if (heard_.size() >= kMaxHeard && !heard_.contains(from)) return;
   Heard& heard = heard_[from];
   const Declaration before = std::exchange(heard, {host, message, now}).declaration;
+  note_founding();
   if (!message.is_answer) {
     // A question goes to an address, so its sender hasn't known which node would read it.
     heard.declaration.knows_you = before.knows_you;
@@ -120,7 +121,9 @@ void Formation::on_other_node(const std::string& host, uint16_t bus_port) {
 
 void Formation::tick(TimeMs now) {
   if (!started_at_) started_at_ = now;
-  tick_at_ = now + (has_place() || seeds_.empty() ? kMemberIntervalMs : kEagerIntervalMs);
+  is_forming_ = is_forming_ && !has_declared_members();
+  const bool is_eager = is_forming_ || (!has_place() && !seeds_.empty());
+  tick_at_ = now + (is_eager ? kEagerIntervalMs : kMemberIntervalMs);
   std::erase_if(heard_, [now](const auto& heard) { return now > heard.second.at + kHeardLifeMs; });
   for (const SeedList::Question& question : seeds_.take_questions(pace(now), now)) {
     sends_.push_back({{}, question.to, declare({})});
@@ -163,7 +166,39 @@ void Formation::join_or_found(TimeMs now) {
   found(now);
 }
 
+// A founder needs the roster of each seed, so each seed has had one when the founding begins.
+void Formation::note_founding() {
+  if (has_place() || options_.shape.shards == 0 || roster() == 0) return;
+  const auto has_keys = [](const auto& heard) { return heard.second.declaration.has_keys; };
+  is_forming_ = !has_keys_() && std::ranges::none_of(heard_, has_keys);
+}
+
+bool Formation::has_declared_members() const {
+  const size_t declared = size_t{options_.shape.replicas} + 1;
+  // A front has no shard. It waits for the shard of the first slots.
+  if (membership_.is_front()) {
+    const NodeId& primary = membership_.slots().owner(0);
+    const auto counts = [&](const MemberRecordPtr& member) {
+      return membership_.shard_of(member->id) == membership_.shard_of(primary) &&
+             machine_fact_of(*member).value_or(MachineFact()).node.counts;
+    };
+    const MemberList& members = membership_.members();
+    return primary &&
+           std::cmp_greater_equal(std::count_if(members.begin(), members.end(), counts), declared);
+  }
+  const ShardConfig& config = membership_.group().state().config;
+  if (!has_place() || config.is_joint()) return false;
+  const auto nodes = std::ranges::count_if(config.members, [this](const NodeId& member) {
+    return !membership_.is_hosted_witness(member);
+  });
+  // Without its witness, a shard of two can't fail over.
+  const bool lacks_witness =
+      options_.shape.shards > 1 && config.members.size() == kMembersWithHostedWitness;
+  return std::cmp_greater_equal(nodes, declared) && !lacks_witness;
+}
+
 void Formation::found(TimeMs now) {
+  note_founding();
   if (membership_.is_front()) {
     MachineFact fact{front()};
     fact.front->is_founder = true;
@@ -227,6 +262,8 @@ Assignment Formation::assignment_of(const NodeId& node, const Declaration& their
 
 void Formation::take_place(const Assignment& assignment, TimeMs now) {
   if (has_place() || has_keys_() || membership_.is_listening() || membership_.machine()) return;
+  // A node that is no seed may have come too late to see a roster.
+  if (!membership_.slots().complete()) is_forming_ = true;
   if (!assignment.slots.empty()) {
     (void)membership_.add_slots(assignment.slots, now);
   } else if (membership_.slots().owns_slots(assignment.primary) ||
@@ -365,6 +402,10 @@ std::vector<FormationProblem> Formation::problems() const {
   if (!has_place() && sees_two_sets()) {
     found.push_back(
         {ProblemKind::kOtherGroup, "the seeds belong to two replica sets of the same name"});
+  }
+  if (is_forming_ && has_place()) {
+    found.push_back(
+        {ProblemKind::kForming, "the shard is new, and not all of its declared members count yet"});
   }
   for (FormationProblem& problem : seeds_.problems(has_joined()))
     found.push_back(std::move(problem));

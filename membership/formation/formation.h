@@ -9,6 +9,9 @@
 // So nodes that have lost their disks found nothing while a seed has its disk, or is silent. A member that
 // is no seed stops them too, because the founder waits for longer than the members' interval.
 //
+// A shard is born with one member. So the nodes that take part in a founding without keys report a problem
+// until their shard has its declared members. Nodes that join later don't, or a set could not grow one by one.
+//
 // The fronts of machines form in the same way. But a front never gets slots or a primary. The founder only
 // says that it is the founder, and its first node takes the slots. A node of a machine joins, and waits.
 //
@@ -111,6 +114,8 @@ class Formation {
   void meet(const NodeId& node, const Heard& heard, TimeMs now);
   void join_or_found(TimeMs now);
   void found(TimeMs now);
+  void note_founding();
+  bool has_declared_members() const;
   Assignment assignment_of(const NodeId& node, const Declaration& theirs, TimeMs now);
   void take_place(const Assignment& assignment, TimeMs now);
   void note_failures(TimeMs now);
@@ -132,6 +137,7 @@ class Formation {
   std::optional<ShardMove> last_move_;     // only where no size is declared
   TimeMs tick_at_ = 0;
   bool stands_by_ = false;
+  bool is_forming_ = false;  // from a founding without keys until has_declared_members()
   std::vector<Send> sends_;
 };
 

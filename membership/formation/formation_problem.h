@@ -9,7 +9,14 @@
 namespace syntropy {
 
 struct FormationProblem {
-  enum class Kind : uint8_t { kSilentSeed, kMismatch, kForeignData, kOtherGroup, kRemoved };
+  enum class Kind : uint8_t {
+    kSilentSeed,
+    kMismatch,
+    kForeignData,
+    kOtherGroup,
+    kRemoved,
+    kForming,  // a new set or cluster serves, but isn't ready: its declared members don't all count yet
+  };
 
   Kind kind = Kind::kSilentSeed;
   std::string text;  // a sentence that begins with "the", without its full stop

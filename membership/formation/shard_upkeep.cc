@@ -133,9 +133,10 @@ bool all_have_copies(const std::vector<MemberView>& replicas) {
                              [](const MemberView& member) { return member.replication.complete; });
 }
 
-// Such a shard needs three nodes for its own majority.
-bool elects_by_itself(const Membership& membership) {
-  return membership.group().is_strict() || membership.slots().owner_count() < 3;
+// Of this node's shard, without hosted witnesses.
+size_t count_nodes(const Membership& membership) {
+  return static_cast<size_t>(
+      std::ranges::count(membership.group().known().nodes, NodeId(), &KnownShard::Node::host));
 }
 
 }  // namespace
@@ -190,12 +191,8 @@ std::map<NodeId, Assignment> assign_members(const Membership& membership,
 
 NodeId find_replaced_member(const Membership& membership, const DeclaredShape& shape) {
   const ShardGroup& group = membership.group();
-  const Leadership& leadership = group.leadership();
   const size_t shard_size = size_t{shape.replicas} + 1;
-  // A shard that becomes strict commits nothing until all its nodes follow, which an old id never does.
-  const bool awaits_all = leadership.mode == Consistency::kSwitching && leadership.term != 0;
-  if (!(leadership.has_commits || awaits_all) || group.known().nodes.size() <= shard_size)
-    return {};
+  if (group.leadership().term == 0 || count_nodes(membership) <= shard_size) return {};
   std::vector<MemberView> complete = living_members(membership);
   std::erase_if(complete, [&](const MemberView& member) {
     return member.role.shard != membership.shard() || !member.replication.complete;
@@ -215,8 +212,7 @@ NodeId find_needy_primary(const Membership& membership, const DeclaredShape& sha
   const std::vector<NodeId> owners = membership.slots().owners();
   const size_t wanted = shape.shards != 0 ? std::max<size_t>(shape.replicas, 1) : 1;
   if (shape.shards != 0) barrier = std::max<size_t>(barrier, shape.replicas);
-  if (elects_by_itself(membership)) barrier = std::max<size_t>(barrier, 2);
-  if (owners.size() < 2 || membership.group().known().nodes.size() <= barrier + 1) return {};
+  if (owners.size() < 2 || count_nodes(membership) <= barrier + 1) return {};
   ReplicasByPrimary replicas = living_replicas(membership);
   std::map<NodeId, size_t> awaited;  // by shard id
   for (const MemberView& silent : silent_members(membership)) {
@@ -247,8 +243,7 @@ NodeId find_primary_to_return_to(const Membership& membership, const NodeId& for
   if (std::ranges::any_of(membership.group().known().nodes, &KnownShard::Node::silent)) return {};
   ReplicasByPrimary replicas = living_replicas(membership);
   const std::vector<MemberView>& own = replicas[membership.primary()];
-  const size_t needed = membership.group().is_strict() ? 2 : 1;
-  if (own.size() <= needed || !all_have_copies(own)) return {};
+  if (own.size() <= 1 || !all_have_copies(own)) return {};
   for (const NodeId& owner : membership.slots().owners()) {
     if (shard_id_of(membership, owner) != former) continue;
     const bool is_alive = membership.liveness(owner) == Liveness::kAlive;

@@ -13,10 +13,6 @@ using StepKind = PlacementStep::Kind;
 
 std::string short_id(const NodeId& id) { return id.hex().substr(0, 8); }
 
-bool is_whole_shard(const MachineLayout::Shard& shard) {
-  return shard.members.size() >= kMachineCopies;
-}
-
 // Plays one step on a layout whose spares are among its shards.
 class StepPlayer {
  public:
@@ -57,8 +53,6 @@ class StepPlayer {
     for (MachineLayout::Node& node : shard.members) {
       node.fact.counts = true;
       node.fact.holds_slots = !shard.slots.empty();
-      if (is_whole_shard(shard) && shard.mode() == Consistency::kSwitching)
-        node.fact.mode = static_cast<uint8_t>(Consistency::kStrict);
     }
   }
   void resize(Shard& shard, uint64_t added, uint64_t removed) {
@@ -78,7 +72,6 @@ class StepPlayer {
     const auto machine =
         static_cast<size_t>(layout_.find_machine(step_.machine) - layout_.machines.data());
     layout_.shards.push_back({id, {{.id = id, .machine = machine}}});
-    layout_.shards.back().members[0].fact.mode = layout_.shards.front().primary().fact.mode;
   }
   void add() {
     MachineLayout::Node node = *layout_.find_node(step_.node);

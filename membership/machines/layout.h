@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "membership/base/machine_fact.h"
-#include "membership/shard/shard_config.h"
 
 namespace syntropy {
 
@@ -65,7 +64,6 @@ struct MachineLayout {
     bool has_primary = true;  // false: its first member is silent, or is a replica
 
     const Node& primary() const { return members.front(); }
-    Consistency mode() const { return static_cast<Consistency>(primary().fact.mode); }
     bool operator==(const Shard&) const = default;
   };
 

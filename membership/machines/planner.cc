@@ -203,9 +203,7 @@ bool Planner::may_drop(const Shard& shard, const Node& member) const {
   if (machines_of(shard, remains).size() < kMachineCopies) return false;
   if (&member == &shard.primary() && find_heir(shard) == nullptr) return false;
   // A silent member may be the one that should stay, so the choice waits for it.
-  if (stays(member)) return std::ranges::all_of(shard.members, &Node::is_complete);
-  return !member.silent_since || shard.mode() == Consistency::kStrict ||
-         layout_.machines[member.machine].is_leaving;
+  return !stays(member) || std::ranges::all_of(shard.members, &Node::is_complete);
 }
 
 // A shard without slots elects no primary. It may have got slots just before its primary was lost. Then
@@ -370,8 +368,7 @@ PlacementStep Planner::await_work() {
         return on_node(Kind::kAwait, shard, member);
     }
     if (!is_calm_ || shard.members.size() < kMachineCopies) continue;
-    if (!shard.primary().fact.counts || shard.mode() == Consistency::kSwitching ||
-        (shard.slots.empty() && holds_slots(shard)))
+    if (!shard.primary().fact.counts || (shard.slots.empty() && holds_slots(shard)))
       return on_node(Kind::kAwait, shard, shard.primary());
   }
   return {};

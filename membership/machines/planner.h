@@ -22,7 +22,6 @@
 // Invariants
 //   1. No step leaves a shard with slots on fewer than three machines that have a complete member.
 //   2. No step begins that would fill a disk beyond kMaxDiskPercent.
-//   3. Only the operator gives up a lost member of a shard that merges. It may have the only copy of a write.
 //
 // Thread safety: a pure function.
 #pragma once

@@ -23,12 +23,12 @@ syntropy_library(
           opening/lone_store.cc
           make_routing.cc
           membership_log.cc
-          replication/oldest_reader.cc
           own_address.cc
           replication/purger.cc
           replication/replication_codec.cc
           replication/replication_driver.cc
           replication/replication_status.cc
+          moves/leftovers.cc
           moves/slot_arrivals.cc
           moves/slot_mover.cc
           standing.cc
@@ -36,6 +36,7 @@ syntropy_library(
           write_fence.cc
           broadcasts.cc
           replication/witness.cc
+          replication/witness_marks.cc
           sets/direct_link.cc
           sets/disk_watch.cc
           sets/leader_mark.cc

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "membership/base/announced_formats.h"
 #include "rpc/codec.h"
 
 namespace syntropy {
@@ -40,8 +39,7 @@ void send_about_sites(const Membership& membership, Transport& transport,
   if (membership.yields_to_twin()) return;
   std::vector<NodeId> others;
   for (const MemberRecordPtr& member : membership.members()) {
-    const bool reads = formats_read_by(*member) >= FormatLevel::kSites;
-    if (reads && member->id != membership.self()) others.push_back(member->id);
+    if (member->id != membership.self()) others.push_back(member->id);
   }
   if (turn && !others.empty()) others = {others[*turn % others.size()]};
   for (const NodeId& other : others)

@@ -24,7 +24,7 @@ void send_ready(const Membership& membership, Transport& transport, const Member
 /// Sends an encoded Publication to all other nodes, or to those of this shard.
 void send_publication(const Membership& membership, Transport& transport,
                       const std::string& payload, bool to_shard);
-/// Sends a message of kSitesType to all other nodes that read it, or to the one whose `turn` it is.
+/// Sends a message of kSitesType to all other nodes, or to the one whose `turn` it is.
 void send_about_sites(const Membership& membership, Transport& transport,
                       const std::string& message, std::optional<uint64_t> turn);
 

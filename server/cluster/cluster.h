@@ -9,7 +9,7 @@
 //   commits -> ReplicationLog --> PrimarySession per replica ---stream--->
 //   await(): enough copies? <---- AckTracker <----------------- acks
 //                                 ReplicaSession <------------- stream --- primary
-//                                 |  rows are merged by a thread of its own, not by the loop
+//                                 |  rows are applied by a thread of its own, not by the loop
 //
 // The same class runs in the server (sockets, RocksDB) and in tests/simulation (a network and an
 // engine in memory, virtual time).

@@ -94,30 +94,6 @@ struct Observation {
   }
 };
 
-Result<std::vector<double>> ask_slot_loads(const std::vector<ClusterMember>& members, SlotLoad load,
-                                           bool recent, const AskMember& ask) {
-  std::vector<std::string> command = {"CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", "16383"};
-  if (recent) command.emplace_back("RECENT");
-  std::vector<double> loads(kSlotCount);
-  Observation observation;
-  for (const ClusterMember& member : members) {
-    if (!member.is_primary() || member.slots.empty()) continue;
-    const auto told = ask(member, command);
-    if (!told.ok()) return told.status();
-    const Status added = add_slot_loads(*told, load, &loads);
-    if (added.is(StatusCode::kUnavailable)) {
-      return Status::unavailable(
-          member.address() +
-          " doesn't count the traffic of its slots: run CONFIG SET cluster-slot-stats-enabled yes "
-          "on every node, and try again after some traffic");
-    }
-    if (!added.ok()) return added;
-    observation.add(member, *told);
-  }
-  if (const Status enough = observation.check(); !enough.ok()) return enough;
-  return loads;
-}
-
 std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
 
 struct Share {
@@ -334,10 +310,26 @@ Result<std::vector<PlannedMove>> plan_rebalance_of(const std::vector<double>& lo
 
 Result<std::vector<double>> gather_slot_loads(const std::vector<ClusterMember>& members,
                                               SlotLoad load, const AskMember& ask) {
-  auto loads = ask_slot_loads(members, load, /*recent=*/load == SlotLoad::kTraffic, ask);
-  if (loads.status().message().find("wrong number of arguments") == std::string_view::npos)
-    return loads;
-  return ask_slot_loads(members, load, /*recent=*/false, ask);
+  std::vector<std::string> command = {"CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", "16383"};
+  if (load == SlotLoad::kTraffic) command.emplace_back("RECENT");
+  std::vector<double> loads(kSlotCount);
+  Observation observation;
+  for (const ClusterMember& member : members) {
+    if (!member.is_primary() || member.slots.empty()) continue;
+    const auto told = ask(member, command);
+    if (!told.ok()) return told.status();
+    const Status added = add_slot_loads(*told, load, &loads);
+    if (added.is(StatusCode::kUnavailable)) {
+      return Status::unavailable(
+          member.address() +
+          " doesn't count the traffic of its slots: run CONFIG SET cluster-slot-stats-enabled yes "
+          "on every node, and try again after some traffic");
+    }
+    if (!added.ok()) return added;
+    observation.add(member, *told);
+  }
+  if (const Status enough = observation.check(); !enough.ok()) return enough;
+  return loads;
 }
 
 const ClusterMember* other_primary(const std::vector<ClusterMember>& members,

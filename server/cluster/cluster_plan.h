@@ -70,7 +70,8 @@ Status add_slot_loads(const std::vector<std::string>& words, SlotLoad load,
 using AskMember = std::function<Result<std::vector<std::string>>(const ClusterMember&,
                                                                  const std::vector<std::string>&)>;
 
-/// Asks the primaries for the load of each slot. Traffic is the recent rate. If a primary is too old to know rates, it is the total of every primary. kUnavailable: a primary doesn't count traffic, or has only just got its slots.
+/// Asks the primaries for the load of each slot. Traffic is the recent rate.
+/// kUnavailable: a primary doesn't count traffic, or has only just got its slots.
 Result<std::vector<double>> gather_slot_loads(const std::vector<ClusterMember>& members,
                                               SlotLoad load, const AskMember& ask);
 

@@ -1,7 +1,7 @@
 // KnownHosts: tells a transport's HostCache (rpc/host_cache.h) the names of a node's peers, and keeps
 // their last good answers over a restart.
 //
-// The answers are in a meta record of their own. A store may lack it, and older versions ignore it.
+// The answers are in a meta record of their own. A store may lack it.
 //
 // Thread safety: the transport's loop; the constructor before the transport starts.
 #pragma once

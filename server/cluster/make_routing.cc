@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "membership/base/announced_formats.h"
 #include "server/cluster/broadcasts.h"
+#include "server/cluster/node_name.h"
 
 namespace syntropy {
 namespace {
@@ -17,16 +17,6 @@ uint16_t index_of(const Routing& routing, const NodeId& id) {
       [](const Routing::Node& node, const NodeId& wanted) { return node.id < wanted; });
   if (at == routing.nodes.end() || at->id != id) return Routing::kNobody;
   return static_cast<uint16_t>(at - routing.nodes.begin());
-}
-
-std::vector<Routing::Moving> moving(const Routing& routing,
-                                    const std::vector<std::pair<uint16_t, NodeId>>& slots) {
-  std::vector<Routing::Moving> result;
-  for (const auto& [slot, peer] : slots) {
-    const uint16_t index = index_of(routing, peer);
-    if (index != Routing::kNobody) result.push_back({slot, index});
-  }
-  return result;
 }
 
 // In blocks of a fixed size, which the compiler turns into vector stores.
@@ -53,8 +43,8 @@ void add_zones(const Membership& membership, Quorum* quorum) {
 void add_room(const Membership& membership, Quorum* quorum) {
   const Leadership& leadership = membership.group().leadership();
   const auto has_room = [&](const NodeId& node) {
-    return node == membership.self() || !membership.is_disk_full(node) ||
-           membership.place_of(node).is_witness;
+    return node == membership.self() || membership.is_hosted_witness(node) ||
+           !membership.is_disk_full(node) || membership.place_of(node).is_witness;
   };
   const auto follows = [&](const NodeId& node) {
     return std::ranges::count(leadership.missing, node) == 0;
@@ -64,6 +54,16 @@ void add_room(const Membership& membership, Quorum* quorum) {
   quorum->majority_has_room =
       !config.has_majority(follows) ||
       config.has_majority([&](const NodeId& node) { return follows(node) && has_room(node); });
+}
+
+Routing::Members count_members(const Membership& membership) {
+  const auto is_node = [&](const NodeId& member) { return !membership.is_hosted_witness(member); };
+  const ShardConfig& led = membership.group().leadership().config;
+  Routing::Members members;
+  members.count = static_cast<size_t>(
+      std::ranges::count_if(led.is_joint() ? led.former : led.members, is_node));
+  members.witness = client_address(membership, membership.witness_host());
+  return members;
 }
 
 }  // namespace
@@ -78,7 +78,7 @@ ShardPlaces shard_places(const Membership& membership) {
         zone.empty() || place.zone.empty()
             ? locate_member(membership, node.id).address.host != membership.address().host
             : place.zone != zone;
-    if (place.is_witness) {
+    if (place.is_witness || membership.is_hosted_witness(node.id)) {
       places.witnesses.push_back(node.id);
     } else if (is_apart) {
       places.in_other_zones.push_back(node.id);
@@ -111,13 +111,6 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
     node.failed = membership.liveness(member->id) == Liveness::kFailed;
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (role.ok()) node.primary = role->primary;
-    // A contact has told nothing yet, and this node's own record may be of its last start.
-    if (role.ok() && member->id != routing->self) node.formats = formats_read_by(*member);
-    const auto software = fact_or_default<SoftwareFact>(member->value(EntryKey::kSoftware));
-    if (member->id != routing->self &&
-        (software.version.starts_with("0.") || software.version.starts_with("1."))) {
-      routing->has_version_1 = true;
-    }
     routing->nodes.push_back(std::move(node));
   }
   routing->owner.fill(Routing::kNobody);
@@ -129,14 +122,13 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
     if (index != Routing::kNobody && !routing->nodes[index].failed) served += run.range.count();
   }
   routing->covered = !options.full_coverage || served == kSlotCount;
-  routing->migrating = moving(*routing, membership.epochs().migrating);
-  routing->importing = moving(*routing, membership.epochs().importing);
-  routing->given = membership.epochs().given;
+  routing->given = membership.custodian().withheld();
   routing->held = held;
   routing->quorum = std::move(quorum);
   add_zones(membership, &routing->quorum);
   add_room(membership, &routing->quorum);
-  routing->is_set = options.is_set;
+  routing->members = count_members(membership);
+  routing->forwards_requests = options.forwards_requests;
   return routing;
 }
 

@@ -11,12 +11,12 @@
 namespace syntropy {
 
 struct RoutingOptions {
-  bool full_coverage = true;       // cluster-require-full-coverage
+  bool full_coverage = false;      // cluster-require-full-coverage
   bool prefers_hostnames = false;  // cluster-preferred-endpoint-type
-  bool is_set = false;
+  bool forwards_requests = false;  // Routing::forwards_requests
 };
 
-/// `full_coverage`: cluster-require-full-coverage. `held`, `generation`, `quorum`: Routing's.
+/// `held`, `generation`, `quorum`: Routing's.
 std::shared_ptr<Routing> make_routing(const Membership& membership, const RoutingOptions& options,
                                       const SlotRanges& held, uint64_t generation, Quorum quorum);
 

@@ -20,25 +20,23 @@ class QuorumWatch {
  public:
   /// The node has become a primary. Requests wait for its members until `until`.
   void begin(TimeMs until) {
-    leadership_ = {.mode = leadership_.mode};
+    leadership_ = {};
     awaited_until_ = until;
   }
   /// If a quorum is lost, requests wait for it until `until`. Returns whether quorum() has changed.
   bool set(const Leadership& leadership, TimeMs until) {
     if (leadership == leadership_) return false;
     const Leadership before = std::exchange(leadership_, leadership);
-    if ((before.has_commits && !leadership.has_commits) ||
-        (before.has_majority && !leadership.has_majority) ||
-        (before.has_all && !leadership.has_all) || before.mode != leadership.mode) {
+    if ((before.has_majority && !leadership.has_majority) ||
+        (before.has_all && !leadership.has_all)) {
       awaited_until_ = until;
     }
     return true;
   }
-  /// This node, `self`, can't store its state. That leaves a strict primary without a lease. As set().
+  /// This node, `self`, can't store its state. That leaves a primary without a lease. As set().
   bool lose_lease(const NodeId& self, TimeMs until) {
-    if (leadership_.mode != Consistency::kStrict) return false;
     Leadership leaseless = leadership_;
-    leaseless.has_commits = leaseless.has_majority = leaseless.has_all = false;
+    leaseless.has_majority = leaseless.has_all = false;
     leaseless.missing = {self};
     return set(leaseless, until);
   }
@@ -50,7 +48,6 @@ class QuorumWatch {
   }
   TimeMs next_deadline() const { return awaited_until_; }
 
-  Consistency mode() const { return leadership_.mode; }
   const std::vector<NodeId>& missing() const { return leadership_.missing; }
   /// `missing`: the names of missing().
   Quorum quorum(std::string missing) const {
@@ -58,13 +55,8 @@ class QuorumWatch {
       if (is_met) return Quorum::State::kMet;
       return awaited_until_ != UINT64_MAX ? Quorum::State::kAwaited : Quorum::State::kMissing;
     };
-    return {leadership_.term,
-            state(leadership_.has_commits),
-            state(leadership_.has_majority),
-            state(leadership_.has_all),
-            std::move(missing),
-            leadership_.mode,
-            leadership_.obstacle};
+    return {leadership_.term, state(leadership_.has_majority), state(leadership_.has_all),
+            std::move(missing)};
   }
 
  private:

@@ -20,13 +20,13 @@
 #include "membership/base/facts.h"
 #include "membership/base/node_id.h"
 #include "server/cluster/replication/commit_point.h"
-#include "storage/base/format_level.h"
 #include "storage/base/slot.h"
 #include "storage/base/slot_ranges.h"
 
 namespace syntropy {
 
-/// Whether enough members of a primary's shard follow it for the requests that want copies.
+/// Whether enough members of a primary's shard follow it for requests to run. A write whose reply
+/// doesn't wait (WriteAcks::kOne) needs the majority too, because it commits by the same rule.
 struct Quorum {
   enum class State : uint8_t {
     kMet,
@@ -35,32 +35,21 @@ struct Quorum {
   };
 
   Term term = 0;
-  State reads = State::kMet;     // Leadership::has_commits
   State majority = State::kMet;  // Leadership::has_majority
   State all = State::kMet;       // Leadership::has_all
   std::string missing = {};      // the names of the members that don't follow
-  Consistency mode = Consistency::kMerge;  // Leadership::mode
-  std::string obstacle = {};               // Leadership::obstacle
   State zones = State::kMet;  // `majority`, and a node in another zone follows
   bool majority_has_room = true;  // false: each majority that follows has a replica with a full disk
   bool all_have_room = true;      // no replica among the members has a full disk
 
-  bool is_strict() const { return mode == Consistency::kStrict; }
-  /// The level that a client gets which asks for `acks`.
-  WriteAcks level_for(WriteAcks acks) const {
-    return acks == WriteAcks::kOne && mode != Consistency::kMerge ? WriteAcks::kMajority : acks;
-  }
   /// Whether the replicas that a write with `acks` needs have room for more data.
   bool has_room_for(WriteAcks acks) const {
-    if (all_have_room || level_for(acks) == WriteAcks::kOne) return true;
-    return acks != WriteAcks::kAll && majority_has_room;
+    return all_have_room || (acks != WriteAcks::kAll && majority_has_room);
   }
   /// `has_lease`: ClusterGate::has_lease().
   State state_for(WriteAcks acks, bool writes, bool has_lease = true) const {
-    if (is_strict() && !has_lease && reads == State::kMet) return State::kAwaited;
-    acks = level_for(acks);
-    if (acks == WriteAcks::kOne) return State::kMet;
-    if (!writes) return reads;
+    if (!has_lease && majority == State::kMet) return State::kAwaited;
+    if (!writes) return majority;
     if (acks == WriteAcks::kZones) return zones;
     return acks == WriteAcks::kAll ? all : majority;
   }
@@ -81,7 +70,6 @@ struct Routing {
     uint16_t port = 0;
     bool failed = false;
     NodeId primary = {};                       // that it replicates; no node: it is a primary
-    FormatLevel formats = kNewestFormatLevel;  // that it reads
     std::string hostname = {};  // set only if clients are to be told it in place of `host`
     PlaceFact place = {};
     bool is_complete = true;  // ReplicationFact::complete
@@ -94,21 +82,21 @@ struct Routing {
     }
   };
 
+  /// The members of this node's shard, for INFO.
+  struct Members {
+    /// With this node, and without a hosted witness. While the members change, it counts the former ones.
+    /// 0: this node is a replica, or asks for a term.
+    size_t count = 0;
+    std::string witness = {};  // "host:port" of the node that hosts the shard's witness; empty: none
+  };
+
   static constexpr uint16_t kNobody = UINT16_MAX;
 
   NodeId self;
   NodeId primary;        // whom this node replicates; no node: it is a primary
   bool covered = false;  // every slot has a living owner, or that isn't required
-  bool has_version_1 = false;  // a node runs a version that takes no hash in place of a password
   std::vector<Node> nodes;
   std::array<uint16_t, kSlotCount> owner{};  // index into nodes; kNobody
-  /// Slots on their way: to or from whom (index into nodes). Few.
-  struct Moving {
-    uint16_t slot;
-    uint16_t peer;
-  };
-  std::vector<Moving> migrating;  // this node's own slots
-  std::vector<Moving> importing;
   /// This node's own that it has given away: served no longer, and not yet by another.
   SlotRanges given;
   /// This node's own that it is about to give away: writes to them wait, all else is served.
@@ -117,16 +105,19 @@ struct Routing {
   uint64_t generation = 0;
   uint64_t serial = 0;  // grows with each Routing
   uint64_t config_epoch = 0;  // of this node; each later owner of one of its slots has a greater one
-  Quorum quorum;        // on a replica, only its mode has a meaning
-  bool is_set = false;      // a replica set: one shard, and no rules about slots
+  Quorum quorum;  // has no meaning on a replica
+  Members members;
+  /// This is a replica set: one shard has all slots, and each member passes requests on to its primary.
+  /// So clients get no redirections, and a request may use several slots.
+  bool forwards_requests = false;
   bool has_copy = true;     // this node has all rows of its shard, though perhaps not the newest
   uint64_t relay_link = 0;  // RelayLinks::upstream()
 
   /// Whether this node is the primary of its replica set, as far as it knows.
   bool leads_set() const { return !primary && owner_of(0) != nullptr && owner_of(0)->id == self; }
 
-  /// Whether it is so in that strict term.
-  bool leads_set_in(Term term) const { return quorum.term == term && quorum.is_strict() && leads_set(); }
+  /// Whether this node is the primary of its replica set in that term.
+  bool leads_set_in(Term term) const { return quorum.term == term && leads_set(); }
 
   /// The owner of `slot` in this view; null when it has none.
   const Node* owner_of(uint16_t slot) const {
@@ -174,7 +165,7 @@ class ClusterGate {
     serve_until_ms_.store(lease_ms, std::memory_order_release);
   }
 
-  /// Whether no other node can lead this strict shard now. The times are those of may_serve().
+  /// Whether no other node can lead this shard now. The times are those of may_serve().
   bool has_lease(uint64_t lease_ms, uint64_t wall_ms) const {
     return lease_ms < lease_until_ms_.load(std::memory_order_acquire) &&
            wall_ms < lease_until_wall_ms_.load(std::memory_order_acquire);

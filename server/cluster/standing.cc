@@ -10,7 +10,6 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kGraceInNodeTimeouts = 2;
-constexpr size_t kMaxWatchedByAll = DetectorConfig().observers + 1;  // members
 constexpr TimeMs kReviewMs = 20;  // a busy node has an alarm each millisecond
 
 // The member whose seat this node has taken with an empty disk. No node: there is none, or it is
@@ -41,8 +40,7 @@ void StandingWatch::note_message(const Membership& membership, const NodeId& fro
   heard_at_ = now;
   const auto* const of_shard = std::get_if<ShardMessage>(&message);
   const auto* const call = of_shard != nullptr ? std::get_if<ShardCall>(of_shard) : nullptr;
-  if (call != nullptr && call->caught_up && call->config.mode == Consistency::kStrict)
-    caught_up_at_ = now;
+  if (call != nullptr && call->caught_up) caught_up_at_ = now;
 }
 
 ShardStanding::VoteState StandingWatch::review_vote(const Membership& membership,
@@ -50,9 +48,6 @@ ShardStanding::VoteState StandingWatch::review_vote(const Membership& membership
   using VoteState = ShardStanding::VoteState;
   const ShardGroup& group = membership.group();
   const ShardConfig& config = group.state().config;
-  // Without terms there are no members. A primary serves before it has found the first ones.
-  if (!group.known().reads_terms || (config.empty() && !membership.primary()))
-    return VoteState::kCounts;
   if (!config.contains(membership.self()) || group.state().recovering) {
     has_joined_ = false;
     return config.contains(membership.self()) ? VoteState::kRecovering : VoteState::kJoining;
@@ -76,9 +71,8 @@ void StandingWatch::note_shard(const NodeId& shard) {
   standing_ = std::move(joining);
 }
 
-bool StandingWatch::review(const Membership& membership, const OwnReplication& own,
-                           const ReplicationStatus::Link& link, bool relays, TimeMs node_timeout_ms,
-                           TimeMs now) {
+bool StandingWatch::review(const Membership& membership, const OwnReplication& own, bool relays,
+                           TimeMs node_timeout_ms, TimeMs now) {
   review_at_ = now + kReviewMs;
   const ShardGroup& group = membership.group();
   const ShardConfig& config = group.state().config;
@@ -87,8 +81,6 @@ bool StandingWatch::review(const Membership& membership, const OwnReplication& o
   const bool is_primary = !membership.primary();
   if (is_primary) heard_at_ = caught_up_at_ = now;
   if (is_primary || relays) reached_at_ = heard_at_;
-  const bool follows = link.state == ReplicationStatus::Link::State::kConnected;
-  if (follows && config.mode == Consistency::kMerge) caught_up_at_ = now;
   const bool has_majority = is_primary ? group.leadership().has_majority
                                        : config.empty() || config.has_majority(is_there);
   if (has_majority) majority_at_ = now;
@@ -100,6 +92,10 @@ bool StandingWatch::review(const Membership& membership, const OwnReplication& o
   standing->self = membership.self();
   standing->shard = membership.shard();
   standing->config = config;
+  standing->hosted_voters = config.nodes();
+  std::erase_if(standing->hosted_voters,
+                [&](const NodeId& node) { return !membership.is_hosted_witness(node); });
+  standing->witnesses = membership.hosted_witnesses().voters();
   standing->is_recovering = group.state().recovering;
   if (own.complete) standing->log = LogMark{own.term, own.offset, !own.owes};
   standing->old_id = find_old_id(membership);
@@ -116,8 +112,7 @@ bool StandingWatch::review(const Membership& membership, const OwnReplication& o
   standing_ = std::move(standing);
   if (!heard_at_ || holds(heard_at_)) return false;
   heard_at_.reset();
-  // In a large cluster that merges, a primary may have nothing to say to its replica.
-  return config.mode != Consistency::kMerge || membership.members().size() <= kMaxWatchedByAll;
+  return true;
 }
 
 }  // namespace syntropy

@@ -23,7 +23,6 @@
 #include <vector>
 
 #include "membership/membership.h"
-#include "server/cluster/replication/replication_status.h"
 
 namespace syntropy {
 
@@ -39,9 +38,11 @@ struct ShardStanding {
 
   NodeId self;
   NodeId shard;
-  ShardConfig config;          // as this node has stored it
-  bool is_recovering = false;  // ShardState::recovering
-  std::optional<LogMark> log;  // unset: the node has no complete copy
+  ShardConfig config;                   // as this node has stored it
+  std::vector<NodeId> hosted_voters;    // the nodes of `config` that are hosted witnesses
+  std::vector<WitnessVoter> witnesses;  // that this node hosts for other shards
+  bool is_recovering = false;           // ShardState::recovering
+  std::optional<LogMark> log;           // unset: the node has no complete copy
   VoteState vote = VoteState::kCounts;
   NodeId old_id;
   bool reaches_primary = true;  // true of a primary
@@ -59,11 +60,11 @@ class StandingWatch {
                     TimeMs now);
   /// Whether review() should be called. Ask several times per node timeout.
   bool is_due(TimeMs now) const { return now >= review_at_; }
-  /// `link` is a replica's to its primary. `relays`: it can pass clients on, or doesn't have to.
+  /// `relays`: a replica can pass clients on, or doesn't have to.
   /// Returns true once when the primary, which sends several messages per node timeout, has sent none
   /// for two.
-  bool review(const Membership& membership, const OwnReplication& own,
-              const ReplicationStatus::Link& link, bool relays, TimeMs node_timeout_ms, TimeMs now);
+  bool review(const Membership& membership, const OwnReplication& own, bool relays,
+              TimeMs node_timeout_ms, TimeMs now);
   /// Null before the first review().
   std::shared_ptr<const ShardStanding> standing() const {
     const std::lock_guard lock(mutex_);
@@ -78,7 +79,7 @@ class StandingWatch {
   // When each was last so. Unset: not since the start.
   std::optional<TimeMs> heard_at_;      // a message came from the primary itself
   std::optional<TimeMs> reached_at_;    // `heard_at_`, while clients could be passed on
-  std::optional<TimeMs> caught_up_at_;  // by the word of a strict primary; else by the link
+  std::optional<TimeMs> caught_up_at_;  // by the word of the primary
   std::optional<TimeMs> majority_at_;
   TimeMs review_at_ = 0;
   bool has_joined_ = false;   // it has seen a config with itself and no change under way

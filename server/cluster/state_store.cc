@@ -1,12 +1,12 @@
 #include "server/cluster/state_store.h"
 
-#include <algorithm>
+#include <array>
 #include <memory>
 #include <string>
 #include <utility>
 
-#include "membership/base/facts.h"
-#include "server/cluster/replication/hand_over/known_commit.h"
+#include "membership/shard/hosted_witnesses.h"
+#include "server/cluster/replication/tail/known_commit.h"
 #include "storage/base/last_stamp.h"
 #include "storage/engine/logged/log_format.h"
 #include "storage/keyspace/stored_records.h"
@@ -22,6 +22,7 @@ std::string joining_record_key() { return meta_key("cluster/joining"); }
 std::string lost_clock_record_key() { return meta_key("cluster/lost-clock"); }
 std::string known_damage_record_key() { return meta_key("cluster/damaged-logs"); }
 std::string shard_record_key() { return meta_key("cluster/shard"); }
+std::string witnesses_record_key() { return meta_key("cluster/witnesses"); }
 
 Result<ShardState> read_shard_state(Engine& engine) {
   std::string bytes;
@@ -29,6 +30,12 @@ Result<ShardState> read_shard_state(Engine& engine) {
   if (read.is(StatusCode::kNotFound)) return ShardState();
   if (!read.ok()) return read;
   return decode_shard_state(bytes);
+}
+
+// The node may have forgotten what it has promised, as a member and as each witness that it hosts.
+void start_recovering(MembershipState* membership) {
+  membership->shard.recovering = true;
+  for (ShardState& witness : membership->witnesses) witness.recovering = true;
 }
 
 // Whether a start has dropped synced commits since the state was saved.
@@ -51,13 +58,13 @@ Result<HlcStamp> read_lost_clock(Engine& engine) {
   return Status::corruption("the record cluster/lost-clock is ill-formed");
 }
 
-// The lineage that the rows come from, as the log says, or else what the node has told.
-LineageId lineage_of(const LogPosition& position, const MembershipState* membership) {
-  if (position.lineage() || membership == nullptr || membership->own == nullptr) {
-    return position.lineage();
-  }
-  const auto told = decode_fact<ReplicationFact>(membership->own->value(EntryKey::kReplication));
-  return told.ok() ? told->lineage : LineageId();
+// Nullopt if no release has written these bytes.
+std::optional<StateStore::Keep> decode_joining(std::string_view bytes) {
+  using Keep = StateStore::Keep;
+  // Versions 1.x wrote 3 for rows that another shard was proved to have, and 4 for rows that it may lack.
+  constexpr std::array kByByte{Keep::kLog, Keep::kRows, Keep::kNothing, Keep::kNothing, Keep::kRows};
+  if (bytes.size() != 1 || static_cast<uint8_t>(bytes[0]) >= kByByte.size()) return std::nullopt;
+  return kByByte.at(static_cast<uint8_t>(bytes[0]));
 }
 
 }  // namespace
@@ -75,18 +82,24 @@ Result<std::optional<StateStore::Stored>> StateStore::load() const {
   Result<ShardState> shard = read_shard_state(engine_);
   if (!shard.ok()) return shard.status();
   membership->shard = std::move(*shard);
+  const Result<std::optional<std::string>> hosted = read_record(engine_, witnesses_record_key());
+  if (!hosted.ok()) return hosted.status();
+  if (const std::optional<std::string>& record = *hosted) {
+    Result<std::vector<ShardState>> witnesses = decode_witnesses(*record);
+    if (!witnesses.ok()) return witnesses.status();
+    membership->witnesses = std::move(*witnesses);
+  }
   // The dropped commits may have held writes that this node has acknowledged, or its promises.
   const Result<bool> is_damaged = has_new_damage(engine_);
   if (!is_damaged.ok()) return is_damaged.status();
-  if (*is_damaged) membership->shard.recovering = true;
+  if (*is_damaged) start_recovering(&*membership);
   Stored stored{std::move(*membership)};
   read = engine_.get(joining_record_key(), ReadTier::kDisk, &bytes);
   if (read.is(StatusCode::kNotFound)) return std::optional<Stored>(std::move(stored));
   if (!read.ok()) return read;
-  const bool known =
-      bytes.size() == 1 && static_cast<uint8_t>(bytes[0]) <= uint8_t(Keep::kForeignRows);
-  if (!known) return Status::corruption("the record cluster/joining is ill-formed");
-  stored.joining = static_cast<Keep>(bytes[0]);
+  const std::optional<Keep> joining = decode_joining(bytes);
+  if (!joining) return Status::corruption("the record cluster/joining is ill-formed");
+  stored.joining = *joining;
   return std::optional<Stored>(std::move(stored));
 }
 
@@ -98,23 +111,14 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
   const Result<bool> logged = ReplicationLog::exists(engine_);
   if (!logged.ok()) return logged.status();
   // The rows that are left may be the only copy of committed writes. The node's position in the log tells
-  // whether its next primary has those (replication/hand_over/rollback_exchange.h).
+  // whether its next primary has those (replication/tail/).
   const bool keeps_position = *stored && (*stored)->joining == Keep::kLog &&
-                              (*stored)->membership.shard.config.mode == Consistency::kStrict &&
                               !position->history.empty();
   if (*logged || *stored) {
     LogPosition lost;
-    if (keeps_position) {
+    lost.owed = LogPoint{{}, kAnyRow};
+    if (keeps_position)
       lost = {position->history, position->offset, LogPoint{position->lineage(), kAnyRow}};
-    } else if (position->history.empty() && position->owed) {
-      // It had yet to hand over rows, or to get all: of which shard they are, the lineage tells.
-      lost.owed =
-          LogPoint{position->owed->lineage, std::max(position->owed->offset, kAnyForeignRow)};
-    } else {
-      lost.owed =
-          LogPoint{lineage_of(*position, *stored ? &(*stored)->membership : nullptr), kAnyRow};
-    }
-    if (!keeps_position && lost.owed->lineage) lost.history.push_back({lost.owed->lineage, 0});
     std::string history;
     encode_history(lost.history, &history);
     const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
@@ -126,14 +130,14 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
   }
   if (!*stored) return std::optional<NodeId>();
   MembershipState& membership = (*stored)->membership;
-  membership.shard.recovering = true;
+  start_recovering(&membership);
   const uint64_t former = membership.store;
   do {
     membership.store = random.next();
   } while (membership.store == 0 || membership.store == former);
-  // Rows that were to go before it follows are still nobody's, and another shard's still that one's.
+  // Rows that were to go before it follows are still nobody's.
   const Keep joining = (*stored)->joining;
-  const bool stays = keeps_position || joining == Keep::kNothing || joining == Keep::kForeignRows;
+  const bool stays = keeps_position || joining == Keep::kNothing;
   const Status saved = save(membership, stays ? joining : Keep::kRows);
   if (!saved.ok()) return saved;
   return std::optional<NodeId>(membership.id);
@@ -149,6 +153,7 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
   batch->put(state_record_key(), encode(membership));
   batch->put(lost_clock_record_key(), encode_u64(membership.lost_clock));
   batch->put(shard_record_key(), encode(membership.shard));
+  batch->put(witnesses_record_key(), encode_witnesses(membership.witnesses));
   if (joining == Keep::kLog) {
     batch->erase(joining_record_key());
   } else {
@@ -162,7 +167,7 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
 Status StateStore::erase() {
   const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
   for (const std::string& key :
-       {state_record_key(), joining_record_key(), lost_clock_record_key(), shard_record_key()})
+       {state_record_key(), joining_record_key(), lost_clock_record_key(), shard_record_key(), witnesses_record_key()})
     batch->erase(key);
   const Status written = engine_.write(*batch);
   return written.ok() ? engine_.sync() : written;

@@ -5,8 +5,10 @@
 //   cluster/state       state (membership/membership_state.h)
 //   cluster/lost-clock  stamp:u64    MembershipState::lost_clock; 0 if the record is missing
 //   cluster/shard       state (membership/shard/shard_state.h); nothing is remembered if it is missing
+//   cluster/witnesses   the promises of the witnesses that this node hosts
+//                                    (membership/shard/hosted_witnesses.h); none if it is missing
 //   cluster/joining     keep:u8      there while the store has yet to be made ready to follow a
-//                                    primary: a LogApplier::Keep
+//                                    primary: a LogApplier::Keep. Versions 1.x also wrote 3 and 4
 //   cluster/damaged-logs  count:u64  the engine's count of damaged logs when the state was saved. If the
 //                                    engine has counted more since, the node loads as recovering
 //
@@ -39,7 +41,7 @@ class StateStore {
   Result<std::optional<Stored>> load() const;
   /// Some of the store's rows were lost, or have become older than they were. From here on it is
   /// another store, which nobody takes for complete: a primary is replaced by one of its replicas;
-  /// a replica hands over what only it has, and is made equal with its primary. Its log counts in
+  /// a replica has what only it holds set aside, and is made equal with its primary. Its log counts in
   /// no election any more. Nullopt: it isn't, or no longer says that it is, a node of a cluster. The
   /// caller makes it durable.
   Result<std::optional<NodeId>> lose_rows(Random& random);

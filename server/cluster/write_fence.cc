@@ -21,11 +21,9 @@ bool owns_any(const Routing& routing, const SlotRanges& slots) {
 
 }  // namespace
 
-// A fence also fails the writes to all other slots. So a move, which has left no key here, needs none.
+// A fence also fails the writes to all other slots. So slots that a move has given away need none.
 void WriteFence::note_lost(SlotRange slots, const Routing& present) {
-  SlotRanges unannounced = SlotRanges{slots}.difference(present.given);
-  for (const Routing::Moving& moving : present.migrating)
-    unannounced.remove(SlotRange{moving.slot, moving.slot});
+  const SlotRanges unannounced = SlotRanges{slots}.difference(present.given);
   if (owns_any(present, unannounced)) begins_generation_ = true;
 }
 

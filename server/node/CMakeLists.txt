@@ -25,6 +25,7 @@ syntropy_library(
     site_service.cc
     store_options.cc
     store_threads.cc
+    store_upkeep.cc
   LINK syntropy_sites syntropy_network syntropy_cluster syntropy_migration syntropy_trees
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_node 20)

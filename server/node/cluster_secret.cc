@@ -293,7 +293,7 @@ Status ClusterSecret::finish(std::string_view text, bool is_forced, const Parts&
   const SecretProofs proofs = ask_for_proofs(kept.key, parts);
   if (!proofs.missing.empty() && !is_forced) return would_lock_out(proofs.missing);
   if (const Status stored = store_changes(changes_after_keeping(kept)); !stored.ok()) return stored;
-  // The change holds without this. The file is for people, and for an older version.
+  // The change holds without this. The file is for people.
   if (const Status stored = is_option_ ? Status() : store_own(kept.text); !stored.ok())
     logger().warn("cluster: the former secret is still in {}", stored.message());
   current_ = kept;

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "membership/machines/layout.h"
 #include "server/cluster/holds_keys.h"
 #include "server/config/bind_host.h"
 #include "server/config/seeds.h"
@@ -63,11 +64,12 @@ FormationOptions formation_options(const Config& config) {
   options.shape = {{}, static_cast<uint32_t>(cluster.shards),
                    static_cast<uint32_t>(cluster.replicas),
                    static_cast<uint32_t>(cluster.databases)};
-  if (config.machine.is_front) options.shape.shards = 1;  // that its first node founds
-  // Replicas that a majority needs are not spare.
-  const int64_t needed = cluster.write_acks != WriteAcks::kOne ? 2 : 0;
+  if (config.machine.is_front) {
+    options.shape.shards = 1;  // that its first node founds
+    options.shape.replicas = kMachineCopies - 1;
+  }
   if (moves_replicas(config))
-    options.migration_barrier = static_cast<size_t>(std::max(cluster.migration_barrier, needed));
+    options.migration_barrier = static_cast<size_t>(cluster.migration_barrier);
   return options;
 }
 
@@ -125,18 +127,13 @@ MembershipOptions membership_options(const Config& config) {
   MembershipOptions options;
   options.detector.node_timeout = config.cluster.node_timeout_ms;
   options.election.node_timeout_ms = static_cast<uint32_t>(config.cluster.node_timeout_ms);
-  options.election.replica_validity_factor =
-      static_cast<uint32_t>(config.cluster.replica_validity_factor);
   options.election.replica_no_failover = config.cluster.replica_no_failover ||
                                          config.cluster.is_witness ||
                                          config.cluster.replica_priority == 0;
   options.place = place_of(config);
-  options.election.repl_ping_period_ms =
-      static_cast<uint32_t>(config.replication.ping_replica_period_s) * 1000;
   options.require_full_coverage = config.cluster.require_full_coverage;
   options.allow_replica_migration = moves_replicas(config);
   options.machine = machine_of(config);
-  options.wants_strict = config.cluster.strict;
   options.software = server_version();
   return options;
 }
@@ -275,18 +272,18 @@ void ClusterService::rerouted(const Membership& membership, const Routing& routi
     parts_.pubsub.announce(kSwitchMaster,
                            [change](const Client& to) { return change.message(to.uses_tls); });
   }
-  if (routing.is_set && routing.primary) parts_.pubsub.keep_messages();
+  if (routing.forwards_requests && routing.primary) parts_.pubsub.keep_messages();
   const bool demoted = std::exchange(was_primary_, !routing.primary) && routing.primary;
-  if (demoted && (!primaries_.master_name().empty() || routing.is_set))
-    close_clients(routing.is_set);
+  if (demoted && (!primaries_.master_name().empty() || routing.forwards_requests))
+    close_clients(routing.forwards_requests);
 }
 
 // In a cluster, a client of Sentinel stays with a primary until the connection ends. A set passes its
 // clients on, except for those that would miss invalidations from now on.
-void ClusterService::close_clients(bool is_set) const {
+void ClusterService::close_clients(bool forwards_requests) const {
   for (const std::shared_ptr<Client>& client : parts_.clients.all()) {
     const bool closes =
-        is_set ? client->shared.tracking != TrackingMode::kOff : !is_listening(*client);
+        forwards_requests ? client->shared.tracking != TrackingMode::kOff : !is_listening(*client);
     if (closes && client->request_close) client->request_close();
   }
 }
@@ -401,31 +398,6 @@ SettingsOutcome ClusterService::await_settings(SettingsGoal goal, uint64_t node_
 void ClusterService::stop() {
   if (started_.exchange(false)) node_->stop();
   if (work_) work_->stop();
-}
-
-Status ClusterService::check_strict() const {
-  const std::shared_ptr<const Routing> routing = started_ ? node_->gate().routing() : nullptr;
-  if (routing == nullptr || routing->quorum.mode != Consistency::kMerge) return {};
-  const NodeId& primary = routing->primary ? routing->primary : routing->self;
-  size_t nodes = 0;
-  for (const Routing::Node& node : routing->nodes) {
-    if (node.id != primary && node.primary != primary) continue;
-    ++nodes;
-    if (node.formats < FormatLevel::kTerms) {
-      return Status::unavailable("a node of this shard runs an older version: upgrade it first");
-    }
-  }
-  if (nodes < kMinStrictMembers) {
-    return Status::unavailable("a strict shard needs " + std::to_string(kMinStrictMembers) +
-                               " nodes, and this one has " + std::to_string(nodes) +
-                               ": add replicas first");
-  }
-  if (!routing->migrating.empty() || !routing->importing.empty()) {
-    return Status::unavailable("a slot is open for MIGRATE: finish its move first");
-  }
-  if (routing->primary || routing->quorum.missing.empty()) return {};
-  return Status::unavailable("all nodes of the shard must follow its primary first (missing: " +
-                             routing->quorum.missing + ")");
 }
 
 void ClusterService::apply(const Config& config) {

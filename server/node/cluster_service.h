@@ -62,8 +62,6 @@ class ClusterService {
   void stop();
   /// CONFIG SET.
   void apply(const Config& config);
-  /// kUnavailable, with the reason: the shard can't become strict now.
-  Status check_strict() const;
 
   /// The rule of bus_guard.h, for the running bus with these options and users. Any thread, after start().
   Status check_guard(const Config& config, const Users& users) const;
@@ -91,7 +89,7 @@ class ClusterService {
   explicit ClusterService(const Parts& parts);
   ClusterNodeOptions options(const Config& config);
   void rerouted(const Membership& membership, const Routing& routing);
-  void close_clients(bool is_set) const;
+  void close_clients(bool forwards_requests) const;
 
   const Parts parts_;
   SeededRandom random_;

@@ -1,6 +1,5 @@
 // The public API (server/public/syntropy/node.h) over a Server whose loop has a thread of its own.
 #include <algorithm>
-#include <set>
 #include <thread>
 #include <tuple>
 
@@ -30,8 +29,6 @@ using embedded::other_type;
 
 constexpr uint64_t kScanRows = 256;  // per tick of a scan
 constexpr uint64_t kDrainKeys = 1000;
-constexpr std::chrono::milliseconds kJoinPoll(20);
-constexpr std::chrono::milliseconds kMeetAgain(1000);  // each meeting is tried for that long
 
 Result<Config> config_of(const NodeOptions& options) {
   if (options.dir.empty()) return Status::invalid_argument("NodeOptions: 'dir' is empty");
@@ -527,54 +524,15 @@ uint16_t Node::port() const { return is_open() ? state_->server->port() : 0; }
 
 uint16_t Node::bus_port() const { return is_open() ? state_->server->bus_port() : 0; }
 
-Status Node::join(std::string_view host, uint16_t bus_port, std::chrono::milliseconds patience) {
+Status Node::join(const ServerAddress& member, std::chrono::milliseconds timeout) {
   if (!is_open()) return closed();
   Cluster* const cluster = state_->server->context().cluster;
   if (cluster == nullptr) {
     return Status::unavailable(
         "this node isn't part of a cluster: open it with cluster-enabled yes");
   }
-  const std::set<NodeId> before = cluster->call([](Cluster& self) {
-    std::set<NodeId> known;
-    for (const MemberRecordPtr& member : self.membership().members()) known.insert(member->id);
-    return known;
-  });
-  const auto begin = std::chrono::steady_clock::now();
-  for (auto meet_at = begin;;) {
-    const auto now = std::chrono::steady_clock::now();
-    if (now >= meet_at) {
-      meet_at = now + kMeetAgain;
-      const Status begun = cluster->call([&](Cluster& self) {
-        const Status meeting = self.membership().meet(std::string(host), bus_port, self.now());
-        self.obey_membership();
-        return meeting;
-      });
-      if (!begun.ok()) return begun;
-    }
-    const bool met = cluster->call([&](Cluster& self) {
-      const Membership& membership = self.membership();
-      const MemberList& members = membership.members();
-      return std::any_of(members.begin(), members.end(), [&](const MemberRecordPtr& member) {
-        const std::optional<MemberView> view = membership.member(member->id);
-        // It may tell another address than the one by which it was asked for.
-        const bool there = view->address.host == host || !before.contains(view->id);
-        return view->id != membership.self() && !view->contact && there &&
-               view->address.bus_port == bus_port;
-      });
-    });
-    if (met) return Status();
-    if (now >= begin + patience) {
-      return Status::unavailable("no node of a cluster answers at " + std::string(host) +
-                                 ", bus port " + std::to_string(bus_port) +
-                                 ", or it has another 'cluster-secret'");
-    }
-    std::this_thread::sleep_for(kJoinPoll);
-  }
-}
-
-Status Node::join(const ServerAddress& member, std::chrono::milliseconds timeout) {
-  const Result<uint16_t> bus = is_open() ? prepare_join(state_->sessions, member) : closed();
-  return bus.ok() ? join(member.host, *bus, timeout) : bus.status();
+  const Result<uint16_t> bus = prepare_join(state_->sessions, member);
+  return bus.ok() ? meet_node(*cluster, member.host, *bus, timeout) : bus.status();
 }
 
 Status Node::join_site(std::string_view invitation) {

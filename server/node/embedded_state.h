@@ -86,7 +86,7 @@ struct Node::State {
         .writes = writes,
         .readonly = client.shared.readonly,
         .may_serve = cluster->gate().may_serve(clock.lease_ms(), clock.wall_ms())};
-    return moves_here(*routing, keys) || redirect(*routing, keys, terms);
+    return static_cast<bool>(redirect(*routing, keys, terms));
   }
 
   /// For ForwardedCalls::write().
@@ -115,13 +115,7 @@ struct Node::State {
       const std::vector<std::string_view> named(std::begin(keys), std::end(keys));
       node.is_joining = !context.keyspace.site().serves_before_loading(named);
     }
-    Admission admission = admit(request, client, node);
-    if (admission.action == Admission::Action::kLookUp) {
-      for (const std::string_view key : keys)
-        request.keys.note_lookup(tick.get(embedded::kDatabase, key).has_value());
-      if (!tick.error().ok()) return tick.error();
-      admission = admit(request, client, node);
-    }
+    const Admission admission = admit(request, client, node);
     if (admission.refusal == RefusalCode::kNone && !admission.redirect) {
       if (request.needs_room && context.disk->is_near()) context.disk->charge(added_bytes);
       return Status();
@@ -153,14 +147,7 @@ struct Node::State {
     const ServerContext& context = server->context();
     const auto admitted = [&](Tick& tick) {
       const Status refused = refusal(tick, keys, /*writes=*/true, added_bytes);
-      Status written = refused.ok() ? write(tick) : refused;
-      if (written.ok() && std::size(keys) > 1 && tick.wants_units()) {
-        Unit unit{tick.now_ms()};
-        for (const std::string_view key : keys)
-          unit.note_key({tick.physical_database(0), std::string(key)}, /*is_written=*/true);
-        tick.add_unit(unit);
-      }
-      return written;
+      return refused.ok() ? write(tick) : refused;
     };
     const Guarantee guarantee = guarantee_for(keys, /*writes=*/true);
     if (call_stop_token().stop_requested()) return interrupted_error();

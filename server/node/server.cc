@@ -9,7 +9,6 @@
 #include <thread>
 
 #include "rpc/crypto.h"
-#include "server/cluster/announce_disk.h"
 #include "server/cluster/opening/open_store.h"
 #include "server/commands/table.h"
 #include "server/config/options.h"
@@ -26,7 +25,6 @@
 #include "server/services/scripts/scripting.h"
 #include "server/services/settings/settings_keeper.h"
 #include "server/services/stats/traffic.h"
-#include "server/services/upkeep/background_pace.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/sites/lost_deletions.h"
 #include "server/system/logger.h"
@@ -35,19 +33,14 @@
 #include "storage/base/shell_quote.h"
 #include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_engine.h"
-#include "storage/feed/feed_listing.h"
-#include "storage/keyspace/large/field_counts.h"
-#include "storage/keyspace/spool/spool_applier.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/store_home.h"
-#include "storage/upkeep/active_expiry.h"
 
 namespace syntropy {
 namespace {
 
 namespace asio = boost::asio;
 
-constexpr uint64_t kExpireStep = 1000;      // keys per commit: the writers' lock is held that long
-constexpr uint64_t kExpireSpanUs = 50'000;  // in one round of the timer
 constexpr uint64_t kSettleIntervalMs = 1000;
 constexpr uint64_t kRebalanceIntervalMs = 500;
 // When a standalone node becomes a member of a replica set, or a site.
@@ -106,14 +99,20 @@ StoreMender::Peers shard_as_peers(const ServerContext& server) {
           }};
 }
 
-// An older version opens a standalone store that was stopped cleanly, and knows no spools.
-void finish_spools(Keyspace& keyspace) {
-  SpoolApplier applier(keyspace);
-  if (keyspace.spools().pending_count() != 0)
-    logger().info("finishing long writes before the stop");
-  Status done = applier.finish();
-  if (done.ok()) done = applier.remove_garbage();
-  if (!done.ok()) logger().warn("the next start will finish a long write: {}", done.message());
+Durability::Events logged_events(LatencyMonitor& latency, Clock& clock) {
+  Durability::Events events;
+  events.synced = [&latency, &clock](uint64_t micros, const Status& status) {
+    latency.record(kLatencyFsync, micros, clock.wall_ms() / 1000);
+    if (!status.ok()) logger().error("sync failed: {}", status.message());
+  };
+  events.health_changed = [](const Status& status) {
+    if (status.ok()) {
+      logger().warn("the disk has recovered; writes are accepted again");
+    } else {
+      logger().error("writes are refused until the disk recovers: {}", status.message());
+    }
+  };
+  return events;
 }
 
 }  // namespace
@@ -126,7 +125,6 @@ Server::~Server() { stop(); }
 Result<std::unique_ptr<Server>> Server::open(const Config& config, const std::string& config_file) {
   const Status renamed = rename_commands(config.security.rename_command);
   if (!renamed.ok()) return renamed;
-  set_dialect(config.general.dialect);
   Config settled = config;
   const DescriptorShares descriptors = settle_descriptors(&settled);
   std::unique_ptr<Server> server(new Server(settled, config_file));
@@ -164,7 +162,7 @@ Status Server::open_store() {
     Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
     if (!engine.ok()) return engine.status();
     engine_ = std::move(*engine);
-    warn_of_old_fractions(*engine_, *config);
+    warn_of_old_fractions(*engine_);
     const Status at_home = forget_writer_of_copy(*engine_, config->storage.dir);
     return at_home.ok() ? Result<Engine*>(engine_.get()) : at_home;
   };
@@ -182,9 +180,6 @@ Status Server::open_store() {
       syntropy::open_store(open_engine, clock_, purge_, options, random, if_member(*config));
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
-  sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
-  cache_sweeper_ = std::make_unique<CacheSweeper>(*keyspace_);
-  warmer_ = std::make_unique<CacheWarmer>(*keyspace_);
   logger().info("opened the store in {}{}", config->storage.dir,
                 options.replicated ? "; deleted keys are kept until all replicas have them" : "");
   return open_trees();
@@ -230,20 +225,9 @@ void Server::make_services() {
   const auto workers = static_cast<size_t>(config->general.read_threads);
   // One slot more: that of the thread that accepts connections.
   stats_ = std::make_unique<ServerStats>(io_threads + workers + 1, command_count());
-  Durability::Events events;
-  events.synced = [this](uint64_t micros, const Status& status) {
-    latency_.record(kLatencyFsync, micros, clock_.wall_ms() / 1000);
-    if (!status.ok()) logger().error("sync failed: {}", status.message());
-  };
-  events.health_changed = [](const Status& status) {
-    if (status.ok()) {
-      logger().warn("the disk has recovered; writes are accepted again");
-    } else {
-      logger().error("writes are refused until the disk recovers: {}", status.message());
-    }
-  };
   durability_ = std::make_unique<Durability>(*engine_, clock_,
-                                             sync_policy(config->storage.append_fsync), events);
+                                             sync_policy(config->storage.append_fsync),
+ logged_events(latency_, clock_));
   SnapshotsOptions snapshots;
   snapshots.dir = config->storage.dir;
   snapshots.keep = config->storage.snapshots_to_keep;
@@ -277,7 +261,7 @@ void Server::make_services() {
   health_watch_ = std::make_unique<HealthWatch>(*context_);
   keyspace_->listeners().add(&pace_);
   context_->trees = trees_.get();
-  context_->apply_spools = [this] { apply_spools(); };
+  context_->apply_spools = [this] { upkeep_->apply_spools(); };
   mender_ = std::make_unique<StoreMender>(*engine_, trees_.get(), shard_as_peers(*context_));
   workers_ = std::make_unique<Workers>(*stats_, io_threads, workers);
   threads_ = std::make_unique<IoPool>(io_threads, config->general.io_threads != 0, *context_,
@@ -289,6 +273,7 @@ void Server::make_services() {
   disk_ = std::make_unique<DiskKeeper>(*keyspace_, *context_->disk, config->storage.dir,
                                        write_buffer_bytes_);
   if (disk_->measure(config->storage)) disk_->resize_ballast();
+  upkeep_ = std::make_unique<StoreUpkeep>(*context_, *workers_, *disk_);
   (void)apply(*config, *config);
   config_.on_change(
       [this](const Config& previous, const Config& next) { return apply(previous, next); });
@@ -300,9 +285,6 @@ Status Server::apply(const Config& previous, const Config& next) {
     return Status::invalid_argument(
         "The operating system is not able to handle the specified number of clients, try with " +
         std::to_string(descriptors_.clients));
-  }
-  if (cluster_ && next.cluster.strict && !previous.cluster.strict) {
-    if (const Status fits = cluster_->check_strict(); !fits.ok()) return fits;
   }
   if (const Status moved = apply_access(previous, next); !moved.ok()) return moved;
   durability_->set_policy(sync_policy(next.storage.append_fsync));
@@ -350,7 +332,7 @@ Status Server::start_cluster(const Config& config) {
   const Status started = cluster_->start(config, port());
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
-  context_->is_set = config.cluster.is_set();
+  context_->forwards_requests = config.cluster.is_set();
   sites_->use_cluster(cluster_->cluster());
   context_->cluster_secret = std::bind_front(&Server::run_secret_request, this);
   hold_notifications(*context_);
@@ -492,7 +474,7 @@ void Server::stop_after_hand_over() {
 }
 
 Status Server::run(const std::function<void()>& before_stop) {
-  tend_evictor();
+  upkeep_->tend_evictor();
   start_timer();
   loop_.run();
   if (before_stop) before_stop();
@@ -514,6 +496,7 @@ void Server::stop() {
   if (stopped_) return;
   stopped_ = true;
   stopping_ = true;
+  if (upkeep_) upkeep_->stop();
   if (listener_) listener_->close();
   if (threads_) {
     threads_->stop(std::chrono::steady_clock::now() +
@@ -524,7 +507,6 @@ void Server::stop() {
   if (sites_) sites_->stop();  // first, because a worker may wait for a comparison
   if (workers_) workers_->stop();
   if (mender_) mender_->stop();
-  if (keyspace_ && keyspace_->replication_log() == nullptr) finish_spools(*keyspace_);
   if (context_) context_->proxy = nullptr;
   proxy_.reset();
   if (context_) context_->follower = nullptr;
@@ -561,18 +543,9 @@ void Server::end_rest() {
   asio::post(loop_, [this] { start_timer(); });
 }
 
-bool Server::has_expiring_keys() const {
-  for (uint32_t db = 0; db < keyspace_->databases(); ++db) {
-    const auto number = static_cast<uint16_t>(db);
-    if (keyspace_->expiring_count(number) != 0 || keyspace_->fields().hashes(number).expiring != 0)
-      return true;
-  }
-  return keyspace_->overrun_ms() != 0;
-}
-
 // A member's peers change its settings and its role without a commit.
 void Server::start_timer() {
-  const bool sleeps = pace_.is_resting() && !cluster_ && !has_expiring_keys();
+  const bool sleeps = pace_.is_resting() && !cluster_ && !upkeep_->has_expiring_keys();
   const uint64_t round_ms = 1000 / static_cast<uint64_t>(config_.current()->general.hz);
   timer_.expires_after(std::chrono::milliseconds(sleeps ? UpkeepPace::kRestingRoundMs : round_ms));
   timer_.async_wait([this](const boost::system::error_code& error) {
@@ -586,7 +559,7 @@ void Server::start_timer() {
 
 void Server::on_timer() {
   stats_->sample(clock_.monotonic_us() / 1000);
-  if (context_->is_set && follower_->mode() != Follower::Mode::kNone &&
+  if (context_->forwards_requests && follower_->mode() != Follower::Mode::kNone &&
       !context_->cluster->gate().routing()->leads_set()) {
     logger().warn("this member is no longer the primary, so it stops following the redis-server");
     (void)follower_->stop();
@@ -596,15 +569,15 @@ void Server::on_timer() {
   const uint64_t now_ms = clock_.monotonic_us() / 1000;
   if (!engine_->health().ok() || workers_->jobs() != 0) pace_.wake();
   const bool does_all = pace_.begin_round(now_ms, stats_->totals()[kCommandsProcessed]);
-  if (does_all || has_expiring_keys()) expire();
+  if (does_all || upkeep_->has_expiring_keys()) upkeep_->expire();
   if (!does_all) {
     if (now_ms - settled_ms_ >= kSettleIntervalMs) watch_health(now_ms);
     return;
   }
-  tend_disk();
-  apply_spools();
-  sweep_and_list();
-  tend_evictor();
+  upkeep_->tend_disk();
+  upkeep_->apply_spools();
+  upkeep_->sweep_and_list();
+  upkeep_->tend_evictor();
   evict_clients();
   if (now_ms - rebalanced_ms_ >= kRebalanceIntervalMs) {
     rebalanced_ms_ = now_ms;
@@ -613,12 +586,12 @@ void Server::on_timer() {
   if (now_ms - settled_ms_ < kSettleIntervalMs && !pace_.is_resting()) return;
   engine_->tend(now_ms);
   memory_->tend(trees_ ? trees_->bytes() : 0);
-  sweep_cache();
-  warm_cache();
+  upkeep_->sweep_cache();
+  upkeep_->warm_cache();
   mender_->tend();
   watch_health(now_ms);
   end_taking_back();
-  settle_purge();
+  upkeep_->settle_purge();
 }
 
 void Server::watch_health(uint64_t now_ms) {
@@ -626,129 +599,6 @@ void Server::watch_health(uint64_t now_ms) {
   feed_->tend();
   watch_certificates();
   health_watch_->tend();
-}
-
-// One step after the other, so that other writers get the lock in between.
-void Server::expire() {
-  if (!context_->expires_actively) return;
-  // Who follows deletes what the other does.
-  if (follower_ && follower_->mode() != Follower::Mode::kNone) return;
-  // As in Redis, no key leaves the counts while clients are paused.
-  if (pause_.holds(clock_.wall_ms(), /*is_write=*/true)) return;
-  if (!engine_->health().ok() || expiring_.exchange(true)) return;
-  workers_->post([this](ThreadStats& stats) {
-    const uint64_t started_us = clock_.monotonic_us();
-    uint64_t now_us = started_us;
-    while (now_us - started_us < kExpireSpanUs) {
-      Result<uint64_t> drained = expire_due(*keyspace_, clock_.wall_ms(), kExpireStep);
-      now_us = clock_.monotonic_us();
-      if (drained.ok() && *drained > 0) durability_->note_write();
-      if (!drained.ok() || *drained < kExpireStep) break;
-      if (now_us - started_us >= kExpireSpanUs) stats.add(kExpiryCutShort);
-    }
-    stats.add(kExpiryMicros, now_us - started_us);
-    latency_.record(kLatencyExpireCycle, now_us - started_us, clock_.wall_ms() / 1000);
-    expiring_.store(false);
-  });
-}
-
-// One step of the sweep of dead parts, and one of the feeds' snapshots. True: either has more.
-Result<bool> Server::step_sweeper_and_feeds() {
-  // A pending spool may overwrite the dead parts.
-  const bool sweeps = keyspace_->spools().pending_count() == 0 && sweeper_->has_work();
-  const Result<bool> swept = sweeps ? sweeper_->step() : false;
-  const bool lists = !pause_.holds(clock_.wall_ms(), /*is_write=*/true);
-  const Result<bool> listed = lists ? list_feed_keys(*keyspace_, clock_.wall_ms()) : false;
-  const bool has_listed = listed.ok() && *listed;
-  if (sweeps || has_listed) durability_->note_write();
-  return has_listed ? true : swept;
-}
-
-// It takes a part of each round of the timer, or all of it while clients ask for little.
-void Server::sweep_and_list() {
-  constexpr uint64_t kFewOpsPerSecond = 1000;
-  if (!sweeper_->has_work() && !keyspace_->feeds().has_feeds()) return;
-  if (stopping_ || !engine_->health().ok() || sweeping_.exchange(true)) return;
-  workers_->post([this](ThreadStats&) {
-    const uint64_t until_us = clock_.monotonic_us() + kExpireSpanUs;
-    Result<bool> more = true;
-    while (more.ok() && *more && clock_.monotonic_us() < until_us && !engine_->is_behind())
-      more = step_sweeper_and_feeds();
-    sweeping_.store(false);
-    const bool goes_on = more.ok() && *more && !engine_->is_behind();
-    if (goes_on && stats_->rates().ops < kFewOpsPerSecond) sweep_and_list();
-  });
-}
-
-// Each step is a job of its own, so that those of clients come in between.
-void Server::apply_spools() {
-  if (stopping_ || !SpoolApplier(*keyspace_).has_work()) return;
-  // A pending spool is tried even on a failed disk, so that the clients of its key get the error.
-  if (!engine_->health().ok() && keyspace_->spools().pending_count() == 0) return;
-  if (applying_spools_.exchange(true)) return;
-  workers_->post([this](ThreadStats&) {
-    pace_spool_step(*keyspace_);
-    const bool had_failed = !keyspace_->spools().failure().ok();
-    const Result<bool> more = SpoolApplier(*keyspace_).step();
-    if (!more.ok() && !had_failed)
-      logger().error("a long write to a large value can't go on: {}", more.status().message());
-    durability_->note_write();
-    applying_spools_.store(false);
-    if (more.ok()) apply_spools();
-  });
-}
-
-void Server::sweep_cache() {
-  if (stopping_ || sweeping_cache_.exchange(true)) return;
-  workers_->post([this](ThreadStats&) {
-    (void)cache_sweeper_->sweep();  // a failed write-back degrades the engine, which is logged
-    sweeping_cache_.store(false);
-  });
-}
-
-// As apply_spools(), one step in each job.
-void Server::warm_cache() {
-  if (stopping_ || warming_.exchange(true)) return;
-  workers_->post([this](ThreadStats&) {
-    const bool more = warmer_->step();
-    warming_.store(false);
-    if (more) warm_cache();
-  });
-}
-
-// As apply_spools(), one step in each job.
-void Server::tend_evictor() {
-  if (stopping_ || evicting_.exchange(true)) return;
-  workers_->post([this](ThreadStats&) {
-    const bool more = context_->evictor->tend(eviction_admission(*context_));
-    evicting_.store(false);
-    if (more) tend_evictor();
-  });
-}
-
-void Server::tend_disk() {
-  if (disk_->measure(config_.current()->storage) && !resizing_ballast_.exchange(true)) {
-    workers_->post([this](ThreadStats&) {
-      disk_->resize_ballast();
-      resizing_ballast_.store(false);
-    });
-  }
-  if (Cluster* const cluster = context_->cluster) announce_disk(*cluster, context_->disk->is_full());
-}
-
-void Server::settle_purge() {
-  if (!engine_->health().ok() || compacting_.exchange(true)) return;
-  workers_->post([this](ThreadStats&) {
-    const DiskKeeper::Progress progress = disk_->progress();
-    Result<bool> flushed = keyspace_->settle_purge();
-    if (!flushed.ok()) {
-      logger().warn("purge: {}", flushed.status().message());
-    } else if (*flushed || disk_->wants_compaction(progress)) {
-      const Status compacted = disk_->compact(progress, &stopping_);
-      if (!compacted.ok() && !stopping_) logger().warn("compaction: {}", compacted.message());
-    }
-    compacting_.store(false);
-  });
 }
 
 void Server::evict_clients() {

@@ -31,6 +31,7 @@
 #include "server/node/cluster_service.h"
 #include "server/node/health_watch.h"
 #include "server/node/site_service.h"
+#include "server/node/store_upkeep.h"
 #include "server/node/upkeep_pace.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/services/clients/pubsub.h"
@@ -46,9 +47,6 @@
 #include "storage/base/threads/job_threads.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/upkeep/cache_sweeper.h"
-#include "storage/upkeep/cache_warmer.h"
-#include "storage/upkeep/part_sweeper.h"
 
 namespace syntropy {
 
@@ -114,20 +112,10 @@ class Server {
   void stop();
 
   void end_rest();
-  bool has_expiring_keys() const;
   void start_timer();
   void on_timer();
   void watch_health(uint64_t now_ms);
-  void expire();
-  void tend_disk();
   void end_taking_back();
-  void settle_purge();
-  Result<bool> step_sweeper_and_feeds();
-  void sweep_and_list();
-  void sweep_cache();
-  void warm_cache();
-  void apply_spools();
-  void tend_evictor();
   void evict_clients();
 
   ConfigStore config_;
@@ -135,9 +123,6 @@ class Server {
   PurgePolicy purge_{PurgePolicy::Mode::kNever};
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<Keyspace> keyspace_;
-  std::unique_ptr<PartSweeper> sweeper_;
-  std::unique_ptr<CacheSweeper> cache_sweeper_;
-  std::unique_ptr<CacheWarmer> warmer_;
   std::unique_ptr<MemoryKeeper> memory_;
   std::unique_ptr<DiskKeeper> disk_;
   std::unique_ptr<RowTrees> trees_;  // null: none are kept
@@ -160,6 +145,7 @@ class Server {
   boost::asio::signal_set signals_;
   UpkeepPace pace_{[this] { end_rest(); }};
   std::unique_ptr<Workers> workers_;
+  std::unique_ptr<StoreUpkeep> upkeep_;
   std::unique_ptr<IoPool> threads_;
   std::unique_ptr<Listener> listener_;
   std::unique_ptr<SiteService> sites_;
@@ -172,17 +158,9 @@ class Server {
   std::unique_ptr<StoreMender> mender_;
   DescriptorShares descriptors_;
   std::atomic<uint64_t> stall_until_us_{0};
-  std::atomic<bool> expiring_{false};  // a worker is draining the expiry index
   std::atomic<bool> are_settings_due_{false};
-  std::atomic<bool> sweeping_{false};
-  std::atomic<bool> sweeping_cache_{false};
-  std::atomic<bool> warming_{false};
-  std::atomic<bool> applying_spools_{false};
-  std::atomic<bool> evicting_{false};
-  std::atomic<bool> compacting_{false};
-  std::atomic<bool> resizing_ballast_{false};
   std::atomic<bool> takes_keys_back_{false};  // server/sites/lost_deletions.h
-  std::atomic<bool> stopping_{false};  // what may take long ends soon
+  std::atomic<bool> stopping_{false};
   uint64_t settled_ms_ = 0;            // monotonic
   uint64_t rebalanced_ms_ = 0;         // monotonic
   uint64_t eviction_rounds_ = 0;

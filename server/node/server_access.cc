@@ -140,7 +140,7 @@ void Server::tend_settings() {
     context_->settings->tend();
     if (context_->cluster != nullptr) review_bus();
     // A new limit is checked against the data as they are now, before more writes arrive.
-    if (config_.generation() != options) tend_evictor();
+    if (config_.generation() != options) upkeep_->tend_evictor();
     if (context_->access->generation() != generation) close_revoked_clients(*context_);
   });
 }

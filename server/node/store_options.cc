@@ -3,7 +3,7 @@
 #include <string>
 
 #include "server/system/logger.h"
-#include "storage/keyspace/store_home.h"
+#include "storage/migrate/store_migration.h"
 
 namespace syntropy {
 namespace {
@@ -52,13 +52,13 @@ RocksOptions rocks_options(const StorageConfig& storage) {
   return options;
 }
 
-void warn_of_old_fractions(Engine& engine, const Config& config) {
+void warn_of_old_fractions(Engine& engine) {
   const Result<bool> is_old = is_older_than_homes(engine);
-  if (!is_old.ok() || !*is_old || config.general.dialect == Dialect::kRedis70) return;
+  if (!is_old.ok() || !*is_old) return;
   logger().warn(
       "this store was written by a version that answered as Redis 7.0. If a script has used a "
-      "number such as 3.3 as a key, field or member, it is stored as 3.2999999999999998, and "
-      "scripts find it only with 'redis-compatibility 7.0'");
+      "number such as 3.3 as a key, field or member, it is stored as 3.2999999999999998, which "
+      "that script now writes as 3.3. The changelog of 2.0 says how to find such keys");
 }
 
 }  // namespace syntropy

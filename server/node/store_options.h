@@ -16,7 +16,8 @@ inline IfMember if_member(const Config& config) {
   return config.cluster.leaves_set ? IfMember::kLeave : IfMember::kRefuse;
 }
 
-/// Logs which option a store of c26971a may need. Call it before forget_writer_of_copy().
-void warn_of_old_fractions(Engine& engine, const Config& config);
+/// Warns if the store is of a version whose scripts wrote fractions as Redis 7.0 does.
+/// Call it before forget_writer_of_copy().
+void warn_of_old_fractions(Engine& engine);
 
 }  // namespace syntropy

@@ -6,6 +6,7 @@
 #include <functional>
 #include <vector>
 
+#include "rpc/bus.h"
 #include "storage/base/random.h"
 
 namespace syntropy {
@@ -104,7 +105,7 @@ TEST_P(HandshakeTest, BothSidesLearnWhoTheOtherIs) {
   EXPECT_EQ(at_i.peer_instance, 20u);
   EXPECT_EQ(at_r.peer_instance, 10u);
   EXPECT_EQ(at_r.purpose, 7);
-  EXPECT_EQ(at_i.version, 2);
+  EXPECT_EQ(at_i.version, kClusterBusVersion);
 }
 
 TEST_P(HandshakeTest, FramesPassAfterwardsInBothDirections) {
@@ -155,28 +156,33 @@ TEST_P(HandshakeTest, TwoProcessesOfOneNodeKnowEachOther) {
   EXPECT_EQ(meeting.dialed.handshake.peer_instance(), copy.instance - 1);
 }
 
-TEST(HandshakeReleaseTest, AProcessOfAnOlderReleaseWithThisIdIsATwinToo) {
-  Side dialing(Handshake::initiator(config(1), {}, 0, nonce('i')));
-  Side dialed(Handshake::responder(config(1), nonce('r')));
-  dialing.take(dialed.take(dialing.handshake.take_output()));
-  std::string refusal;
-  FrameCheck check;
-  append_frame(5, "\x05", &check, &refusal);
-  dialing.take(refusal);
-  EXPECT_EQ(dialing.handshake.refusal(), Refusal::kTwin);
-  EXPECT_EQ(dialing.handshake.peer_instance(), 0u);
+TEST_P(HandshakeTest, ANodeOfVersionOneIsRefusedInBothDirectionsWithAdvice) {
+  HandshakeConfig own = config(1, GetParam());
+  own.lowest_version = BusOptions().lowest_version;
+  HandshakeConfig older = config(2, GetParam());
+  older.highest_version = 2;
+  EXPECT_EQ(Meeting(own, older).dialing.handshake.refusal(), Refusal::kVersion);
+  EXPECT_EQ(Meeting(older, own).dialed.handshake.refusal(), Refusal::kVersion);
+  for (const bool by_peer : {false, true})
+    EXPECT_TRUE(describe(Refusal::kVersion, by_peer).contains("upgrade them together"));
+  own.lowest_version = kAnyBusVersion;
+  EXPECT_TRUE(Meeting(own, older).both_done()) << "as between sites";
+  EXPECT_TRUE(Meeting(older, own).both_done());
 }
 
-TEST_P(HandshakeTest, VersionsMustOverlap) {
-  HandshakeConfig newer = config(2, GetParam());
-  newer.lowest_version = 3;
-  newer.highest_version = 4;
-  EXPECT_EQ(Meeting(config(1, GetParam()), newer).dialing.handshake.refusal(), Refusal::kVersion);
-  EXPECT_EQ(Meeting(newer, config(1, GetParam())).dialing.handshake.refusal(), Refusal::kVersion);
-  newer.lowest_version = 1;
-  Meeting meeting(newer, config(1, GetParam()));
-  ASSERT_TRUE(meeting.both_done());
-  EXPECT_EQ(meeting.dialing.handshake.take_result().version, 2);
+TEST_P(HandshakeTest, ALaterVersionSpeaksThisOneUntilItRequiresMore) {
+  HandshakeConfig own = config(1, GetParam());
+  HandshakeConfig later = config(2, GetParam());
+  own.lowest_version = later.lowest_version = kClusterBusVersion;
+  later.highest_version = static_cast<uint8_t>(own.highest_version + 1);
+  for (const auto& [dialing, dialed] : {std::pair(own, later), std::pair(later, own)}) {
+    Meeting meeting(dialing, dialed);
+    ASSERT_TRUE(meeting.both_done());
+    EXPECT_EQ(meeting.dialing.handshake.take_result().version, own.highest_version);
+  }
+  later.lowest_version = later.highest_version;
+  EXPECT_EQ(Meeting(own, later).dialing.handshake.refusal(), Refusal::kVersion);
+  EXPECT_EQ(Meeting(later, own).dialing.handshake.refusal(), Refusal::kVersion);
 }
 
 TEST_P(HandshakeTest, FramesOutOfTurnAreRefused) {
@@ -347,13 +353,6 @@ TEST(HandshakeSecretTest, ANodeWithTwoSecretsTalksToNodesWithEither) {
     EXPECT_EQ(can_talk(changing(1), config(2, secret)), is_known) << secret;
     EXPECT_EQ(can_talk(config(2, secret), changing(1)), is_known) << secret;
   }
-}
-
-TEST(HandshakeSecretTest, APeerOfVersionOneGetsOneMac) {
-  HandshakeConfig older = config(2, "old");
-  older.highest_version = 1;
-  EXPECT_TRUE(can_talk(changing(1), older));
-  EXPECT_TRUE(can_talk(older, changing(1)));
 }
 
 TEST(HandshakeSecretTest, AKeyThatIsDroppedDuringTheHandshakeNoLongerCounts) {

@@ -66,7 +66,7 @@ void NodeAgent::tick(const Local& local) {
 bool NodeAgent::holds_slots() const {
   const Membership& membership = cluster_.membership();
   const ShardSlots& agreed = membership.group().slots();
-  if (!agreed.served.empty() || !agreed.leaving.empty()) return true;
+  if (!agreed.served.empty() || !agreed.leaving.empty() || !agreed.orphaned.empty()) return true;
   const OwnershipState& own = membership.epochs();
   return !membership.primary() &&
          !(own.slots.empty() && own.given.empty() && own.spare.empty() && agreed.arriving.empty());
@@ -88,7 +88,6 @@ void NodeAgent::publish(const Local& local) {
                 standing->config.members.size() > 1 && !is_stalled_by_removal(membership.group());
   node.holds_slots = holds_slots();
   node.is_archived = local.is_archived;
-  node.mode = static_cast<uint8_t>(membership.group().leadership().mode);
   node.moving = cluster_.mover().leaving();
   const std::optional<SlotMigration> move =
       node.moving.empty() ? std::nullopt : last_export(cluster_.mover());
@@ -123,11 +122,16 @@ void NodeAgent::take_first_slots() {
 void NodeAgent::end_stale_arrivals() {
   Membership& membership = cluster_.membership();
   const OwnershipState& own = membership.epochs();
-  if (membership.primary() || !own.spare.empty() || !membership.has_settled_slots()) return;
+  if (membership.primary() || !own.spare.empty() || !membership.custodian().is_settled()) return;
   SlotRanges expected;
-  for (const ShardSlots::Arrival& arrival : membership.group().slots().arriving)
+  for (const ShardSlots::Share& arrival : membership.group().slots().arriving)
     expected.add(arrival.slots.difference(own.slots));
-  if (!expected.empty()) membership.add_spare_slots(expected, cluster_.now());
+  if (expected.empty()) return;
+  const auto add_spare = [&expected](SlotCustodian& custodian) {
+    custodian.add_spare(expected);
+    return Status();
+  };
+  (void)membership.change_slots(add_spare, cluster_.now());
 }
 
 void NodeAgent::follow(const PlacementStep& order) {

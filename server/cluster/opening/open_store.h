@@ -33,7 +33,6 @@ inline Result<std::unique_ptr<Keyspace>> open_store(
   purge.set_mode(is_replicated ? PurgePolicy::Mode::kNever : PurgePolicy::Mode::kImmediate);
   if (!is_replicated || options.replicated) return keyspace;
   if (const Status led = lead_alone(**keyspace, if_member, random); !led.ok()) return led;
-  (void)(*keyspace)->all_heard(UINT64_MAX);  // outside of a cluster there is nobody to hear of
   return keyspace;
 }
 

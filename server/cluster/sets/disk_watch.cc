@@ -18,11 +18,6 @@ bool is_slow(const DiskActivity& disk) {
   return std::max(disk.waiting_ms, disk.last_sync_ms) >= DiskWatch::kSlowMs;
 }
 
-// The primaries of three or more shards elect a successor in a shard that merges.
-bool needs_own_majority(const Membership& membership) {
-  return membership.group().is_strict() || membership.slots().owner_count() <= 2;
-}
-
 bool can_be_replaced(const Membership& membership) {
   if (membership.primary() || membership.epochs().slots.empty()) return false;
   const KnownShard& shard = membership.group().known();
@@ -35,18 +30,16 @@ bool can_be_replaced(const Membership& membership) {
     return is_in_reach(node.id) && view && view->replication.complete && !view->role.no_failover;
   };
   return std::ranges::any_of(shard.nodes, may_lead) &&
-         (!needs_own_majority(membership) ||
-          membership.group().state().config.has_majority(is_in_reach));
+         membership.group().state().config.has_majority(is_in_reach);
 }
 
 // How many replicas with rows the successor's commits would wait for, with the successor itself.
 // A member that only third nodes have heard within `silence_ms` can't be probed, and is taken for quick.
 size_t replicas_to_probe(const Membership& membership, const ReplicationStatus& status,
                          TimeMs silence_ms) {
-  if (!membership.group().is_strict()) return 1;
   const ShardConfig& config = membership.group().state().config;
   const auto needs_no_probe = [&](const KnownShard::Node& node) {
-    if (node.is_witness) return true;
+    if (node.is_witness) return config.contains(node.id);
     if (node.id == membership.self() || node.silent || !config.contains(node.id)) return false;
     const auto replica =
         std::ranges::find(status.replicas, node.id, &ReplicationStatus::Replica::id);
@@ -62,11 +55,12 @@ size_t replicas_to_probe(const Membership& membership, const ReplicationStatus& 
 bool has_room_under(const Membership& membership, const NodeId& successor) {
   if (!successor || membership.is_disk_full(successor)) return false;
   const auto has_room = [&](const NodeId& node) {
+    const KnownShard::Node* const known = membership.group().known().find(node);
+    if (known != nullptr && known->host) return !known->silent;
     return membership.liveness(node) == Liveness::kAlive &&
            (!membership.is_disk_full(node) || membership.place_of(node).is_witness);
   };
-  return !membership.group().is_strict() ||
-         membership.group().state().config.has_majority(has_room);
+  return membership.group().state().config.has_majority(has_room);
 }
 
 }  // namespace

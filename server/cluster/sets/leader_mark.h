@@ -1,4 +1,4 @@
-// LeaderMark: what the leader of a strict replica set says about its log on each relay link. With the
+// LeaderMark: what the leader of a replica set says about its log on each relay link. With the
 // last mark of one leader and a mark of the next, a member finds out what has become of the requests
 // that it had passed on (server/dispatch/resumption.h).
 //
@@ -68,7 +68,7 @@ class Marker {
 
   /// Blocks until the commits that begin below `offset` are reported, or for `timeout`.
   void await_receipts(uint64_t offset, std::chrono::milliseconds timeout);
-  /// The mark of a log that this node writes. Nullopt: its lineage is not strict, or not committed.
+  /// The mark of a log that this node writes. Nullopt: its lineage has no term, or is not committed.
   /// `own`, if given, doesn't hold it back: the caller sends those receipts ahead of the mark.
   std::optional<LeaderMark> mark(const LogPosition& position, const ClusterGate& gate,
                                  const Unreported* own = nullptr);

@@ -85,7 +85,7 @@ bool QuorumCheck::lacks_majority(const Membership& membership, bool hands_over,
   const bool is_stalled =
       now >= progressed_at_ + node_timeout_ms &&
       could_others_commit(membership, replication_.progress(), now - node_timeout_ms);
-  const bool lacks_shard = group.is_strict() && (group.lease_until() <= now || is_stalled);
+  const bool lacks_shard = group.lease_until() <= now || is_stalled;
   const bool has_lease = !lacks_shard && !is_unobserved;
   const TimeMs limit_ms = 2 * node_timeout_ms;
   if (wants_lease && !has_lease &&

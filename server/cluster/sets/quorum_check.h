@@ -2,7 +2,7 @@
 // (Raft's CheckQuorum). DiskWatch then makes it step aside.
 //
 // The failure detector sees nothing if a primary is cut off from most members, but a third node reaches
-// all. So the primary judges itself. A strict one needs three things to serve, any other only the second:
+// all. So the primary judges itself. It needs three things to serve:
 //
 //   1. The lease of its shard.
 //   2. The lease of its observers in the whole cluster.

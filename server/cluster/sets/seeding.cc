@@ -9,6 +9,13 @@
 #include "server/system/logger.h"
 
 namespace syntropy {
+namespace {
+
+bool has_slots_or_primary(const Membership& membership) {
+  return membership.primary() || !membership.epochs().slots.empty();
+}
+
+}  // namespace
 
 void Seeding::begin(Membership& membership, const FormationOptions& options) {
   membership_ = &membership;
@@ -19,8 +26,11 @@ void Seeding::begin(Membership& membership, const FormationOptions& options) {
 Status Seeding::on_message(const Remote& from, std::string_view payload) {
   const Result<Declaration> declaration = decode_declaration(payload);
   if (!declaration.ok()) return declaration.status();
+  // The node must not look ready between taking its place and the next tick.
+  const bool had_slots_or_primary = has_slots_or_primary(*membership_);
   formation_->step(from.id, from.address.host, *declaration, transport_.now());
   send();
+  if (!had_slots_or_primary && has_slots_or_primary(*membership_)) publish_problems();
   return {};
 }
 
@@ -40,10 +50,16 @@ void Seeding::tick(TimeMs now) {
   for (const std::string& host : formation_->take_lookups(now)) look_up(host, now);
   formation_->tick(now);
   send();
+  publish_problems();
+}
+
+void Seeding::publish_problems() {
   std::vector<FormationProblem> found = formation_->problems();
   const std::lock_guard lock(mutex_);
   for (const FormationProblem& problem : found) {
-    if (std::ranges::count(problems_, problem) == 0) logger().warn("seeds: {}", problem.text);
+    const bool is_expected = problem.kind == FormationProblem::Kind::kForming;
+    if (!is_expected && !std::ranges::contains(problems_, problem))
+      logger().warn("seeds: {}", problem.text);
   }
   problems_ = std::move(found);
 }

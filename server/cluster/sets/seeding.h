@@ -37,6 +37,7 @@ class Seeding {
  private:
   void look_up(const std::string& host, TimeMs now);
   void send();
+  void publish_problems();
 
   Transport& transport_;
   const Keyspace& keyspace_;

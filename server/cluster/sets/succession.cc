@@ -3,7 +3,6 @@
 #include <optional>
 #include <tuple>
 
-#include "membership/base/announced_formats.h"
 #include "server/cluster/broadcasts.h"
 #include "server/cluster/node_name.h"
 #include "server/system/logger.h"
@@ -21,8 +20,7 @@ NodeId best_successor(const Membership& membership, const LogProgress& progress,
   for (const FollowerProgress& follower : progress.followers) {
     const std::optional<MemberView> view = membership.member(follower.id);
     if (!view || !follower.caught_up || view->liveness != Liveness::kAlive ||
-        view->place.is_witness || (wanted ? follower.id != wanted : view->role.no_failover) ||
-        formats_read_by(**membership.members().find(follower.id)) < FormatLevel::kTerms) {
+        view->place.is_witness || (wanted ? follower.id != wanted : view->role.no_failover)) {
       continue;
     }
     const std::tuple rank(membership.is_disk_full(follower.id), view->place.priority,

@@ -10,12 +10,12 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/text.h"
-#include "storage/row/unit.h"
+#include "storage/base/text_coding.h"
 
 namespace syntropy {
 namespace {
 
-// So next_stamp() can't overflow, and older versions can read each stamp.
+// So next_stamp() can't overflow.
 constexpr uint64_t kMaxStamp = std::numeric_limits<int64_t>::max();
 
 std::string& piece_with_room(std::vector<std::string>& pieces) {
@@ -81,16 +81,6 @@ std::vector<std::string> SettingTable::pieces() const {
     put_varint64(&piece, setting.stamp);
     piece.push_back(setting.is_from_file ? 1 : 0);
     put_text(&piece, setting.value);
-  }
-  return pieces;
-}
-
-std::vector<std::string> SettingTable::user_lines() const {
-  std::vector<std::string> pieces;
-  for (const auto& [key, setting] : by_key) {
-    if (!key.starts_with(kUserKeyPrefix) || setting.stamp == kFoundingStamp) continue;
-    piece_with_room(pieces) +=
-        fmt::format("{} {} {}\n", setting.stamp, key.substr(kUserKeyPrefix.size()), setting.value);
   }
   return pieces;
 }

@@ -1,12 +1,12 @@
 // SettingTable: the last change of each user and of each shared option. Of two changes, the greater
 // Setting wins. Deleted users stay in the table, so that no file and no old node brings them back.
 //
-//   table := (key:text stamp:varint is_from_file:u8 value:text)*     text: as in storage/row/unit.h
+//   table := (key:text stamp:varint is_from_file:u8 value:text)*     text: as in storage/base/text_coding.h
 //   key   := "user " name / "option " name / "founded" / "login key"
 //
 // Invariant: once hash_plain_password() has run, the table holds passwords only as hashes.
 //
-// Older versions know only users, in this form:
+// Folders of versions before 1.1.0 hold only users, in this form:
 //
 //   lines := (stamp SP name SP rules LF)*                            stamp: decimal; no rules: deleted
 //
@@ -56,8 +56,6 @@ struct SettingTable {
 
   /// Whole entries, in pieces that fit into a message of the bus. None if there is no entry.
   std::vector<std::string> pieces() const;
-  /// The same for the changes of users, as lines.
-  std::vector<std::string> user_lines() const;
   std::string encode() const;
 
   /// Null if the key is absent.
@@ -67,7 +65,7 @@ struct SettingTable {
   uint64_t next_stamp(std::string_view key, uint64_t now_ms) const;
   /// Returns whether this table has changed.
   bool merge(const SettingTable& other);
-  /// Version 1.1.0 has stored and sent `requirepass` itself. Replaces that by its hash.
+  /// Version 1.1.0 has stored `requirepass` itself. Replaces that by its hash.
   void hash_plain_password();
 
   bool operator==(const SettingTable&) const = default;

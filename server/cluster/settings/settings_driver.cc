@@ -25,7 +25,8 @@ void SettingsDriver::await(SettingsGoal goal, SettingsExchange::Done done) {
   exchange_->await(goal, std::move(done));
 }
 
-bool SettingsDriver::review(const Membership& membership, bool is_set, TimeMs node_timeout_ms) {
+bool SettingsDriver::review(const Membership& membership, bool needs_majority,
+                            TimeMs node_timeout_ms) {
   if (!exchange_) return false;
   const bool leads = !membership.primary() && !membership.epochs().slots.empty();
   const NodeId& primary = membership.primary();
@@ -38,7 +39,7 @@ bool SettingsDriver::review(const Membership& membership, bool is_set, TimeMs no
     return false;
   is_due_ = false;
   revision_ = revision;
-  view_ = {is_set, leads, primary, reaches_primary, {}, node_timeout_ms};
+  view_ = {needs_majority, leads, primary, reaches_primary, {}, node_timeout_ms};
   for (const MemberRecordPtr& member : membership.members()) {
     if (member->id == membership.self()) continue;
     view_.others.push_back({member->id, membership.liveness(member->id) == Liveness::kAlive});

@@ -22,7 +22,8 @@ class SettingsDriver {
   /// As in SettingsExchange; the node must have settings. Call review() afterwards.
   void await(SettingsGoal goal, SettingsExchange::Done done);
   /// After each event of the loop. Returns whether is_current() has changed.
-  bool review(const Membership& membership, bool is_set, TimeMs node_timeout_ms);
+  /// `needs_majority`: as in SettingsExchange::View.
+  bool review(const Membership& membership, bool needs_majority, TimeMs node_timeout_ms);
 
   bool is_current() const { return !exchange_ || exchange_->is_current(); }
   TimeMs next_deadline() const { return exchange_ ? exchange_->next_deadline() : UINT64_MAX; }

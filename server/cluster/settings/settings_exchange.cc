@@ -19,21 +19,11 @@ constexpr std::string_view kAsk("?\0", 2);
 Status SettingsExchange::step(const NodeId& from, std::string_view message) {
   if (message.starts_with(kAsk)) return on_state(from, message.substr(kAsk.size()), true);
   if (message.starts_with('a')) return on_state(from, message.substr(1), false);
-  if (message.starts_with('t') || message.starts_with('!')) {
-    Result<SettingTable> theirs = message[0] == 't'
-                                      ? SettingTable::decode(message.substr(1))
-                                      : SettingTable::parse_user_lines(message.substr(1));
-    if (!theirs.ok()) return theirs.status();
-    theirs->hash_plain_password();
-    settings_.merge(*theirs);
-    return {};
-  }
-  if (!message.starts_with('?') && !message.starts_with('='))
+  if (!message.starts_with('t'))
     return Status::corruption("a message about settings is of no known kind");
-  Peer& peer = peers_[from];
-  peer.is_old = true;
-  if (message[0] == '=') peer.agreed_round = peer.stored_round = round_;
-  send_pieces(from, '!', settings_.snapshot().first.user_lines());
+  const Result<SettingTable> theirs = SettingTable::decode(message.substr(1));
+  if (!theirs.ok()) return theirs.status();
+  settings_.merge(*theirs);
   return {};
 }
 
@@ -47,13 +37,12 @@ Status SettingsExchange::on_state(const NodeId& from, std::string_view bytes, bo
     return Status::corruption("a message about settings is ill-formed");
   }
   Peer& peer = peers_[from];
-  peer.is_old = false;
   const SharedSettings::State own = settings_.state();
   const bool is_equal = reader.rest() == view(own.digest);
   if (is_ask) {
     peer.its_round = its_round;
     peer.awaits_store = !own.is_stored;
-    if (!is_equal) send_pieces(from, 't', settings_.snapshot().first.pieces());
+    if (!is_equal) send_pieces(from, settings_.snapshot().first.pieces());
     send_state(from, /*is_ask=*/false);
   } else if (answered_round > round_) {
     // That round was one of this node's last process.
@@ -61,7 +50,7 @@ Status SettingsExchange::on_state(const NodeId& from, std::string_view bytes, bo
     peer.agreed_round = std::max(peer.agreed_round, answered_round);
     if (is_stored != 0) peer.stored_round = std::max(peer.stored_round, answered_round);
   } else if (std::exchange(peer.resent_round, round_) != round_) {
-    send_pieces(from, 't', settings_.snapshot().first.pieces());
+    send_pieces(from, settings_.snapshot().first.pieces());
     send_state(from, /*is_ask=*/true);
   }
   return {};
@@ -76,9 +65,8 @@ void SettingsExchange::send_state(const NodeId& to, bool is_ask) {
   sends_.emplace_back(to, message.append(view(own.digest)));
 }
 
-void SettingsExchange::send_pieces(const NodeId& to, char kind,
-                                   const std::vector<std::string>& pieces) {
-  for (const std::string& piece : pieces) sends_.emplace_back(to, kind + piece);
+void SettingsExchange::send_pieces(const NodeId& to, const std::vector<std::string>& pieces) {
+  for (const std::string& piece : pieces) sends_.emplace_back(to, 't' + piece);
 }
 
 void SettingsExchange::await(SettingsGoal goal, Done done) {
@@ -105,13 +93,13 @@ void SettingsExchange::tick(const View& view, uint64_t now_ms) {
 
 void SettingsExchange::send_due(const View& view, const SharedSettings::State& state,
                                 uint64_t now_ms) {
-  // A large cluster gets only the change, and in the form that every version reads.
-  const std::vector<std::string> changed_users = settings_.take_unsent().user_lines();
-  if (std::exchange(seen_version_, state.version) != state.version && view.is_set) ++round_;
+  // A large cluster gets only the change.
+  const std::vector<std::string> changes = settings_.take_unsent().pieces();
+  if (std::exchange(seen_version_, state.version) != state.version && view.needs_majority) ++round_;
   const bool is_waiting = !is_current_ || !waits_.empty();
   const bool asks_all = asked_round_ != round_ || (is_waiting && now_ms >= ask_at_ms_);
   for (const auto& [id, is_reachable] : view.others) {
-    send_pieces(id, '!', changed_users);
+    send_pieces(id, changes);
     if (asks_all) send_state(id, /*is_ask=*/true);
     const auto peer = peers_.find(id);
     if (peer == peers_.end()) continue;
@@ -151,7 +139,7 @@ SettingsExchange::Tally SettingsExchange::tally(const View& view, const Wait& wa
 
 void SettingsExchange::review_current(const View& view, const SharedSettings::State& state,
                                       uint64_t now_ms) {
-  if (!view.is_set) {
+  if (!view.needs_majority) {
     is_current_ = true;
     return;
   }
@@ -164,12 +152,11 @@ void SettingsExchange::review_current(const View& view, const SharedSettings::St
   if (has_taken_over || is_back || has_new_primary || catch_up_.round == 0)
     begin(catch_up_, now_ms);
   if (!view.leads && !view.primary) return;  // the node has yet to join its set
-  // A member without a majority goes on with what it has. It may still serve its copy, or a set that merges.
+  // A member without a majority goes on with what it has. It may still serve its copy.
   const bool has_waited_enough = now_ms >= catch_up_.since_ms + view.timeout_ms;
   if (!tally(view, catch_up_, /*counts_itself=*/true).has_majority && !has_waited_enough) return;
   if (view.leads && !state.is_founded) settings_.request_founding();
-  const bool has_old_primary = !view.leads && peers_[view.primary].is_old;
-  is_current_ = state.is_applied && (state.is_founded || has_old_primary);
+  is_current_ = state.is_applied && state.is_founded;
 }
 
 bool SettingsExchange::finish(const View& view, const Wait& wait, bool is_stored, uint64_t now_ms) {

@@ -11,13 +11,10 @@
 // majority has agreed, after its start and whenever a primary comes into its reach, be that itself. Two
 // majorities share a member, so a current member has every change that was acknowledged before.
 //
-//   message := "?" 0x00 state / "a" state / "t" table / "!" lines      table, lines: setting_table.h
+//   message := "?" 0x00 state / "a" state / "t" table      table: setting_table.h
 //   state   := round:varint answered_round:varint is_stored:u8 digest:32
 //
-// Older versions take "?" for a probe of their own. They answer with "!" and "=", and never get "a" or "t".
-// They hold only users, and count as agreeing.
-//
-// Invariant: a member is current only while its table is founded or its primary has an older version.
+// Invariant: a member is current only while its table is founded.
 //
 // Thread safety: one thread. No I/O; time is an argument.
 #pragma once
@@ -54,7 +51,7 @@ class SettingsExchange {
       NodeId id;
       bool is_reachable = true;
     };
-    bool is_set = false;
+    bool needs_majority = false;   // as in a replica set; else the node is always current
     bool leads = false;            // this node is the primary of its replica set
     NodeId primary = {};           // that it follows
     bool reaches_primary = false;  // the one that it follows
@@ -86,7 +83,6 @@ class SettingsExchange {
     uint64_t stored_round = 0;
     uint64_t resent_round = 0;
     bool awaits_store = false;  // it was answered before this node had stored the table
-    bool is_old = false;
   };
   struct Wait {
     SettingsGoal goal = SettingsGoal::kCaughtUp;
@@ -102,7 +98,7 @@ class SettingsExchange {
 
   Status on_state(const NodeId& from, std::string_view bytes, bool is_ask);
   void send_state(const NodeId& to, bool is_ask);
-  void send_pieces(const NodeId& to, char kind, const std::vector<std::string>& pieces);
+  void send_pieces(const NodeId& to, const std::vector<std::string>& pieces);
   void begin(Wait& wait, uint64_t now_ms);
   void send_due(const View& view, const SharedSettings::State& state, uint64_t now_ms);
   Tally tally(const View& view, const Wait& wait, bool counts_itself);

@@ -1,7 +1,9 @@
 #include "server/node/embedded/peer_calls.h"
 
+#include <algorithm>
 #include <set>
 #include <string>
+#include <thread>
 
 #include "server/cluster/cluster_plan.h"
 #include "server/protocol/client/node_connection.h"
@@ -11,6 +13,8 @@ namespace syntropy {
 namespace {
 
 constexpr size_t kMaxDifferingKeys = 10'000;
+constexpr std::chrono::milliseconds kJoinPoll(20);
+constexpr std::chrono::milliseconds kMeetAgain(1000);  // each meeting is tried for that long
 
 // The elements of a reply to RECONCILE BEGIN or NEXT.
 enum StepField : uint8_t { kStepState, kStepIsAnew, kStepRequests, kStepRows, kStepFigures };
@@ -99,6 +103,45 @@ Result<uint16_t> prepare_join(SessionPool& own, const ServerAddress& member) {
     if (node.myself) return node.bus_port;
   }
   return Status::invalid_argument("the node at " + member.host + " doesn't list itself");
+}
+
+Status meet_node(Cluster& cluster, const std::string& host, uint16_t bus_port,
+                 std::chrono::milliseconds timeout) {
+  const std::set<NodeId> before = cluster.call([](Cluster& self) {
+    std::set<NodeId> known;
+    for (const MemberRecordPtr& member : self.membership().members()) known.insert(member->id);
+    return known;
+  });
+  const auto begin = std::chrono::steady_clock::now();
+  for (auto meet_at = begin;;) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now >= meet_at) {
+      meet_at = now + kMeetAgain;
+      const Status begun = cluster.call([&](Cluster& self) {
+        const Status meeting = self.membership().meet(host, bus_port, self.now());
+        self.obey_membership();
+        return meeting;
+      });
+      if (!begun.ok()) return begun;
+    }
+    const bool met = cluster.call([&](Cluster& self) {
+      const Membership& membership = self.membership();
+      const MemberList& members = membership.members();
+      return std::any_of(members.begin(), members.end(), [&](const MemberRecordPtr& member) {
+        const std::optional<MemberView> view = membership.member(member->id);
+        // It may tell another address than the one by which it was asked for.
+        const bool there = view->address.host == host || !before.contains(view->id);
+        return view->id != membership.self() && !view->contact && there &&
+               view->address.bus_port == bus_port;
+      });
+    });
+    if (met) return Status();
+    if (now >= begin + timeout) {
+      return Status::unavailable("no node of a cluster answers at " + host + ", bus port " +
+                                 std::to_string(bus_port) + ", or it has another 'cluster-secret'");
+    }
+    std::this_thread::sleep_for(kJoinPoll);
+  }
 }
 
 }  // namespace syntropy

@@ -293,17 +293,11 @@ class Node {
   /// The port that Redis clients can connect to; 0: none.
   uint16_t port() const;
 
-  /// Joins the cluster of the node at `host`. `bus_port` is that node's bus port, by default its
-  /// client port plus 10000. Both need the same `cluster-secret`.
-  /// Returns when the nodes know each other. Then assign slots
-  /// or a primary with CLUSTER commands or `redis-cli --cluster`. A node that has joined once
-  /// rejoins when it is opened. Errors:
-  ///   kInvalidArgument  `host` is no name or IP address
-  ///   kUnavailable      not in cluster mode, or no answer within `patience`
-  Status join(std::string_view host, uint16_t bus_port,
-              std::chrono::milliseconds patience = std::chrono::seconds(5));
-  /// As above, but asks a member for its bus port and for the secret that `syntropy cluster create`
-  /// has generated. kInvalidArgument: the member refuses the login, or is no cluster node.
+  /// Joins the cluster of `member`, and takes over the secret that `syntropy cluster create` has
+  /// generated. Returns when the nodes know each other. Then assign slots or a primary with CLUSTER
+  /// commands or `redis-cli --cluster`. A node that has joined once rejoins when it is opened. Errors:
+  ///   kInvalidArgument  the member refuses the login, or is no cluster node
+  ///   kUnavailable      this node is not in cluster mode, or there is no answer within `timeout`
   Status join(const ServerAddress& member,
               std::chrono::milliseconds timeout = std::chrono::seconds(5));
   /// This node's bus port, or 0 outside cluster mode. If neither `port` nor `cluster-port` is set,

@@ -29,9 +29,7 @@ class MachinePlanner : public ::testing::Test {
     layout_.shards_per_machine = shards;
     for (size_t i = 0; i < machines; ++i) join();
     const NodeId first = NodeId::random(random_);
-    const NodeFact fact{.holds_slots = true,
-                        .mode = static_cast<uint8_t>(Consistency::kStrict),
-                        .store_bytes = kDataBytes};
+    const NodeFact fact{.holds_slots = true, .store_bytes = kDataBytes};
     layout_.shards = {{first, {{.id = first, .fact = fact}}, SlotRanges::all()}};
     settle();
   }
@@ -150,21 +148,6 @@ TEST_F(MachinePlanner, ThreeMachinesKeepTheMembersOfALostOne) {
   EXPECT_EQ(plan_placement(layout_).obstacle, Obstacle::kTooFewMachines);
 }
 
-TEST_F(MachinePlanner, OnlyTheOperatorGivesUpALostMemberOfAShardThatMerges) {
-  found(4);
-  for (MachineLayout::Shard& shard : layout_.shards) {
-    for (MachineLayout::Node& node : shard.members)
-      node.fact.mode = static_cast<uint8_t>(Consistency::kMerge);
-  }
-  silence(3, State::kLost);
-  settle();
-  ASSERT_EQ(layout_.count_members(), (std::vector<size_t>{4, 4, 4, 3}));
-  layout_.machines[3].is_leaving = true;
-  settle();
-  expect_even();
-  EXPECT_EQ(layout_.machines.size(), 3U);
-}
-
 TEST_F(MachinePlanner, AMemberStaysUntilItsSuccessorIsComplete) {
   found(4);
   silence(3, State::kLost);
@@ -218,7 +201,7 @@ TEST(MachineFacts, ReadBackAndNoPartOfOneIsTaken) {
   const auto id = [&random] { return NodeId::random(random); };
   const PlacementStep order{PlacementStep::Kind::kMove, id(), id(), id(), id(), SlotRanges::all()};
   const FrontFact front{true, true, false, true, 3, 4, 5, 6, 7, 8, {id(), id()}, order};
-  const NodeFact node{true, false, true, 1, 2, 3, id(), SlotRanges::all(), "no majority"};
+  const NodeFact node{true, false, true, 2, 3, id(), SlotRanges::all(), "no majority"};
   const auto read = [](const std::string& bytes) {
     MemberRecord member;
     member.entries.push_back(

@@ -20,23 +20,21 @@ syntropy_test(
   SOURCES
     cluster_node_test.cc
     faulty_disk_test.cc
-    late_feed_test.cc
     long_write_test.cc
     staged_copy_test.cc
-    strict_long_write_test.cc
-    strict_removal_test.cc
+    long_write_in_a_set_test.cc
+    element_removal_test.cc
     majority_test.cc
     promotion_clock_test.cc
     purger_test.cc
     replication_driver_test.cc
-    rolling_upgrade_test.cc
     set_aside_test.cc
     slot_mover_test.cc
     replica_set_test.cc
-    strict_test.cc
+    leader_test.cc
+    small_shard_test.cc
     given_slots_clock_test.cc
     forgotten_node_test.cc
-    replaced_primary_test.cc
     moved_node_test.cc
     forming_test.cc
   LINK simulation syntropy_services)

@@ -94,18 +94,18 @@ TEST_F(ClusterNodeTest, VoterGivesOneVotePerEpoch) {
   EXPECT_NE(leads(node(3)), leads(node(6)));
 }
 
-// After an OK the operator tells the former owner to give the slot up.
+// After an OK the operator gives the slot to another node.
 TEST_F(ClusterNodeTest, SlotThatIsNotStoredIsNotConfirmed) {
   form(3, 3);
   SimNode& target = node(1);
   target.disk().log().fail_next_sync(Status::io_error("the disk fails"));
-  ASSERT_TRUE(target.membership().set_slot_owner(0, target.id(), target.now()).ok());
+  ASSERT_TRUE(drop_slot(target, 6000).ok());
   EXPECT_FALSE(target.cluster().commit_membership().ok());
   EXPECT_FALSE(target.cluster().commit_membership().ok()) << "nor when it is asked again";
-  EXPECT_FALSE(remembered(target).ownership.slots.contains(0));
+  EXPECT_TRUE(remembered(target).ownership.slots.contains(6000));
   target.disk().mend();
   EXPECT_TRUE(target.cluster().commit_membership().ok());
-  EXPECT_TRUE(remembered(target).ownership.slots.contains(0));
+  EXPECT_FALSE(remembered(target).ownership.slots.contains(6000));
 }
 
 TEST_F(ClusterNodeTest, WhoCannotStoreItsVoteGivesNone) {
@@ -132,14 +132,14 @@ TEST_F(ClusterNodeTest, NothingLeavesWhileItsStateCannotBeStored) {
   run(300);
   ASSERT_GT(sent, 0);
   fail_disk(node(1));
-  ASSERT_TRUE(node(1).membership().set_slot_migrating(6000, node(0).id(), node(1).now()).ok());
+  ASSERT_TRUE(drop_slot(node(1), 6000).ok());
   node(1).cluster().obey_membership();
   sent = 0;
   run(900);
   EXPECT_EQ(sent, 0);
   run(3000);
   EXPECT_GT(sent, 0);
-  EXPECT_EQ(remembered(node(1)).ownership.migrating.size(), 1u);
+  EXPECT_FALSE(remembered(node(1)).ownership.slots.contains(6000));
 }
 
 TEST_F(ClusterNodeTest, SlotThatWasGivenUpLingersWhileTheNodeCannotAskWhoHasIt) {
@@ -152,11 +152,11 @@ TEST_F(ClusterNodeTest, SlotThatWasGivenUpLingersWhileTheNodeCannotAskWhoHasIt) 
       run(100);
     }
   };
-  ASSERT_TRUE(node(0).membership().del_slots({{0, 0}}, node(0).now()).ok());
+  ASSERT_TRUE(drop_slot(node(0), 0).ok());
   node(0).cluster().obey_membership();
   ASSERT_TRUE(run_until([&] { return !mute.membership().slots().complete(); }, 1000));
   fail_disk(mute);
-  ASSERT_TRUE(mute.membership().set_slot_migrating(6000, node(0).id(), mute.now()).ok());
+  ASSERT_TRUE(drop_slot(mute, 6000).ok());
   mute.cluster().obey_membership();
   keep_mute(2 * linger_ms);
   EXPECT_EQ(mute.membership().slots().owner(0), node(0).id());
@@ -169,7 +169,7 @@ TEST_F(ClusterNodeTest, SlotThatWasGivenUpLingersWhileASlowDiskHoldsTheNodeUp) {
   form(3, 3);
   SimNode& slow = node(1);
   const TimeMs linger_ms = MembershipOptions().linger_ms;
-  ASSERT_TRUE(node(0).membership().del_slots({{0, 0}}, node(0).now()).ok());
+  ASSERT_TRUE(drop_slot(node(0), 0).ok());
   node(0).cluster().obey_membership();
   slow.set_sync_delay(2 * linger_ms);
   ASSERT_TRUE(run_until([&] { return slow.process().is_blocked(); }, 1000));
@@ -189,8 +189,7 @@ TEST_F(ClusterNodeTest, RowsThatWereToGoBeforeItFollowedGoAfterARestartToo) {
   ASSERT_TRUE(newcomer.membership().meet(node(0).host(), SimNode::kBusPort, newcomer.now()).ok());
   newcomer.cluster().obey_membership();
   ASSERT_TRUE(run_until([&] { return all_have_met() && at_rest(); }, 30'000));
-  ASSERT_TRUE(
-      newcomer.write(0, [](Tick& tick) { tick.put(0, "stray", RowKind::kString, "v", 0); }).ok());
+  ASSERT_TRUE(put(newcomer, "stray").ok());
   ASSERT_TRUE(newcomer.engine().sync().ok());
   ASSERT_TRUE(newcomer.membership().replicate(node(0).id(), newcomer.now()).ok());
   newcomer.cluster().obey_membership();
@@ -295,20 +294,6 @@ TEST_F(ClusterNodeTest, PrimaryThatStartsAgainServesOnceTheOthersHaveAnswered) {
   heal(0);
   ASSERT_TRUE(run_until([&] { return node(0).serves(0); }, 30'000));
   EXPECT_TRUE(put(node(0), "k").ok());
-}
-
-TEST_F(ClusterNodeTest, WritesOfAPrimaryThatWasReplacedAreHandedOverWhenItIsBack) {
-  form(3, 4);
-  cut_off(0);
-  const std::string key = keys_in({{0, 100}}, 1).front();
-  ASSERT_TRUE(node(0).serves(0));
-  ASSERT_TRUE(put(node(0), key).ok());
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, 30'000));
-  ASSERT_FALSE(has_row(node(3), key));
-  heal(0);
-  ASSERT_TRUE(run_until([&] { return !leads(node(0)) && at_rest(); }, 30'000));
-  EXPECT_TRUE(has_row(node(3), key));
-  EXPECT_TRUE(has_row(node(0), key));
 }
 
 // --- what replicas have --------------------------------------------------------------------------

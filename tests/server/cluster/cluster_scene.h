@@ -39,7 +39,7 @@ class ClusterScene : public ::testing::Test {
   }
 
   /// Starts `count` nodes: the first `primaries` share the slots evenly, and the others replicate
-  /// them in turn. Returns when all is at rest.
+  /// them in turn. Returns when all is at rest, and each shard of two has the witness that it can get.
   void form(size_t primaries, size_t count) {
     for (size_t i = 0; i < count; ++i) {
       nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, i + 1, watch_));
@@ -61,6 +61,7 @@ class ClusterScene : public ::testing::Test {
       node(i).cluster().obey_membership();
     }
     ASSERT_TRUE(run_until([&] { return at_rest() && all_are_members(); }, 30'000));
+    ASSERT_TRUE(run_until([&] { return primaries == 1 || all_have_witnesses(); }, 30'000));
   }
 
   SimNode& node(size_t index) { return *nodes_[index]; }
@@ -75,6 +76,14 @@ class ClusterScene : public ::testing::Test {
     SimNode& from = node(at);
     ASSERT_TRUE(from.membership().meet(node(whom).host(), SimNode::kBusPort, from.now()).ok());
     from.cluster().obey_membership();
+  }
+
+  /// CLUSTER DELSLOTS. The caller has the node obey its membership.
+  static Status drop_slot(SimNode& at, uint16_t slot) {
+    const auto remove = [&](SlotCustodian& custodian) {
+      return custodian.remove({{slot, slot}}, at.now() + 10'000);
+    };
+    return at.membership().change_slots(remove, at.now());
   }
 
   /// Neither hears the other nodes nor is heard by them.
@@ -150,6 +159,14 @@ class ClusterScene : public ::testing::Test {
   /// Each node that is up counts in the quorums of its shard, and knows that.
   bool all_are_members() {
     return std::ranges::all_of(nodes_, [](const auto& node) { return node->is_member(); });
+  }
+  /// No node that is up is in a shard of only two members, or in one that changes its members.
+  bool all_have_witnesses() {
+    return std::ranges::none_of(nodes_, [](const auto& node) {
+      if (!node->up()) return false;
+      const ShardConfig& config = node->membership().group().state().config;
+      return config.is_joint() || config.members.size() == kMembersWithHostedWitness;
+    });
   }
   /// All nodes that are up serve, or follow by the log alone.
   bool at_rest() {

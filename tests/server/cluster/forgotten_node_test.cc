@@ -1,9 +1,6 @@
 // CLUSTER FORGET reaches some nodes late, and the node that it names has become needed by then.
 #include <gtest/gtest.h>
 
-#include <string>
-#include <vector>
-
 #include "tests/server/cluster/quorum_scene.h"
 
 namespace syntropy::testing {
@@ -39,46 +36,6 @@ TEST_F(ForgottenNodeTest, ElectedNodeIntroducesItselfToThoseThatHaveRemovedIt) {
   EXPECT_TRUE(has_row(node(0), key_) && has_row(node(3), key_));
 }
 
-TEST_F(ForgottenNodeTest, ReplicaWithTheLastCopyStaysAndIsElected) {
-  form(3, 4);
-  ASSERT_TRUE(put(node(0), key_).ok());
-  run(1000);
-  cut_off(1);
-  forget(1, 3);
-  node(0).kill();
-  node(0).empty_disk();
-  node(0).start();
-  const auto is_hollow = [&] { return node(0).membership().has_lost_data() && knows(0, 3); };
-  ASSERT_TRUE(run_until(is_hollow, kFailoverMs));
-  EXPECT_FALSE(node(0).membership().forget(node(3).id(), node(0).now()).ok());
-  heal(1);
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
-  ASSERT_TRUE(run_until([&] { return is_whole(); }, kFailoverMs));
-  EXPECT_TRUE(has_row(node(0), key_));
-}
-
-// Nodes 0 and 2 are replaced on the larger side. They don't know that, and elect node 4 in place of node 1.
-TEST_F(ForgottenNodeTest, NothingIsPurgedWhileReplacedPrimariesCouldElectIt) {
-  form(3, 9);
-  const std::vector<std::string> keys = keys_in({{6000, 6099}}, 2);
-  const uint16_t slot = slot_of(keys[0]);
-  for (const size_t smaller : {0u, 2u, 3u, 4u}) {
-    for (const size_t larger : {1u, 5u, 6u, 7u, 8u}) cut(smaller, larger);
-  }
-  forget(7, 4);
-  ASSERT_TRUE(run_until([&] { return node(1).serves(slot) && node(4).serves(slot); }, kFailoverMs));
-  ASSERT_TRUE(put(node(4), keys[0]).ok());
-  run(5000);
-  ASSERT_TRUE(put(node(1), keys[1]).ok() && erase(node(1), keys[1]).ok());
-  run(20'000);
-  EXPECT_TRUE(has_row(node(1), keys[1]));
-  EXPECT_GT(join_stamp(**node(0).membership().members().find(node(4).id())), 0u);
-
-  for (size_t index = 0; index < nodes_.size(); ++index) heal(index);
-  ASSERT_TRUE(run_until([&] { return is_whole(); }, kFailoverMs));
-  EXPECT_TRUE(has_row(node(1), keys[0]) && has_row(node(4), keys[0]));
-}
-
 TEST_F(ForgottenNodeTest, PrimaryThatCannotStoreItsReturnCommitsNothingAlone) {
   form(3, 4);
   forget(0, 3);
@@ -93,7 +50,7 @@ TEST_F(ForgottenNodeTest, PrimaryThatCannotStoreItsReturnCommitsNothingAlone) {
     return node(0).membership().group().leadership().config.contains(node(3).id());
   };
   ASSERT_TRUE(run_until(has_decided, kFailoverMs));
-  EXPECT_EQ(members(0), 0u);
+  EXPECT_NE(set_nx(node(0), key_), Reply::kAbsent);
   // Node 3 may take over before the disk works again.
   EXPECT_TRUE(run_until([&] { return members(0) == 2 || members(3) == 2; }, kFailoverMs));
 }

@@ -52,7 +52,6 @@ class OneSeedName : public FormingScene {
  protected:
   OneSeedName() {
     settings_.dns = &dns_;
-    settings_.strict = true;
     settings_.formation.shape = {"shop", 1, 0};
     settings_.formation.seeds = {{kName, SimNode::kPort, SimNode::kBusPort}};
     add_nodes(3);
@@ -134,7 +133,6 @@ TEST_F(HandMadeShards, AReplicaReturnsAfterALongCut) {
 class DeclaredShards : public FormingScene {
  protected:
   void form_declared(uint32_t shards) {
-    settings_.strict = true;
     settings_.formation.migration_barrier = 1;
     settings_.declare({"", shards, 2}, 3);
     add_nodes(size_t{3} * shards);
@@ -203,7 +201,6 @@ TEST_F(DeclaredShards, NewNodesMakeAShardWhenThereAreEnoughOfThem) {
 }
 
 TEST_F(DeclaredShards, ThePrimaryOfAGrowingSetTakesNoNodeOfTheNextShard) {
-  settings_.strict = true;
   settings_.places[0].priority = 1;
   settings_.declare({"shop", 1, 2}, 3);
   add_nodes(3);

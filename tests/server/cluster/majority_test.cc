@@ -1,11 +1,10 @@
-// What `majority` promises over failovers and changes of the members, one fault at a time.
+// What a majority of the members promises over failovers and changes of the members, one fault at a time.
 #include <gtest/gtest.h>
 
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "rpc/codec.h"
 #include "tests/server/cluster/quorum_scene.h"
 #include "tests/simulation/request_path.h"
 
@@ -18,23 +17,39 @@ class MajorityTest : public testing::QuorumScene {};
 
 // With form(3, 7), nodes 3 and 6 replicate node 0.
 
-TEST_F(MajorityTest, LastSurvivorServesButAcknowledgesNoMajority) {
+TEST_F(MajorityTest, LastSurvivorAdmitsNothingAndNamesTheMissingMembers) {
   form(3, 7);
   node(6).kill();
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
-  node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  node(3).kill();
   run(2000);
-  EXPECT_EQ(set_nx(node(3), other_key_), Reply::kNotAdmitted);
-  EXPECT_EQ(set_nx(node(3), other_key_, WriteAcks::kAll), Reply::kNotAdmitted);
-  EXPECT_EQ(set_nx(node(3), other_key_, WriteAcks::kOne), Reply::kAbsent);
-  const Quorum quorum = node(3).cluster().gate().routing()->quorum;
+  for (const WriteAcks acks : {WriteAcks::kOne, WriteAcks::kMajority, WriteAcks::kAll})
+    EXPECT_EQ(set_nx(node(0), other_key_, acks), Reply::kNotAdmitted);
+  EXPECT_EQ(get(node(0), key_), Reply::kNotAdmitted);
+  const Quorum quorum = node(0).cluster().gate().routing()->quorum;
   EXPECT_EQ(quorum.majority, Quorum::State::kMissing);
-  EXPECT_NE(quorum.missing.find(node(0).id().hex()), std::string::npos);
+  EXPECT_NE(quorum.missing.find(node(3).id().hex()), std::string::npos);
   EXPECT_NE(quorum.missing.find(node(6).id().hex()), std::string::npos);
   node(6).start();
-  ASSERT_TRUE(run_until([&] { return admits(node(3)); }, kFailoverMs));
-  EXPECT_EQ(set_nx(node(3), key_), Reply::kPresent);
+  ASSERT_EQ(await_leader(), &node(0));
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kPresent);
+}
+
+// Member k of shard s is node s + 5k, and runs on machine (s + k) mod 5.
+TEST_F(MajorityTest, ShardsThatKeepAMajorityServeWhenTwoOfFiveMachinesAreLost) {
+  form(5, 15);
+  for (const auto& one : nodes_) {
+    if ((one->index() % 5 + one->index() / 5) % 5 < 2) one->kill();
+  }
+  const auto is_served = [&](size_t shard) {
+    const auto first = static_cast<uint16_t>(kSlotCount * shard / 5);
+    const std::string key = keys_in({{first, static_cast<uint16_t>(first + 3000)}}, 1).front();
+    return std::ranges::any_of(nodes_,
+                               [&](const auto& one) { return admit_at(*one, key).has_value(); });
+  };
+  run(10 * settings_.node_timeout);
+  for (const size_t shard : {1, 2, 3}) EXPECT_TRUE(is_served(shard)) << shard;
+  for (const size_t shard : {0, 4}) EXPECT_FALSE(is_served(shard)) << shard;
 }
 
 TEST_F(MajorityTest, MembersElectAfterARestartThoughTheyHaveNotHeardFromTheirPrimary) {
@@ -45,16 +60,6 @@ TEST_F(MajorityTest, MembersElectAfterARestartThoughTheyHaveNotHeardFromTheirPri
   node(2).start();
   ASSERT_TRUE(run_until([&] { return admits(node(1)) || admits(node(2)); }, kFailoverMs));
   EXPECT_EQ(set_nx(admits(node(1)) ? node(1) : node(2), key_), Reply::kPresent);
-}
-
-TEST_F(MajorityTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
-  form(3, 9);
-  run(300);  // at other moments, pings through node 3 happen to restore the lease
-  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
-  for (const size_t index : {1, 2, 4, 5, 6, 7, 8}) cut(0, index);
-  const auto has_heir = [&] { return admits(node(3)) || admits(node(6)); };
-  ASSERT_TRUE(run_until(has_heir, 5 * settings_.node_timeout));
-  EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
 }
 
 // A round of gossip picks a dead node by chance, so the scene is repeated.
@@ -115,49 +120,40 @@ TEST_F(MajorityTest, LockIsNotGivenAgainByAReplicaThatLacksIt) {
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   node(3).stop();
   node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(6).serves(0); }, kFailoverMs));
+  EXPECT_FALSE(run_until([&] { return admits(node(6)); }, 10'000));
   ASSERT_FALSE(has_row(node(6), key_));
-  EXPECT_EQ(set_nx(node(6), key_), Reply::kNotAdmitted);
-  EXPECT_EQ(get(node(6), key_), Reply::kNotAdmitted);
   node(3).resume();
-  ASSERT_TRUE(run_until([&] { return admits(node(6)); }, kFailoverMs));
-  EXPECT_EQ(set_nx(node(6), key_), Reply::kPresent);
+  ASSERT_EQ(await_leader(), &node(3));
+  EXPECT_EQ(set_nx(node(3), key_), Reply::kPresent);
 }
 
 TEST_F(MajorityTest, WriteThatIsNotCommittedIsShownByNoReply) {
   form(3, 7);
   ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
-  // The replicas are heard through the other nodes, so the primary still counts on them.
-  cut(0, 3);
-  cut(0, 6);
-  EXPECT_EQ(set_nx(node(0), key_), Reply::kFailed);
-  EXPECT_EQ(set_nx(node(0), key_), Reply::kFailed) << "though it changes nothing";
-  EXPECT_EQ(get(node(0), key_), Reply::kFailed);
-  EXPECT_EQ(get(node(0), other_key_), Reply::kPresent) << "its slot is committed";
-  heal(0);
-  ASSERT_TRUE(run_until([&] { return has_row(node(3), key_) && admits(node(0)); }, kFailoverMs));
-  EXPECT_EQ(get(node(0), key_), Reply::kPresent);
-}
-
-TEST_F(MajorityTest, ShardOfTwoReadsAfterAFailoverAndWritesWhenItsPrimaryIsForgotten) {
-  form(3, 4);
-  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
-  node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
-  EXPECT_EQ(get(node(3), key_), Reply::kPresent);
-  EXPECT_EQ(set_nx(node(3), other_key_), Reply::kNotAdmitted);
-  forget(1, 0);
-  ASSERT_TRUE(run_until([&] { return admits(node(3)); }, 5000));
-  EXPECT_EQ(set_nx(node(3), other_key_), Reply::kAbsent);
+  const std::vector<std::string> keys = keys_in({{0, 1000}}, 2);
+  for (const bool writes : {false, true}) {
+    const std::string& key = keys[writes ? 1 : 0];
+    // The primary's lease lasts for a moment.
+    cut(0, 3);
+    cut(0, 6);
+    ASSERT_TRUE(put(node(0), key).ok());
+    EXPECT_EQ(get(node(0), other_key_), Reply::kPresent) << "its slot is committed";
+    EXPECT_EQ(request(node(0), key, {WriteAcks::kMajority, writes}), Reply::kFailed) << writes;
+    heal(0);
+    ASSERT_TRUE(run_until([&] { return has_row(node(3), key) && admits(node(0)); }, kFailoverMs));
+    EXPECT_EQ(get(node(0), key), Reply::kPresent);
+    run(3 * settings_.node_timeout);
+  }
 }
 
 TEST_F(MajorityTest, DeadPrimaryStaysAMemberWhenItsOldClaimHoldsForASlot) {
   form(3, 4);
   node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
-  ASSERT_TRUE(node(3).membership().set_slot_owner(5000, node(1).id(), node(3).now()).ok());
+  ASSERT_EQ(await_leader(), &node(3));
+  ASSERT_TRUE(drop_slot(node(3), 5000).ok());
   node(3).cluster().obey_membership();
-  ASSERT_TRUE(node(3).membership().slots().owns_slots(node(0).id()));
+  const auto has_old_claim = [&] { return node(3).membership().slots().owns_slots(node(0).id()); };
+  ASSERT_TRUE(run_until(has_old_claim, kFailoverMs));
   run(100);
   EXPECT_EQ(members(3), 2u);
 }
@@ -198,13 +194,14 @@ TEST_F(MajorityTest, PrimaryThatItsShardHasReplacedAcknowledgesNothing) {
 
 TEST_F(MajorityTest, ReplicaThatIsCutOffAloneTakesNoPlace) {
   form(1, 3);
+  const uint64_t term = node(0).cluster().replication().term;
   cut_off(2);
   run(10'000);
   EXPECT_TRUE(node(2).membership().primary());
   heal(2);
   run(3000);
   EXPECT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
-  EXPECT_EQ(node(0).cluster().replication().term, 1u) << "its return has disturbed nobody";
+  EXPECT_EQ(node(0).cluster().replication().term, term) << "its return has disturbed nobody";
 }
 
 TEST_F(MajorityTest, MemberWithAnEmptyDiskDoesNotVouchForWhatItHasLost) {
@@ -215,13 +212,12 @@ TEST_F(MajorityTest, MemberWithAnEmptyDiskDoesNotVouchForWhatItHasLost) {
   node(3).kill();
   node(3).empty_disk();
   node(3).start();
-  ASSERT_TRUE(run_until([&] { return node(6).serves(0) && at_rest(); }, kFailoverMs));
-  run(3000);
-  EXPECT_EQ(set_nx(node(6), key_), Reply::kNotAdmitted);
+  EXPECT_EQ(await_leader(), nullptr);
   heal(0);
   node(0).start();
-  ASSERT_TRUE(run_until([&] { return admits(node(6)); }, kFailoverMs));
-  EXPECT_EQ(set_nx(node(6), key_), Reply::kPresent);
+  SimNode* const leader = await_leader();
+  ASSERT_NE(leader, nullptr);
+  EXPECT_EQ(set_nx(*leader, key_), Reply::kPresent);
 }
 
 TEST_F(MajorityTest, MembersOutliveARestartOfAllNodes) {
@@ -231,7 +227,7 @@ TEST_F(MajorityTest, MembersOutliveARestartOfAllNodes) {
   run(5000);
   EXPECT_EQ(set_nx(node(0), key_), Reply::kNotAdmitted);
   node(1).start();
-  EXPECT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
+  EXPECT_NE(await_leader(), nullptr);
 }
 
 TEST_F(MajorityTest, ShardThatShowsThreeMembersCanLoseOne) {
@@ -246,13 +242,14 @@ TEST_F(MajorityTest, ShardThatShowsThreeMembersCanLoseOne) {
 
 TEST_F(MajorityTest, ForgottenMemberLeavesWithoutANewTerm) {
   form(1, 5);
+  const uint64_t term = node(0).cluster().replication().term;
   node(4).kill();
   run(5000);
   ASSERT_EQ(members(0), 5u);
   forget(1, 4);
   ASSERT_TRUE(run_until([&] { return members(0) == 4 && all_are_members(); }, 5000));
   EXPECT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
-  EXPECT_EQ(node(0).cluster().replication().term, 1u);
+  EXPECT_EQ(node(0).cluster().replication().term, term);
 }
 
 TEST_F(MajorityTest, ForgottenReplicaIsElectedOnlyWhenItHasCaughtUp) {
@@ -267,9 +264,10 @@ TEST_F(MajorityTest, ForgottenReplicaIsElectedOnlyWhenItHasCaughtUp) {
   EXPECT_FALSE(run_until([&] { return node(3).serves(0); }, 10'000));
   node(0).start();
   ASSERT_TRUE(run_until([&] { return at_rest() && all_are_members(); }, kFailoverMs));
+  ASSERT_TRUE(run_until([&] { return all_have_witnesses(); }, kFailoverMs));
   run(1000);
   node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  ASSERT_EQ(await_leader(), &node(3));
   EXPECT_EQ(get(node(3), key_), Reply::kAbsent);
 }
 
@@ -282,23 +280,6 @@ TEST_F(MajorityTest, ReplicaThatRejoinsBeforeItsPrimaryHasForgottenItCountsAgain
   ASSERT_TRUE(run_until([&] { return !node(3).is_member(); }, kFailoverMs));
   heal(1);
   EXPECT_TRUE(run_until([&] { return all_are_members(); }, kFailoverMs));
-}
-
-TEST_F(MajorityTest, PrimaryThatMayHaveBeenReplacedMakesNoMajority) {
-  form(3, 6);
-  node(0).kill();
-  ASSERT_TRUE(run_until([&] { return !node(3).membership().primary(); }, kFailoverMs));
-  // Node 1 has voted, and doesn't hear the result.
-  for (const size_t a : {0, 1, 5}) {
-    for (const size_t b : {2, 3, 4}) cut(a, b);
-  }
-  const auto serves = [&](size_t index, uint16_t slot) { return node(index).serves(slot); };
-  ASSERT_TRUE(run_until([&] { return serves(4, 6000); }, kFailoverMs));
-  node(0).start();
-  EXPECT_FALSE(
-      run_until([&] { return serves(0, 0) || serves(1, 6000) || serves(5, 12'000); }, kFailoverMs));
-  for (const size_t a : {0, 1, 5}) heal(a);
-  EXPECT_TRUE(run_until([&] { return at_rest(); }, kFailoverMs));
 }
 
 TEST_F(MajorityTest, TakeoverWithoutAMajorityResetsTheMembers) {
@@ -315,38 +296,34 @@ TEST_F(MajorityTest, TakeoverWithoutAMajorityResetsTheMembers) {
   EXPECT_TRUE(run_until([&] { return members(2) == 3; }, kFailoverMs));
 }
 
-TEST_F(MajorityTest, ShardWithAnOlderNodeCountsByGossipAndSendsItNoTerm) {
-  form(3, 7);
-  node(6).kill();
-  node(6).install(FormatLevel::kSpools);
-  node(6).start();
-  ASSERT_TRUE(run_until([&] { return node(0).cluster().replication().term == 0 && at_rest(); },
-                        kFailoverMs));
-  sent_ = [&](SimNode&, const NodeId& to, uint8_t type, std::string_view) {
-    EXPECT_FALSE(to == node(6).id() && type == static_cast<uint8_t>(MessageType::kShardCall));
-  };
-  run(1000);
-  EXPECT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
-  node(3).kill();
-  node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(6).serves(0); }, kFailoverMs));
-  EXPECT_EQ(set_nx(node(6), other_key_), Reply::kNotAdmitted);
-}
-
 TEST_F(MajorityTest, ReplacedPrimaryFollowsItsSuccessorAndNotWhoTookItsLastSlot) {
   form(3, 4);
   const uint16_t last = node(0).membership().epochs().slots.ranges().back().last;
   node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
-  for (const size_t index : {1, 3}) {
-    ASSERT_TRUE(
-        node(index).membership().set_slot_owner(last, node(1).id(), node(index).now()).ok());
+  ASSERT_EQ(await_leader(), &node(3));
+  for (const size_t index : {3, 1}) {
+    ASSERT_TRUE(drop_slot(node(index), last).ok());
     node(index).cluster().obey_membership();
   }
+  ASSERT_TRUE(node(1).membership().add_slots({{last, last}}, node(1).now()).ok());
+  node(1).cluster().obey_membership();
   run(3000);
   node(0).start();
   ASSERT_TRUE(run_until([&] { return bool{node(0).membership().primary()}; }, kFailoverMs));
   EXPECT_EQ(node(0).membership().primary(), node(3).id());
+}
+
+TEST_F(MajorityTest, PrimaryThatKeepsOtherSlotsExecutesNoWriteThatItHasAdmittedBefore) {
+  form(3, 3);
+  const std::optional<testing::Admitted> admitted = admit_at(node(0), key_);
+  ASSERT_TRUE(admitted);
+  ASSERT_TRUE(drop_slot(node(0), slot_of(key_)).ok());
+  node(0).cluster().obey_membership();
+  ASSERT_FALSE(node(0).membership().epochs().slots.contains(slot_of(key_)));
+  const auto write = [&](Tick& tick) { tick.put(0, key_, RowKind::kString, "v", 0); };
+  EXPECT_TRUE(execute_admitted(*admitted, write).is(StatusCode::kUnavailable));
+  run(100);
+  EXPECT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
 }
 
 }  // namespace

@@ -52,11 +52,17 @@ class QuorumScene : public ClusterScene {
     }
     return node(a).serves(0) ? &node(a) : &node(b);
   }
+  /// The node that admits writes to the first shard within the time of a failover. Null: none does.
+  SimNode* await_leader() {
+    const auto leads = [this](const auto& one) { return admits(*one); };
+    if (!run_until([&] { return std::ranges::any_of(nodes_, leads); }, kFailoverMs)) return nullptr;
+    return std::ranges::find_if(nodes_, leads)->get();
+  }
   void forget(size_t at, size_t whom) {
     ASSERT_TRUE(node(at).membership().forget(node(whom).id(), node(at).now()).ok());
     node(at).cluster().obey_membership();
   }
-  size_t members(size_t index) { return node(index).cluster().replication().members; }
+  size_t members(size_t index) { return node(index).cluster().gate().routing()->members.count; }
 
   // Of node 0, in different slots.
   const std::string key_ = keys_in({{0, 1000}}, 1).front();

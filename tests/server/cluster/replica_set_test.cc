@@ -23,7 +23,6 @@ class SeededNodes : public QuorumScene {
   }
   // Node 0 becomes the primary.
   void form_set() {
-    settings_.strict = true;
     settings_.places[0].priority = 1;
     declare({"shop", 1, 2}, 3);
     start_all();
@@ -35,6 +34,10 @@ class SeededNodes : public QuorumScene {
     node(index).start();
   }
   bool owns_slots(size_t index) { return !node(index).membership().epochs().slots.empty(); }
+  bool is_forming(size_t index) {
+    return std::ranges::contains(node(index).cluster().seed_problems(),
+                                 FormationProblem::Kind::kForming, &FormationProblem::kind);
+  }
 };
 
 TEST_F(SeededNodes, AMemberServesOnlyOnceItHasAppliedTheSettingsThatItMissed) {
@@ -74,18 +77,6 @@ TEST_F(SeededNodes, ANodeWithANewDiskTakesThePlaceOfItsFormerSelf) {
   lose_disk(0);
   start_all();
   EXPECT_TRUE(has_row(node(0), key_));
-}
-
-TEST_F(SeededNodes, ASetBecomesStrictThoughAMemberHasJustLostItsDisk) {
-  settings_.places[0].priority = 1;
-  declare({"shop", 1, 2}, 3);
-  start_all();
-  node(2).kill();
-  settings_.strict = true;
-  node(0).configure();
-  node(1).configure();
-  lose_disk(2);
-  EXPECT_TRUE(run_until([&] { return node(0).membership().group().is_strict(); }, kFailoverMs));
 }
 
 TEST_F(SeededNodes, ANewNodeMeetsAgainWhenTheMembersHaveLostTheNewsOfIt) {
@@ -139,7 +130,7 @@ TEST_F(SeededNodes, AWriteForZonesWaitsForAnotherZone) {
   EXPECT_EQ(set_nx(node(0), "third"), Reply::kAbsent);
 }
 
-TEST_F(SeededNodes, AWitnessLetsTwoSalvagedNodesMergeTheirRows) {
+TEST_F(SeededNodes, OfTwoSalvagedNodesOneLeadsAndTheOtherHasItsRowsSetAside) {
   settings_.places[2].is_witness = true;
   form_set();
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
@@ -150,7 +141,11 @@ TEST_F(SeededNodes, AWitnessLetsTwoSalvagedNodesMergeTheirRows) {
   node(0).lose_rows(0, 1000, nullptr, false);
   node(1).lose_rows(1001, 2000, nullptr, false);
   start_all();
-  EXPECT_TRUE(has_row(node(0), key_) && has_row(node(1), other_key_));
+  SimNode* const leader = await_leader();
+  ASSERT_NE(leader, nullptr);
+  const bool leads_first = leader == &node(0);
+  EXPECT_TRUE(has_row(*leader, leads_first ? other_key_ : key_));
+  EXPECT_TRUE(leader->keys_set_aside().contains(leads_first ? key_ : other_key_));
 }
 
 TEST_F(SeededNodes, ARecoveringNodeBeginsItsLogAfterATakeover) {
@@ -202,31 +197,58 @@ TEST_F(SeededNodes, APrimaryWithoutItsDiskServesNothingAfterAnotherRestart) {
   EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
 }
 
-TEST_F(SeededNodes, APrimaryWithADiskFromBeforeStrictModeServesNothingAlone) {
-  form(1, 3);
-  for (const auto& one : nodes_) one->kill();
-  settings_.strict = true;
-  node(0).start();
-  EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
-}
-
-// After a restart, its disk may be an old copy, and the set strict by now.
-TEST_F(SeededNodes, ANodeThatBringsKeysServesBeforeItsSetIsStrictOnlyUntilItRestarts) {
-  settings_.strict = true;
+TEST_F(SeededNodes, ANodeThatBringsKeysRefusesNothingWhileItsReplicasJoin) {
   declare({"shop", 1, 2}, 3);
   node(0).start();
   run(500);
   ASSERT_TRUE(put(node(0), other_key_).ok());
   node(0).kill();
   for (const auto& one : nodes_) one->start();
-  const auto serves = [&] { return admit_at(node(0), key_).has_value(); };
-  ASSERT_TRUE(run_until(serves, kFailoverMs));
-  ASSERT_FALSE(node(0).cluster().gate().routing()->quorum.is_strict());
-  for (const auto& one : nodes_) one->kill();
-  node(0).start();
-  EXPECT_FALSE(run_until(serves, kFailoverMs));
+  ASSERT_EQ(await_leader(), &node(0));
+  ASSERT_EQ(members(0), 1U);
+  const auto is_whole = [&] {
+    EXPECT_NE(node(0).cluster().gate().routing()->quorum.majority, Quorum::State::kMissing);
+    EXPECT_TRUE(node(0).serves(0));
+    EXPECT_FALSE(is_forming(0));
+    return members(0) == 3;
+  };
+  ASSERT_TRUE(run_until(is_whole, kFailoverMs));
+  EXPECT_TRUE(has_row(node(1), other_key_));
+}
+
+TEST_F(SeededNodes, ANewSetIsFormingUntilItsDeclaredMembersCount) {
+  settings_.places[0].priority = 1;
+  declare({"shop", 1, 2}, 3);
+  for (const auto& one : nodes_) one->start();
+  ASSERT_TRUE(run_until([&] { return owns_slots(0); }, kFailoverMs));
+  EXPECT_TRUE(is_forming(0));
+  node(2).stop();
+  run(10'000);
+  ASSERT_EQ(members(0), 2U);
+  EXPECT_TRUE(is_forming(0) && is_forming(1));
+  node(2).resume();
   start_all();
-  EXPECT_TRUE(admits(node(0)) && has_row(node(1), other_key_));
+  EXPECT_FALSE(is_forming(0) || is_forming(1) || is_forming(2));
+}
+
+TEST_F(SeededNodes, ASetOfTwoForms) {
+  declare({"shop", 1, 1}, 2);
+  start_all();
+  EXPECT_FALSE(is_forming(0) || is_forming(1));
+  SimNode* const leader = await_leader();
+  ASSERT_NE(leader, nullptr);
+  EXPECT_EQ(members(leader->index()), 2U);
+  EXPECT_EQ(set_nx(*leader, key_), Reply::kAbsent);
+}
+
+TEST_F(SeededNodes, ANewClusterOfPairsIsFormingUntilItHasItsWitnesses) {
+  declare({"", 2, 1}, 4);
+  for (const auto& one : nodes_) one->start();
+  const auto has_formed = [&](const auto& one) {
+    return (one->membership().primary() || owns_slots(one->index())) && !is_forming(one->index());
+  };
+  ASSERT_TRUE(run_until([&] { return std::ranges::all_of(nodes_, has_formed); }, kFailoverMs));
+  EXPECT_TRUE(all_have_witnesses());
 }
 
 // A node that listens after its start publishes no suspicion, so it has none to take back.
@@ -251,35 +273,6 @@ TEST_F(SeededNodes, APrimaryThatWasDeafCallsAllMembersAgain) {
     ASSERT_TRUE(std::ranges::none_of(known, &KnownShard::Node::silent)) << deaf_ms;
     run(2 * settings_.node_timeout);
   }
-}
-
-TEST_F(SeededNodes, APrimaryPurgesNoHandedOverRowThatAReplicaLacks) {
-  settings_.places[1].priority = 1;
-  form(1, 5);
-  ASSERT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
-  cut_off(0);
-  ASSERT_TRUE(erase(node(0), key_).ok());
-  ASSERT_EQ(await_heir(1, 1), &node(1));
-  run(2 * settings_.node_timeout);
-  heal(0);
-  cut_off(4);
-  run(5 * settings_.node_timeout);
-  EXPECT_TRUE(has_row(node(1), key_));
-}
-
-TEST_F(SeededNodes, ANodeThatIsPromotedWithoutItsDiscardedRowsGetsThemBack) {
-  form(1, 2);
-  ASSERT_TRUE(put(node(0), key_).ok() && put(node(0), other_key_).ok());
-  ASSERT_TRUE(erase(node(0), other_key_).ok());
-  run(10'000);
-  ASSERT_FALSE(has_row(node(1), other_key_));
-  node(0).kill();
-  LogApplier applier(node(1).keyspace());
-  ASSERT_TRUE(applier.begin_discard().ok() && applier.discard({{row_key_of(key_)}}).ok());
-  ASSERT_TRUE(node(1).membership().fail_over(FailoverMode::kTakeover, node(1).now()).ok());
-  node(1).cluster().obey_membership();
-  start_all();
-  EXPECT_TRUE(has_row(node(0), key_) && has_row(node(1), key_));
 }
 
 TEST_F(SeededNodes, AWitnessElectsNoReplicaThatLacksAWrite) {
@@ -316,7 +309,6 @@ TEST_F(SeededNodes, APrimaryHandsOverToTheReplicaWithTheBestPriority) {
 }
 
 TEST_F(SeededNodes, AFailedHandOverDoesNotKeepAPrimaryThatReachesNoMajority) {
-  settings_.strict = true;
   settings_.places[0].priority = 1;
   declare({"shop", 1, 4}, 5);
   start_all();
@@ -514,7 +506,6 @@ class LostMajorityScene : public SeededNodes {
   }
   void expect_writes_at(size_t heir) {
     ASSERT_TRUE(run_until([&] { return admits(node(heir)); }, 3 * settings_.node_timeout));
-    EXPECT_TRUE(node(heir).membership().group().is_strict());
     EXPECT_EQ(set_nx(node(heir), "after"), Reply::kAbsent);
   }
 };
@@ -526,7 +517,7 @@ TEST_F(LostMajorityScene, NoMemberIsGivenUpThatIsStillHeard) {
   EXPECT_EQ(set_nx(node(0), key_), Reply::kAbsent);
 }
 
-TEST_F(LostMajorityScene, ASalvagedSurvivorHandsOverWhatTheSoundOneLacks) {
+TEST_F(LostMajorityScene, WhatOnlyASalvagedSurvivorHasIsSetAside) {
   form_set();
   ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
   run(1000);
@@ -541,12 +532,13 @@ TEST_F(LostMajorityScene, ASalvagedSurvivorHandsOverWhatTheSoundOneLacks) {
   ASSERT_FALSE(admits(node(1)) || admits(node(2)));
   ASSERT_TRUE(recover(2, {node(0).id()}).ok());
   expect_writes_at(2);
-  EXPECT_EQ(get(node(2), key_), Reply::kPresent);
+  ASSERT_TRUE(run_until([&] { return at_rest(); }, kFailoverMs));
+  EXPECT_EQ(get(node(2), key_), Reply::kAbsent);
+  EXPECT_TRUE(node(2).keys_set_aside().contains(key_));
   EXPECT_TRUE(has_row(node(1), other_key_));
 }
 
-// The survivor can't tell such a write from the last copy of an acknowledged one.
-TEST_F(LostMajorityScene, ASalvagedSurvivorAlsoHandsOverAWriteThatWasNeverCommitted) {
+TEST_F(LostMajorityScene, ASalvagedSurvivorBringsNoWriteThatWasNeverCommitted) {
   form_set();
   cut_off(0);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kFailed);
@@ -564,7 +556,8 @@ TEST_F(LostMajorityScene, ASalvagedSurvivorAlsoHandsOverAWriteThatWasNeverCommit
   run(10'000);
   ASSERT_TRUE(recover(heir, {node(3 - heir).id()}).ok());
   expect_writes_at(heir);
-  EXPECT_EQ(get(node(heir), key_), Reply::kPresent);
+  ASSERT_TRUE(run_until([&] { return at_rest(); }, kFailoverMs));
+  EXPECT_EQ(get(node(heir), key_), Reply::kAbsent);
 }
 
 TEST_F(LostMajorityScene, APrimaryThatHasLostRowsGoesOnAlone) {

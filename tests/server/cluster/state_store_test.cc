@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
-#include "membership/base/facts.h"
 #include "server/cluster/replication/follow_plan.h"
 #include "storage/log/replication_log.h"
+#include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 #include "tests/support/memory_engine.h"
 
@@ -67,7 +67,7 @@ TEST_F(StateStoreTest, StoreThatHasLostRowsIsAnotherOneOfTheSameNode) {
   EXPECT_EQ((*stored)->joining, Keep::kRows);
 }
 
-TEST_F(StateStoreTest, RowsThatWereToGoBeforeItFollowsAreNotHandedOver) {
+TEST_F(StateStoreTest, RowsThatWereToGoBeforeItFollowsAreNotSetAside) {
   ASSERT_TRUE(states_.save(membership_, Keep::kNothing).ok());
   ASSERT_TRUE(states_.lose_rows(random_).ok());
   EXPECT_EQ((**states_.load()).joining, Keep::kNothing);
@@ -77,47 +77,35 @@ TEST_F(StateStoreTest, PrimaryThatHasItsWholeLogComparesAllRowsAllTheSame) {
   ASSERT_TRUE(states_.save(membership_, Keep::kLog).ok());
   put_position({{{lineage('a'), 0}, {lineage('b'), 500}}, 900, std::nullopt});
   ASSERT_TRUE(states_.lose_rows(random_).ok());
-  EXPECT_EQ(position().offset, 0u);
+  EXPECT_EQ(position().offset, 900u);
   const LogPosition primary{{{lineage('a'), 0}, {lineage('b'), 500}}, 2000, std::nullopt};
-  // As LogApplier::stop_writing(kRows) leaves it.
-  const LogPosition follows{{}, 0, position().owed};
-  EXPECT_EQ(plan_to_follow(primary, follows).hand_over, FollowPlan::HandOver::kRows);
-  EXPECT_TRUE(is_of_shard(primary, follows)) << "what was purged there may be among its rows";
+  EXPECT_TRUE(plan_to_follow(primary, position()).has_tail);
 }
 
-TEST_F(StateStoreTest, PrimaryThatHasLostItsLogAsWellKnowsTheNodeAsOneOfItsShard) {
+TEST_F(StateStoreTest, JoiningRecordsOfVersionOneAreRead) {
   ASSERT_TRUE(states_.save(membership_, Keep::kLog).ok());
-  put_position({{{lineage('a'), 0}}, 900, std::nullopt});
-  ASSERT_TRUE(states_.lose_rows(random_).ok());
-  const LogPosition follows{{}, 0, position().owed};
-  const LogPosition primary{{{lineage('z'), 0}}, 100, std::nullopt};
-  EXPECT_TRUE(is_of_shard(primary, follows)) << "what was purged there would be back";
+  const auto load_with = [this](const std::string& record) {
+    const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
+    batch->put(meta_key("cluster/joining"), record);
+    EXPECT_TRUE(engine_.write(*batch).ok());
+    return states_.load();
+  };
+  EXPECT_EQ((**load_with("\x03")).joining, Keep::kNothing);
+  EXPECT_EQ((**load_with("\x04")).joining, Keep::kRows);
+  EXPECT_TRUE(load_with("\x05").status().is(StatusCode::kCorruption));
 }
 
-TEST_F(StateStoreTest, WhatIsOwedToAnotherShardIsNotOfThePrimarys) {
-  ASSERT_TRUE(states_.save(membership_, Keep::kForeignRows).ok());
-  // As LogApplier::stop_writing(kForeignRows) leaves it.
-  put_position({{}, 0, LogPoint{lineage('a'), 900}});
-  ASSERT_TRUE(states_.lose_rows(random_).ok());
-  EXPECT_EQ((**states_.load()).joining, Keep::kForeignRows);
-  const LogPosition follows{{}, 0, position().owed};
-  EXPECT_FALSE(is_of_shard({{{lineage('z'), 0}}, 100, std::nullopt}, follows));
-  EXPECT_TRUE(is_of_shard({{{lineage('a'), 0}}, 100, std::nullopt}, follows));
-}
-
-TEST_F(StateStoreTest, LineageThatTheLogHasLostIsTheOneThatWasTold) {
-  MemberRecord own;
-  own.id = membership_.id;
-  Entry entry;
-  entry.key = EntryKey::kReplication;
-  entry.version = 3;
-  entry.value = std::make_shared<const std::string>(encode(ReplicationFact{lineage('c'), 5, true}));
-  own.max_version = entry.version;
-  own.entries.push_back(entry);
-  membership_.own = std::make_shared<const MemberRecord>(own);
+TEST_F(StateStoreTest, HostedWitnessesAreKeptAndRecoverAfterALossOfRows) {
+  ShardState witness;
+  witness.shard = NodeId::random(random_);
+  witness.promised = 9;
+  witness.recovering = false;
+  membership_.witnesses = {witness};
   ASSERT_TRUE(states_.save(membership_, Keep::kLog).ok());
+  EXPECT_EQ((**states_.load()).membership.witnesses, std::vector{witness});
   ASSERT_TRUE(states_.lose_rows(random_).ok());
-  EXPECT_EQ(position().lineage(), lineage('c'));
+  witness.recovering = true;
+  EXPECT_EQ((**states_.load()).membership.witnesses, std::vector{witness});
 }
 
 TEST_F(StateStoreTest, StoreOfNoClusterStaysOne) {

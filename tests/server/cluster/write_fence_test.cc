@@ -85,10 +85,9 @@ TEST_F(WriteFenceTest, LostSlotsBeginAGenerationUnlessTheyWereOnTheirWay) {
   Routing owner;
   owner.nodes.push_back({.id = owner.self, .host = "self"});
   owner.given = slots_;
-  owner.migrating.push_back({.slot = 21, .peer = 0});
-  fence_.note_lost({10, 21}, owner);
+  fence_.note_lost({10, 20}, owner);
   EXPECT_FALSE(publish());
-  fence_.note_lost({10, 22}, owner);
+  fence_.note_lost({10, 21}, owner);
   EXPECT_TRUE(publish());
 }
 

@@ -132,8 +132,6 @@ TEST(DiskReserve, AFullReplicaCountsOnlyIfTheWriteNeedsIt) {
   EXPECT_FALSE(has_room(WriteAcks::kAll));
   routing.quorum.majority_has_room = false;
   EXPECT_FALSE(has_room(WriteAcks::kMajority));
-  EXPECT_TRUE(has_room(WriteAcks::kOne));
-  routing.quorum.mode = Consistency::kStrict;
   EXPECT_FALSE(has_room(WriteAcks::kOne));
 }
 

@@ -103,7 +103,7 @@ TEST_F(EmbeddedFork, EachCallOfAChildFailsAndTheParentsWritesLast) {
                                          node.compare(node).status(),
                                          node.on_change({}),
                                          node.on_conflict({}),
-                                         node.join("127.0.0.1", 1),
+                                         node.join({.port = 1}),
                                          node.sync(1s),
                                          node.unsent().status(),
                                          node.site_status().status(),

@@ -191,8 +191,9 @@ TEST_F(EmbeddedNodeTest, JoinsAClusterAndServesItsOwnSlots) {
   RespPeer to_first(dir_ / "first.sock"), to_second(dir_ / "second.sock");
   ASSERT_EQ(to_first.call("CLUSTER ADDSLOTSRANGE 0 8191"), "+OK\r\n");
   ASSERT_EQ(to_second.call("CLUSTER ADDSLOTSRANGE 8192 16383"), "+OK\r\n");
-  const Status joined = second.join("127.0.0.1", first.bus_port());
-  ASSERT_TRUE(joined.ok()) << joined.message();
+  // A member without a port for clients is met at its bus port.
+  const std::string bus_port = std::to_string(first.bus_port());
+  ASSERT_EQ(to_second.call("CLUSTER MEET 127.0.0.1 " + bus_port + " " + bus_port), "+OK\r\n");
 
   // "foo" has slot 12182, "bar" 5061.
   const auto eventually = [&](auto&& done) {
@@ -219,11 +220,10 @@ TEST_F(EmbeddedNodeTest, JoinsAClusterAndServesItsOwnSlots) {
 TEST_F(EmbeddedNodeTest, JoiningSaysWhyItCannot) {
   Node alone = open();
   EXPECT_EQ(alone.bus_port(), 0);
-  EXPECT_TRUE(alone.join("127.0.0.1", 17379).is(StatusCode::kUnavailable));
+  EXPECT_TRUE(alone.join({.port = 1}).is(StatusCode::kUnavailable));
   Result<Node> node = try_open({{"cluster-enabled", "yes"}}, "other");
   ASSERT_TRUE(node.ok()) << node.status().message();
-  EXPECT_TRUE(node->join("not an address", 17379).is(StatusCode::kInvalidArgument));
-  EXPECT_TRUE(node->join("127.0.0.1", 1, milliseconds(50)).is(StatusCode::kUnavailable));
+  EXPECT_TRUE(node->join({.port = 1}, milliseconds(50)).is(StatusCode::kUnavailable));
 }
 
 // --- errors of open ----------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-// What a strict shard promises, one fault at a time.
+// Who may lead a shard, and for how long, one fault at a time.
 #include <gtest/gtest.h>
 
 #include "tests/server/cluster/quorum_scene.h"
@@ -7,31 +7,24 @@ namespace syntropy {
 namespace {
 
 // Node 0 is the primary of the first shard. Of three shards, its replicas are nodes 3 and 6.
-class StrictTest : public testing::QuorumScene {
+class LeaderTest : public testing::QuorumScene {
  protected:
   void form_shards(size_t count) {
-    settings_.strict = true;
     settings_.sync = SyncPolicy::kEverySecond;
     form(count, 3 * count);
     ASSERT_EQ(await_leader(), &node(0));
     run(2000);
   }
-
-  testing::SimNode* await_leader() {
-    const auto leads = [this](const auto& one) { return admits(*one); };
-    if (!run_until([&] { return std::ranges::any_of(nodes_, leads); }, kFailoverMs)) return nullptr;
-    return std::ranges::find_if(nodes_, leads)->get();
-  }
 };
 
-TEST_F(StrictTest, WriteIsSyncedByAMajorityWhateverTheClientAsksFor) {
+TEST_F(LeaderTest, WriteIsSyncedByAMajorityWhateverAppendfsyncSays) {
   form_shards(1);
   cut(0, 2);
-  ASSERT_EQ(set_nx(node(0), key_, WriteAcks::kOne), Reply::kAbsent);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   EXPECT_TRUE(has_durable(node(0), key_) && has_durable(node(1), key_));
 }
 
-TEST_F(StrictTest, PrimaryThatOnlyOtherShardsReachStepsAside) {
+TEST_F(LeaderTest, PrimaryThatOnlyOtherShardsReachStepsAside) {
   form_shards(3);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   cut(0, 3);
@@ -41,7 +34,7 @@ TEST_F(StrictTest, PrimaryThatOnlyOtherShardsReachStepsAside) {
   EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
 }
 
-TEST_F(StrictTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
+TEST_F(LeaderTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
   form_shards(3);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   for (const size_t index : {1, 2, 4, 5, 6, 7, 8}) cut(0, index);
@@ -50,7 +43,7 @@ TEST_F(StrictTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
   EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
 }
 
-TEST_F(StrictTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPrimary) {
+TEST_F(LeaderTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPrimary) {
   form_shards(3);
   for (const size_t replica : {3, 6}) {
     for (const size_t primary : {0, 1, 2}) cut(replica, primary);
@@ -61,12 +54,9 @@ TEST_F(StrictTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPri
   EXPECT_TRUE(run_until(has_heir, 5 * settings_.node_timeout));
 }
 
-TEST_F(StrictTest, VoteForACandidateThatIsCutOffHoldsUpNoOtherElection) {
+TEST_F(LeaderTest, VoteForACandidateThatIsCutOffHoldsUpNoOtherElection) {
   form_shards(3);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
-  // Other nodes know a strict shard by the lineage of its last write.
-  ASSERT_EQ(set_nx(node(1), keys_in({{6000, 7000}}, 1).front()), Reply::kAbsent);
-  ASSERT_EQ(set_nx(node(2), keys_in({{12'000, 13'000}}, 1).front()), Reply::kAbsent);
   run(5000);
   cut(3, 0);
   cut(3, 6);
@@ -82,7 +72,7 @@ TEST_F(StrictTest, VoteForACandidateThatIsCutOffHoldsUpNoOtherElection) {
   EXPECT_EQ(set_nx(node(0), key_), Reply::kPresent);
 }
 
-TEST_F(StrictTest, ReplicaThatLacksACommittedWriteIsNotElected) {
+TEST_F(LeaderTest, ReplicaThatLacksACommittedWriteIsNotElected) {
   form_shards(3);
   cut(0, 6);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
@@ -93,12 +83,11 @@ TEST_F(StrictTest, ReplicaThatLacksACommittedWriteIsNotElected) {
   EXPECT_EQ(set_nx(node(3), key_), Reply::kPresent);
 }
 
-TEST_F(StrictTest, PrimaryWithoutItsDiskDoesNotMergeWhileItsReplicasAreAway) {
+TEST_F(LeaderTest, PrimaryWithoutItsDiskServesNothingWhileItsReplicasAreAway) {
   form_shards(3);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   run(2000);
   for (const size_t index : {0U, 3U, 6U}) node(index).kill();
-  settings_.strict = false;
   node(0).empty_disk();
   node(0).start();
   EXPECT_FALSE(run_until([&] { return node(0).serves(0); }, kFailoverMs));
@@ -108,7 +97,7 @@ TEST_F(StrictTest, PrimaryWithoutItsDiskDoesNotMergeWhileItsReplicasAreAway) {
   EXPECT_TRUE(leader != nullptr && has_row(*leader, key_));
 }
 
-TEST_F(StrictTest, NewLeaderWritesNothingForTheDeletionOfAMissingKey) {
+TEST_F(LeaderTest, NewLeaderWritesNothingForTheDeletionOfAMissingKey) {
   form_shards(1);
   node(0).kill();
   testing::SimNode* const leader = await_leader();
@@ -116,7 +105,7 @@ TEST_F(StrictTest, NewLeaderWritesNothingForTheDeletionOfAMissingKey) {
   EXPECT_FALSE(has_row(*leader, key_));
 }
 
-TEST_F(StrictTest, CutOffPrimaryHasStoppedReadingWhenItsSuccessorWrites) {
+TEST_F(LeaderTest, CutOffPrimaryHasStoppedReadingWhenItsSuccessorWrites) {
   form_shards(3);
   cut_off(0);
   ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kForce, node(3).now()).ok());
@@ -125,7 +114,7 @@ TEST_F(StrictTest, CutOffPrimaryHasStoppedReadingWhenItsSuccessorWrites) {
   EXPECT_EQ(get(node(0), key_), Reply::kNotAdmitted);
 }
 
-TEST_F(StrictTest, PrimaryThatHasStoodStillReadsNothing) {
+TEST_F(LeaderTest, PrimaryThatHasStoodStillReadsNothing) {
   form_shards(1);
   node(0).stop();
   ASSERT_NE(await_leader(), nullptr);
@@ -139,7 +128,7 @@ TEST_F(StrictTest, PrimaryThatHasStoodStillReadsNothing) {
   EXPECT_TRUE(has_asked);
 }
 
-TEST_F(StrictTest, WriteThatWasNotCommittedNeverAppears) {
+TEST_F(LeaderTest, WriteThatWasNotCommittedNeverAppears) {
   form_shards(1);
   cut_off(0);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kFailed);
@@ -149,23 +138,6 @@ TEST_F(StrictTest, WriteThatWasNotCommittedNeverAppears) {
   node(0).start();
   ASSERT_TRUE(run_until([&] { return node(0).membership().primary() && at_rest(); }, kFailoverMs));
   for (const auto& one : nodes_) EXPECT_FALSE(has_row(*one, key_)) << one->name();
-}
-
-TEST_F(StrictTest, WriteThatWasNotCommittedStaysAwayWhenTheShardBeginsToMerge) {
-  form_shards(1);
-  cut_off(0);
-  ASSERT_EQ(set_nx(node(0), key_), Reply::kFailed);
-  node(0).kill();
-  ASSERT_NE(await_leader(), nullptr);
-  settings_.strict = false;
-  for (const auto& one : nodes_) one->configure();
-  heal(0);
-  node(0).start();
-  run(kFailoverMs);
-  for (const auto& one : nodes_) {
-    EXPECT_FALSE(one->membership().group().is_strict());
-    EXPECT_FALSE(has_row(*one, key_)) << one->name();
-  }
 }
 
 }  // namespace
