@@ -34,7 +34,7 @@ groups:
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} does not answer."}
   - alert: SyntropyNeedsAttention
-    expr: syntropy_problem{kind=~"cut-off|loading|incomplete-copy|not-counted|not-formed|disk-unfit|snapshot-failed|node-down|no-margin|not-following|proof-old|old-version|set-aside|settings-differ|eviction-refused|bus-unguarded|certificate-expiry|backup-lost|backup-not-shared|backup-failing|backup-old|disk-low|log-damaged|write-stall|clients-near-limit|clock-drift|seed-unreachable|seed-mismatch|foreign-data|two-groups|removed|shard-in-one-zone|zone-holds-majority|majority-on-host|primaries-on-host|machine-silent|too-few-copies|no-room|step-fails|site-keys-returned", level!="notice"}
+    expr: syntropy_problem{kind=~"cut-off|loading|incomplete-copy|not-counted|not-formed|disk-unfit|snapshot-failed|node-down|no-margin|not-following|proof-old|set-aside|settings-differ|eviction-refused|bus-unguarded|certificate-expiry|backup-lost|backup-not-shared|backup-failing|backup-old|disk-low|log-damaged|write-stall|clients-near-limit|clock-drift|seed-unreachable|seed-mismatch|foreign-data|two-groups|removed|shard-in-one-zone|zone-holds-majority|majority-on-host|primaries-on-host|machine-silent|too-few-copies|no-room|step-fails|site-keys-returned", level!="notice"}
     for: 10m
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} reports {{ $labels.kind }}. Run syntropy status."}

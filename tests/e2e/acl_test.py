@@ -8,7 +8,7 @@ import shlex
 import subprocess
 import unittest
 
-from differential_test import reference_server
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
@@ -42,15 +42,17 @@ class AclCase(E2ETest):
         self.assertIn(why, text.decode())
 
 
-@unittest.skipUnless(reference_server(), "no redis-server 7.0")
+@unittest.skipUnless(reference_server(), NO_REFERENCE)
 class BesideRedis(AclCase):
     def setUp(self):
-        self.servers = [self.start_server(),
-                        self.start_server(binary=reference_server())]
+        self.servers = [self.start_server(), self.start_server(binary=reference_server())]
         self.both = [self.connect(server) for server in self.servers]
 
     def same(self, commands, connections=None):
-        replies = [one.pipeline(commands) for one in connections or self.both]
+        # Redis 7.4 doesn't answer a wrong AUTH that follows another request in a pipeline.
+        has_auth = any(command[0] == "AUTH" for command in commands)
+        replies = [[one.call(*command) for command in commands] if has_auth
+                   else one.pipeline(commands) for one in connections or self.both]
         for command, ours, theirs in zip(commands, *replies):
             if ours != theirs:
                 self.fail(f"{command}: {ours} != {theirs}; {self.both[1].call('ACL', 'LIST')}")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """ioredis, node-redis and redis-py decode the same results from this server as from redis-server.
 
-They make the calls of declared/calls.txt, on one node and on a cluster. Each command of Redis 7.0
+They make the calls of declared/calls.txt, on one node and on a cluster. Each command of Redis 7.4
 that a client declares is among these calls, or named below.
 """
 
@@ -30,7 +30,7 @@ ELSEWHERE = set("""asking cluster command|docs config|rewrite discard exec failo
     function|restore latency|graph memory|stats migrate monitor multi psubscribe psync punsubscribe
     quit replconf reset restore restore-asking script|debug script|kill shutdown ssubscribe
     subscribe sunsubscribe sync unsubscribe acl|load acl|log acl|save acl|setuser
-    module|list""".split())
+    module module|list""".split())
 
 
 def read_calls(mode):
@@ -87,7 +87,7 @@ def command_names(client):
 class DeclaredCommands(E2ETest):
     def setUp(self):
         if not (reference_server() and shutil.which("node") and shutil.which("npm")):
-            self.skipTest("needs redis-server 7.0, node and npm")
+            self.skipTest("needs redis-server 7.4, node and npm")
 
     def start(self, mode, binary=None):
         start = partial(self.start_server, binary=binary)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Values that grow and shrink across the size limits give the same replies, events and data as on
-Redis 7.0, under each condition that takes another path through the server.
+Redis 7.4, under each condition that takes another path through the server.
 
 SYNTROPY_SOAK=1 runs more seeds."""
 
@@ -10,7 +10,7 @@ import unittest
 from differential.growth import growth_steps
 from differential.shrink import shrink
 from differential.steps import TINY_CACHES, Mismatch, Runner, show
-from differential_test import reference_server
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import E2ETest, main
 from harness.quick import heavy
 
@@ -19,7 +19,7 @@ COMMANDS = 1200
 PIPELINE = 40
 
 
-@unittest.skipUnless(reference_server(), "needs redis-server 7.0 to compare with")
+@unittest.skipUnless(reference_server(), NO_REFERENCE)
 class Growth(E2ETest):
     def check(self, first_seed, options=(), before=(), between=(), pipeline=PIPELINE):
         runner = Runner(self.start_server("--appendonly", "no", binary=reference_server()),

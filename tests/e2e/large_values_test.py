@@ -8,11 +8,12 @@ import subprocess
 import tempfile
 import unittest
 
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.quick import heavy, quick_share
-from harness.server import SANITIZER, find_redis_server
+from harness.server import SANITIZER
 
 ELEMENTS = 10_000  # more than an I/O thread reads
 KEYS = ["{t}hash", "{t}set", "{t}text"]
@@ -55,11 +56,11 @@ def any_command(draw):
         draw.choice([["MOVE", one, 1], ["SWAPDB", 0, 1], ["FLUSHDB"], ["PERSIST", one]])])
 
 
-@unittest.skipUnless(find_redis_server(), "no redis-server")
+@unittest.skipUnless(reference_server(), NO_REFERENCE)
 class BesideRedis(CompareCase):
     def setUp(self):
         self.server = self.start_server()
-        self.redis = self.start_server("--repl-diskless-sync-delay", 0, binary=find_redis_server())
+        self.redis = self.start_server("--repl-diskless-sync-delay", 0, binary=reference_server())
         self.ours, self.theirs = self.connect(self.server), self.connect(self.redis)
 
     def test_random_commands_have_the_same_replies(self):

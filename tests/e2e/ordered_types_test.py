@@ -7,11 +7,11 @@ import random
 import unittest
 
 from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.quick import quick_share
-from harness.server import find_redis_server
-from harness.streams import MISCOUNTED, load_stream, steady, whole_stream
+from harness.streams import load_stream, steady, whole_stream
 
 STEPS = 100_000 if os.environ.get("SYNTROPY_SOAK") else quick_share(8000)
 KEYS = ["list", "short-list", "scores", "few-scores", "stream"]
@@ -42,23 +42,30 @@ def reads_pending_entries(command):
     return any(given != ">" for given in keys_and_ids[len(keys_and_ids) // 2:])
 
 
+def without_count_of_reads(command):
+    """Redis 7.4 lets a group have read more entries than were added, and then shows a negative lag."""
+    return [0 if before == "ENTRIESREAD" and str(word).isdigit() else word
+            for before, word in zip([None, *command], command)]
+
+
 def events_so_far(connection, listener):
     connection.call("PUBLISH", "end", "")
     return list(iter(lambda: listener.read()[1][2:], [("$", b"end"), ("$", b"")]))
 
 
-@unittest.skipUnless(find_redis_server(), "no redis-server")
+@unittest.skipUnless(reference_server(), NO_REFERENCE)
 class BesideRedis(CompareCase):
     def setUp(self):
         self.server = self.start_server()
         self.redis = self.start_server("--repl-diskless-sync-delay", 0, "--enable-debug-command",
-                                       "yes", binary=find_redis_server())
+                                       "yes", binary=reference_server())
         self.both = self.ours, self.theirs = self.connect(self.server), self.connect(self.redis)
 
     def assert_same(self, seed, steps, outcome):
         draw, differences = random.Random(seed), {}
         for step in range(2 * steps):
-            command = any_command(draw, STREAM_TEMPLATES if step < steps else TEMPLATES, step)
+            command = without_count_of_reads(
+                any_command(draw, STREAM_TEMPLATES if step < steps else TEMPLATES, step))
             ours, theirs = outcome(0, command), outcome(1, command)
             if ours != theirs:
                 differences[command[0]] = f"{command!s:.200}\n  {ours!s:.200}\n  {theirs!s:.200}"
@@ -74,7 +81,7 @@ class BesideRedis(CompareCase):
                 connection.call("HELLO", protocol)
             # In a transaction nothing waits.
             self.assert_same(protocol, STEPS, lambda side, command: steady(self.both[side].pipeline(
-                [["MULTI"], command, ["EXEC"]])[2], MISCOUNTED))
+                [["MULTI"], command, ["EXEC"]])[2]))
         self.server.stop()
         code, text, error = cli("verify", self.server.directory)
         self.assertEqual(code, 0, text + error)
@@ -98,7 +105,7 @@ class BesideRedis(CompareCase):
         self.assert_equal(f"redis://{node(self.redis)}", node(self.server))
         draw = random.Random(1)
         for step in range(STEPS):
-            command = any_command(draw, TEMPLATES + STREAM_TEMPLATES, step)
+            command = without_count_of_reads(any_command(draw, TEMPLATES + STREAM_TEMPLATES, step))
             if not reads_pending_entries(command):
                 self.theirs.pipeline([["MULTI"], command, ["EXEC"]])
         self.theirs.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 9, "STREAMS", "stream", ">")

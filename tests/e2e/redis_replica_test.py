@@ -8,11 +8,11 @@ import unittest
 
 from differential.generator import Generator
 from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import main, wait_until
 from harness.cli import CompareCase, fill, node
 from harness.cluster import Cluster
 from harness.quick import quick_share
-from harness.server import find_redis_server
 from harness.streams import load_stream, whole_stream
 from harness.waiting import plain
 
@@ -32,14 +32,14 @@ def state(connection):
             [whole_stream(connection, key) for key in ("X1", "X2")])
 
 
-@unittest.skipUnless(find_redis_server(), "no redis-server")
+@unittest.skipUnless(reference_server(), NO_REFERENCE)
 class RedisReplica(CompareCase):
     def setUp(self):
         self.server = self.start_server()
         self.redis = self.start_server("--enable-debug-command", "yes",
                                        "--repl-diskless-sync-delay", 0,
                                        "--propagation-error-behavior", "panic",
-                                       "--sanitize-dump-payload", "yes", binary=find_redis_server())
+                                       "--sanitize-dump-payload", "yes", binary=reference_server())
         self.ours, self.theirs = self.connect(self.server), self.connect(self.redis)
 
     def follow(self):

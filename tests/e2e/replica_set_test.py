@@ -11,7 +11,7 @@ from redis.sentinel import Sentinel
 
 from anomalies.client import plain
 from differential.steps import Runner
-from differential_test import reference_server, run_seed
+from differential_test import NO_REFERENCE, reference_server, run_seed
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, fill
 from harness.quick import heavy
@@ -61,7 +61,7 @@ class Formed(E2ETest):
 
     def test_a_member_answers_as_redis_does(self):
         if reference_server() is None:
-            self.skipTest("needs redis-server 7.0")
+            self.skipTest(NO_REFERENCE)
         redis = self.start_server(binary=reference_server())
         self.assertEqual(converse([self.client, self.connect(self.other.server)]),
                          converse([self.connect(redis), self.connect(redis)]))
@@ -140,7 +140,7 @@ class Formed(E2ETest):
 
     def test_it_follows_redis_and_is_followed(self):
         if reference_server() is None:
-            self.skipTest("needs redis-server 7.0")
+            self.skipTest(NO_REFERENCE)
         source, follower = (self.start_server("--repl-diskless-sync-delay", 0,
                                               binary=reference_server()) for _ in range(2))
         self.connect(source).pipeline([("SELECT", 1), ("SET", "k", 1)])

@@ -68,41 +68,53 @@ class Resumption(E2ETest):
     def client(self):
         return self.connect(self.entry.server)
 
-    def check_counts_through(self, fault):
-        """A closed connection leaves one count open."""
-        counts, closes, stop = dict.fromkeys(STEPS, 0), [], threading.Event()
+    def check_counts_through(self, fault, has_early_replies=False):
+        """A closed connection leaves one count open. With early replies a failover may set a count
+        back, but no count jumps."""
+        steps = [step for step in STEPS if step is not pop or not has_early_replies]
+        counts, closes, stop = dict.fromkeys(steps, 0), [], threading.Event()
+
+        def connect():
+            connection = self.client()
+            if has_early_replies:
+                connection.text("CLIENT", "WRITE-ACKS", 1)
+            return connection
 
         def repeat(step):
-            connection, unknown = self.client(), 0
+            connection, unknown = connect(), 0
             while not stop.is_set():
                 try:
                     count = step(connection, step.__name__)
                 except (ConnectionClosed, ConnectionError):
                     closes.append(step.__name__)
-                    connection, unknown = self.client(), unknown + 1
+                    connection, unknown = connect(), unknown + 1
                     continue
                 if count is not None:
-                    self.assertIn(count - counts[step], range(1, 2 + unknown), step.__name__)
+                    least = 1 if has_early_replies else counts[step] + 1
+                    self.assertIn(count, range(least, counts[step] + 2 + unknown), step.__name__)
                     counts[step], unknown = count, 0
 
-        with concurrent.futures.ThreadPoolExecutor(len(STEPS)) as pool:
-            runs = [pool.submit(repeat, step) for step in STEPS]
+        with concurrent.futures.ThreadPoolExecutor(len(steps)) as pool:
+            runs = [pool.submit(repeat, step) for step in steps]
             try:
                 for _ in range(ROUNDS):
                     fault()
                     self.members.demote(self.entry)
                     before = dict(counts)
                     wait_until(lambda b=before: any(run.done() for run in runs) or all(
-                        counts[step] > b[step] + 20 for step in STEPS), 60, "all clients go on")
+                        counts[step] > b[step] + 20 for step in steps), 60, "all clients go on")
             finally:
                 stop.set()
             for run in runs:
                 run.result()
         print(f"{sum(counts.values())} counts, {ROUNDS} faults, closed: {closes}")
-        self.assertLess(len(closes), ROUNDS * len(STEPS) * MAY_CLOSE)
+        self.assertLess(len(closes), ROUNDS * len(steps) * MAY_CLOSE)
 
     def test_busy_clients_go_through_kills(self):
         self.check_counts_through(self.members.kill_primary_and_return)
+
+    def test_early_replies_run_no_request_twice(self):
+        self.check_counts_through(self.members.kill_primary_and_return, has_early_replies=True)
 
     def test_busy_clients_go_through_kills_of_a_primary_that_returns_at_once(self):
         self.check_counts_through(lambda: self.members.primary().kill())

@@ -6,7 +6,7 @@ import signal
 import tempfile
 
 from differential.steps import Runner
-from differential_test import reference_server, run_seed
+from differential_test import NO_REFERENCE, reference_server, run_seed
 from harness.case import E2ETest, main, wait_until
 from harness.certificates import Certificate
 from harness.cli import cli, fill
@@ -50,7 +50,7 @@ class Formed(E2ETest):
 
     def start_redis(self):
         if reference_server() is None:
-            self.skipTest("needs redis-server 7.0")
+            self.skipTest(NO_REFERENCE)
         return self.start_server(binary=reference_server())
 
     def test_the_comparison_with_redis(self):
@@ -149,7 +149,7 @@ class Formed(E2ETest):
     def test_a_failover_closes_the_connection_of_a_backup(self):
         clients = [self.at(node) for node in self.members.nodes]
         for client in clients:
-            self.assertEqual(client.call("BACKUP", "OPEN")[0], "*")
+            self.assertEqual(client.call("BACKUP", "OPEN", "FORMAT", 8)[0], "*")
         self.members.demote(self.primary)
         self.assertEqual([client.expect_close() for client in clients], [[], [], []])
 

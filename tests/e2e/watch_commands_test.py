@@ -6,7 +6,7 @@ import pathlib
 
 from anomalies.client import plain
 from differential.table import arguments
-from differential_test import reference_server
+from differential_test import NO_REFERENCE, reference_server
 from harness.case import E2ETest, main
 from harness.quick import heavy
 from harness.resp import is_error
@@ -84,7 +84,7 @@ class WatchedWrites(E2ETest):
 
     def start_redis(self):
         if reference_server() is None:
-            self.skipTest("needs redis-server 7.0")
+            self.skipTest(NO_REFERENCE)
         return self.start_server(binary=reference_server())
 
     def test_each_write_command_has_a_call(self):

@@ -63,8 +63,8 @@ class ReleasedStore(E2ETest):
 
     def test_the_log_tells_of_fractions_as_names(self):
         server = self.start_server("--databases", DATABASES, directory=self.directory)
-        server.await_log("redis-compatibility 7.0")
-        self.assertNotIn("redis-compatibility 7.0", self.start_server().log_tail())
+        server.await_log("3.2999999999999998")
+        self.assertNotIn("3.2999999999999998", self.start_server().log_tail())
 
     def test_all_is_there_and_stays(self):
         server = self.start_server("--databases", DATABASES, directory=self.directory)

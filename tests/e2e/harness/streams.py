@@ -3,9 +3,7 @@
 UNSTEADY = {("$", name) for name in (b"idle", b"inactive", b"seen-time", b"active-time",
                                      b"radix-tree-keys", b"radix-tree-nodes")}
 NEVER = (":", b"-1")
-# Redis 7.0 counts these wrongly after entries were deleted or trimmed. current_test.py checks them.
-LAG = ("$", b"lag")
-MISCOUNTED = {("$", b"entries-read"), LAG}
+NOT_COPIED = {("$", b"lag"), ("$", b"active-time")}
 
 
 def steady(reply, ignored=()):
@@ -22,8 +20,9 @@ def steady(reply, ignored=()):
 
 
 def whole_stream(connection, key):
-    """All that the stream stores. A group's lag is computed from that."""
-    return steady(connection.call("XINFO", "STREAM", key, "FULL", "COUNT", 0), {LAG})
+    """All that a copy of the stream must have. A group's lag is computed from that. The format of
+    Redis 7.0, in which streams go to Redis, has no active-time."""
+    return steady(connection.call("XINFO", "STREAM", key, "FULL", "COUNT", 0), NOT_COPIED)
 
 
 def load_stream(connection, key, entries=500):
