@@ -20,11 +20,38 @@ bool decode_shard_id(ByteReader* reader, NodeId* shard) {
   return true;
 }
 
+void encode_shares(const std::vector<ShardSlots::Share>& shares, std::string* out) {
+  put_varint64(out, shares.size());
+  for (const ShardSlots::Share& share : shares) {
+    out->append(share.shard.bytes());
+    share.slots.encode(out);
+  }
+}
+
+bool decode_shares(ByteReader* reader, std::vector<ShardSlots::Share>* shares) {
+  uint64_t count = 0;
+  if (!reader->read_varint64(&count) || count > kSlotCount) return false;
+  while (shares->size() < count) {
+    ShardSlots::Share& share = shares->emplace_back();
+    if (!decode_shard_id(reader, &share.shard) || !decode_slot_ranges(reader, &share.slots) ||
+        share.slots.empty()) {
+      return false;
+    }
+  }
+  return true;
+}
+
+void remove_from_shares(const SlotRanges& slots, std::vector<ShardSlots::Share>* shares) {
+  for (ShardSlots::Share& share : *shares) share.slots.remove(slots);
+  std::erase_if(*shares, [](const ShardSlots::Share& share) { return share.slots.empty(); });
+}
+
 }  // namespace
 
 void ShardSlots::give(const SlotRanges& slots, const NodeId& shard) {
   assert(served.contains(slots) && leaving.empty());
   served.remove(slots);
+  end_split(slots);
   leaving = slots;
   leaving_to = shard;
 }
@@ -39,15 +66,12 @@ void ShardSlots::expect(const SlotRanges& slots, const NodeId& from) {
   if (!slots.empty()) arriving.push_back({from, slots});
 }
 
-void ShardSlots::end_arriving(const SlotRanges& slots) {
-  for (Arrival& arrival : arriving) arrival.slots.remove(slots);
-  std::erase_if(arriving, [](const Arrival& arrival) { return arrival.slots.empty(); });
-}
+void ShardSlots::end_arriving(const SlotRanges& slots) { remove_from_shares(slots, &arriving); }
 
 bool ShardSlots::may_take(const SlotRanges& slots, const NodeId& from) const {
   SlotRanges rest = slots.difference(served);
-  for (const Arrival& arrival : arriving) {
-    if (!arrival.from || arrival.from == from) rest.remove(arrival.slots);
+  for (const Share& arrival : arriving) {
+    if (!arrival.shard || arrival.shard == from) rest.remove(arrival.slots);
   }
   return rest.empty();
 }
@@ -55,36 +79,45 @@ bool ShardSlots::may_take(const SlotRanges& slots, const NodeId& from) const {
 void ShardSlots::take(const SlotRanges& slots) {
   end_arriving(slots);
   end_leaving(slots);
+  orphaned.remove(slots);
   served.add(slots);
+}
+
+void ShardSlots::orphan(const SlotRanges& slots) {
+  orphaned.add(served.intersection(slots));
+  served.remove(slots);
+  end_split(slots);
+}
+
+void ShardSlots::end_split(const SlotRanges& slots) { remove_from_shares(slots, &split); }
+
+SlotRanges ShardSlots::split_slots() const {
+  SlotRanges slots;
+  for (const Share& share : split) slots.add(share.slots);
+  return slots;
 }
 
 void encode(const ShardSlots& slots, std::string* out) {
   slots.served.encode(out);
   slots.leaving.encode(out);
   out->append(slots.leaving_to.bytes());
-  put_varint64(out, slots.arriving.size());
-  for (const ShardSlots::Arrival& arrival : slots.arriving) {
-    out->append(arrival.from.bytes());
-    arrival.slots.encode(out);
-  }
+  encode_shares(slots.arriving, out);
+  if (slots.orphaned.empty() && slots.split.empty()) return;
+  slots.orphaned.encode(out);
+  encode_shares(slots.split, out);
 }
 
 bool decode_shard_slots(ByteReader* reader, ShardSlots* slots) {
-  uint64_t count = 0;
+  *slots = {};
   if (!decode_slot_ranges(reader, &slots->served) || !decode_slot_ranges(reader, &slots->leaving) ||
-      !decode_shard_id(reader, &slots->leaving_to) || !reader->read_varint64(&count) ||
-      count > kSlotCount || slots->served.intersects(slots->leaving)) {
+      !decode_shard_id(reader, &slots->leaving_to) || !decode_shares(reader, &slots->arriving) ||
+      slots->served.intersects(slots->leaving) || slots->leaving.empty() != !slots->leaving_to) {
     return false;
   }
-  slots->arriving.clear();
-  while (slots->arriving.size() < count) {
-    ShardSlots::Arrival& arrival = slots->arriving.emplace_back();
-    if (!decode_shard_id(reader, &arrival.from) || !decode_slot_ranges(reader, &arrival.slots) ||
-        arrival.slots.empty()) {
-      return false;
-    }
-  }
-  return slots->leaving.empty() == !slots->leaving_to;
+  if (reader->at_end()) return true;
+  return decode_slot_ranges(reader, &slots->orphaned) && decode_shares(reader, &slots->split) &&
+         !(slots->orphaned.empty() && slots->split.empty()) &&
+         !slots->served.intersects(slots->orphaned) && slots->served.contains(slots->split_slots());
 }
 
 }  // namespace syntropy

@@ -1,6 +1,6 @@
-// ShardSlots: the slots of a strict shard, as a part of its config (shard_config.h).
+// ShardSlots: the slots of a shard, as a part of its config (shard_config.h).
 //
-// Gossip may be out of date, so a strict shard serves only what a majority of its members has stored
+// Gossip may be out of date, so a shard serves only what a majority of its members has stored
 // here. A slot changes hands in three steps, and each is committed before the next begins:
 //
 //   1. the target   expect()   rows may come from that shard
@@ -9,7 +9,9 @@
 //
 // So no two shards serve a slot, whichever primaries fail in between.
 //
-//   slots   := served:ranges leaving:ranges leaving_to:20 count:varint (from:20 ranges)*
+//   slots   := served:ranges leaving:ranges leaving_to:20 arriving:shares
+//              [orphaned:ranges split:shares]       unless both are empty
+//   shares  := count:varint (shard:20 ranges)*
 //   ranges  := as in storage/base/slot_ranges.h
 //
 // Thread safety: a value.
@@ -25,16 +27,23 @@
 namespace syntropy {
 
 struct ShardSlots {
-  struct Arrival {
-    NodeId from;       // a shard; no node: any shard
+  /// Slots about which this shard deals with another one.
+  struct Share {
+    NodeId shard;
     SlotRanges slots;  // not empty
-    bool operator==(const Arrival&) const = default;
+    bool operator==(const Share&) const = default;
   };
 
   SlotRanges served = {};
-  SlotRanges leaving = {};             // none of `served`
-  NodeId leaving_to = {};              // a shard; no node if nothing is leaving
-  std::vector<Arrival> arriving = {};  // no slot is in two of them
+  SlotRanges leaving = {};           // none of `served`
+  NodeId leaving_to = {};            // a shard; no node if nothing is leaving
+  std::vector<Share> arriving = {};  // no slot is in two of them; no node: from any shard
+  /// Not served here, though this shard may have the only copy of some of their keys. Those rows stay
+  /// while the slots have no owner, and are set aside when another shard serves the slots.
+  SlotRanges orphaned = {};
+  /// Among `served`. Version 1 was stopped while it migrated them key by key, so the other shard has some
+  /// of their keys. Requests for them wait until a move has brought the rest there.
+  std::vector<Share> split = {};
 
   /// `slots` are served, and nothing is leaving.
   void give(const SlotRanges& slots, const NodeId& shard);
@@ -45,12 +54,16 @@ struct ShardSlots {
   /// Whether each of the slots is served here, or expected from that shard.
   bool may_take(const SlotRanges& slots, const NodeId& from) const;
   void take(const SlotRanges& slots);
+  /// Those of the slots that are served become orphaned.
+  void orphan(const SlotRanges& slots);
+  void end_split(const SlotRanges& slots);
+  SlotRanges split_slots() const;
 
   bool operator==(const ShardSlots&) const = default;
 };
 
 void encode(const ShardSlots& slots, std::string* out);
-/// False if the next bytes are not what encode() writes.
+/// Reads to the end. False if the bytes are not what encode() writes.
 bool decode_shard_slots(ByteReader* reader, ShardSlots* slots);
 
 }  // namespace syntropy

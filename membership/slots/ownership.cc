@@ -52,8 +52,8 @@ std::string encode(const OwnershipState& state) {
   out.append(state.voted_for.bytes());
   out.append(state.voted_over.bytes());
   state.slots.encode(&out);
-  put_moving(&out, state.migrating);
-  put_moving(&out, state.importing);
+  put_moving(&out, state.left_migrating);
+  put_moving(&out, state.left_importing);
   state.given.encode(&out);
   out.append(state.given_to.bytes());
   state.spare.encode(&out);
@@ -77,7 +77,7 @@ Result<OwnershipState> decode_ownership_state(std::string_view bytes) {
   Result<SlotRanges> slots = SlotRanges::decode(&reader);
   if (!slots.ok()) return slots.status();
   state.slots = std::move(*slots);
-  if (!read_moving(&reader, &state.migrating) || !read_moving(&reader, &state.importing)) {
+  if (!read_moving(&reader, &state.left_migrating) || !read_moving(&reader, &state.left_importing)) {
     return ill_formed;
   }
   if (format != kStateBeforeMoves) {
@@ -132,20 +132,7 @@ void Ownership::restore_claim(const SlotsFact& fact, TimeMs until) {
 
 void Ownership::remove(const NodeId& member) {
   if (member == self_) return;
-  close_slots([&member](const NodeId& node) { return node == member; });
   apply_moves(map_.remove(member));
-}
-
-void Ownership::set_primary(const NodeId& primary) {
-  primary_ = primary;
-  if (primary) close_slots([](const NodeId&) { return true; });
-}
-
-void Ownership::close_slots(const std::function<bool(const NodeId&)>& with) {
-  const auto closes = [&with](const auto& entry) { return with(entry.second); };
-  const size_t closed =
-      std::erase_if(state_.migrating, closes) + std::erase_if(state_.importing, closes);
-  if (closed != 0) ready_.persist = ready_.view_changed = true;
 }
 
 void Ownership::observe_epoch(uint64_t epoch) {
@@ -157,15 +144,12 @@ void Ownership::observe_epoch(uint64_t epoch) {
 void Ownership::tick(TimeMs now) {
   std::erase_if(shedding_, [now](const auto& entry) { return entry.second <= now; });
   if (map_.expire_hints(now)) ready_.view_changed = true;
-  if (std::erase_if(assigned_, [now](const Assigned& it) { return it.until <= now; }) != 0) {
-    apply_moves({});
-  }
 }
 
 TimeMs Ownership::next_deadline() const {
   TimeMs next = map_.next_hint_expiry();
   for (const auto& [member, until] : shedding_) next = std::min(next, until);
-  return assigned_.empty() ? next : std::min(next, assigned_.front().until);
+  return next;
 }
 
 OwnershipReady Ownership::take_ready() {
@@ -211,41 +195,20 @@ void Ownership::win(uint64_t epoch, const SlotRanges& slots) {
   claim_changed();
 }
 
-void Ownership::give(const SlotRanges& slots, const NodeId& shard) {
-  assert(state_.slots.contains(slots) && state_.given.empty());
-  state_.given = slots;
-  state_.given_to = shard;
-  // The target's claim for them is no former owner's, even if the target gave them to this node.
-  std::erase_if(assigned_, [&](const Assigned& it) { return slots.contains(it.slot); });
-  ready_.persist = ready_.view_changed = true;
-}
-
-bool Ownership::take(const SlotRanges& slots, const NodeId& giver, uint64_t epoch) {
-  observe_epoch(epoch);
-  if (const SlotClaim* claim = map_.claim_of(giver)) epoch = std::max(epoch, claim->epoch);
-  if (state_.given.empty() || (epoch == state_.config_epoch && giver < self_)) {
-    win(next_epoch(), slots);
-  } else if (epoch < state_.config_epoch) {
-    win(state_.config_epoch, slots);
-  } else {
-    return false;
-  }
-  return true;
-}
-
-void Ownership::take_back() {
-  state_.given.clear();
-  state_.given_to = NodeId();
-  state_.config_epoch = next_epoch();
-  ready_.view_changed = true;
-  claim_changed();
-}
-
 bool Ownership::assume(const SlotRanges& served, const SlotRanges& given, const NodeId& given_to) {
   SlotRanges slots = served;
   slots.add(given);
   if (slots == state_.slots && given == state_.given) return false;
-  if (!state_.slots.contains(slots)) state_.config_epoch = next_epoch();
+  // A new node keeps its epoch, so that CLUSTER SET-CONFIG-EPOCH may follow CLUSTER ADDSLOTS.
+  const bool has_no_rival =
+      state_.config_epoch == state_.current_epoch &&
+      std::ranges::all_of(map_.claims(), [this](const SlotClaim& it) { return it.member == self_; });
+  if (state_.given.intersects(served)) {
+    (void)next_epoch();  // the target may have taken the slots under this one, unheard
+    state_.config_epoch = next_epoch();
+  } else if (!state_.slots.contains(slots) && !has_no_rival) {
+    state_.config_epoch = next_epoch();
+  }
   map_.drop_hints(slots);
   state_.slots = std::move(slots);
   state_.given = given;
@@ -265,12 +228,48 @@ void Ownership::remove_spare(const SlotRanges& slots) {
   ready_.persist = true;
 }
 
+void Ownership::hint(const SlotRanges& slots, const NodeId& owner, TimeMs until) {
+  map_.hint(slots.difference(state_.slots), owner, until);
+  ready_.view_changed = true;
+}
+
+void Ownership::forget_open_slots() {
+  if (state_.left_migrating.empty() && state_.left_importing.empty()) return;
+  state_.left_migrating.clear();
+  state_.left_importing.clear();
+  ready_.persist = true;
+}
+
+Status Ownership::may_take_epoch() const {
+  if (state_.given.empty()) return {};
+  return Status::unavailable("slots " + state_.given.text() +
+                             " are on their way to another node: try again when they have gone");
+}
+
+Status Ownership::set_config_epoch(uint64_t epoch, bool knows_others) {
+  if (epoch == 0 || epoch > kMaxEpoch) return Status::invalid_argument("no such config epoch");
+  if (knows_others) {
+    return Status::invalid_argument("a config epoch can be set only while no other node is known");
+  }
+  if (state_.config_epoch != 0) {
+    return Status::invalid_argument("the config epoch is set already");
+  }
+  observe_epoch(epoch);
+  state_.config_epoch = epoch;
+  claim_changed();
+  return {};
+}
+
+std::optional<uint64_t> Ownership::bump_epoch() {
+  const uint64_t highest = std::max(state_.current_epoch, map_.max_epoch());
+  if (state_.config_epoch != 0 && state_.config_epoch == highest) return std::nullopt;
+  observe_epoch(highest);
+  state_.config_epoch = next_epoch();
+  claim_changed();
+  return state_.config_epoch;
+}
+
 void Ownership::claim_changed() {
-  // A slot that is not ours has nowhere to go from here, one that is ours needs not come.
-  std::erase_if(state_.migrating,
-                [&](const auto& entry) { return !state_.slots.contains(entry.first); });
-  std::erase_if(state_.importing,
-                [&](const auto& entry) { return state_.slots.contains(entry.first); });
   const SlotRanges gone = state_.given.difference(state_.slots);
   state_.given.remove(gone);
   if (state_.given.empty()) state_.given_to = NodeId();
@@ -292,17 +291,8 @@ void Ownership::apply_moves(std::vector<SlotMove> moves) {
   if (lost) yield_lost();
 }
 
-// Those that an operator has moved here, and whose former owner hasn't yet been heard to give them up.
-SlotRanges Ownership::awaited() const {
-  SlotRanges slots;
-  for (const Assigned& it : assigned_) {
-    if (map_.owner_by_claims(it.slot) == it.from) slots.add({{it.slot, it.slot}});
-  }
-  return slots;
-}
-
 void Ownership::yield_lost() {
-  const SlotRanges lost = state_.slots.difference(map_.slots_of(self_)).difference(awaited());
+  const SlotRanges lost = state_.slots.difference(map_.slots_of(self_));
   if (lost.empty()) return;
   state_.slots.remove(lost);
   if (state_.slots.empty() && !primary_) {

@@ -7,9 +7,7 @@
 //
 // Rules
 //   1. A node that sees a slot of its claim owned by another (higher epoch, or equal epoch and
-//      greater id) takes the slot out of its claim at once. If an operator has just moved it here
-//      (SETSLOT NODE), it waits for the former owner, whose claim may be from before, or the slot
-//      would be nobody's.
+//      greater id) takes the slot out of its claim at once.
 //   2. Two claimants of equal epoch: the greater id keeps the epoch, the others take new ones, as
 //      in Redis. Redis lets one step per message; here all who see the same claims do it in one:
 //      the k-th below the greatest takes the k-th. In Redis the one that takes a new epoch
@@ -18,8 +16,10 @@
 //   3. A node whose last slot, or whose primary's last slot, went to another follows that one.
 //   4. Epochs never fall, across restarts: state() is stored before anything that speaks of it is
 //      sent.
-//   5. A node that has given slots away takes no new epoch until they are taken: it claims them still,
-//      and would win them back from who took them.
+//   5. While a node has given slots away, it takes a new epoch only to claim other slots. It claims the
+//      given ones still, and would win them back from their new owner until that one answers.
+//
+// Which slots a leader claims is decided by its shard's config (membership/shard/slot_custodian.h).
 //
 // Slots on the move (server/cluster/moves/slot_mover.h). Their owner *gives* them to a shard: from then on
 // it serves them no longer, and the primary of that shard may take them, under a new epoch. Until
@@ -30,7 +30,6 @@
 // Thread safety: none; one thread. SlotMap copies may go to others.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -43,7 +42,7 @@
 namespace syntropy {
 
 /// Between the epochs of elections. A primary that is cut off, and doesn't know it yet, can give itself
-/// 512 in between: one for each slot that an operator's tool sets there.
+/// 512 in between: one for each CLUSTER BUMPEPOCH, or move that ends there.
 inline constexpr uint64_t kElectionStep = 1024;
 
 /// What has to survive a restart.
@@ -54,17 +53,19 @@ struct OwnershipState {
   NodeId voted_for;              // ... but the same one again to the same node
   NodeId voted_over;             // the primary that it wants to replace; no node: it gave up
   SlotRanges slots;              // claimed
-  std::vector<std::pair<uint16_t, NodeId>> migrating;  // ascending by slot; to whom
-  std::vector<std::pair<uint16_t, NodeId>> importing;  // ascending by slot; from whom
-  SlotRanges given;                                    // among `slots`
-  NodeId given_to;                                     // a shard
-  SlotRanges spare;                                    // none of `slots`
+  SlotRanges given;              // among `slots`
+  NodeId given_to;               // a shard
+  SlotRanges spare;              // none of `slots`
+  /// What CLUSTER SETSLOT of version 1 has left open, until the shard's config has it. Ascending by slot,
+  /// with the node at the other end.
+  std::vector<std::pair<uint16_t, NodeId>> left_migrating;
+  std::vector<std::pair<uint16_t, NodeId>> left_importing;
   bool operator==(const OwnershipState&) const = default;
 };
 
 /// state := format:u8=2 current:varint config:varint last_vote:varint voted_for:id voted_over:id
 ///          ranges moving moving ranges id ranges;  moving := count:varint (slot:u16 id)*
-///          (slots, migrating, importing, given, given_to, spare). Format 1 ends behind importing.
+///          (slots, left_migrating, left_importing, given, given_to, spare). Format 1 ends before `given`.
 std::string encode(const OwnershipState& state);
 /// kCorruption when the bytes are not what encode() writes.
 Result<OwnershipState> decode_ownership_state(std::string_view bytes);
@@ -102,8 +103,7 @@ class Ownership {
   /// what this node or its primary had.
   void allow_replica_migration(bool allow) { migration_ = allow; }
   /// The primary that this node replicates; no node for a primary. To be told of every change.
-  /// Slots that an operator had opened (SETSLOT) are closed with it: nothing moves to a replica.
-  void set_primary(const NodeId& primary);
+  void set_primary(const NodeId& primary) { primary_ = primary; }
 
   /// A member's kSlots entry as it is now. Ignored for this node itself: what others hold of us is
   /// told by restore_claim(). What it gives up, and nobody claims, lingers till `until`
@@ -117,7 +117,7 @@ class Ownership {
   void prolong_lingering(TimeMs until) { map_.prolong_lingering(until); }
   /// Whether the member has lately given up some of its slots, and kept others.
   bool is_shedding(const NodeId& member) const { return shedding_.contains(member); }
-  /// The member is forgotten: no slot moves to or from it any more.
+  /// The member is forgotten, and its claim with it.
   void remove(const NodeId& member);
   /// Another node speaks of `epoch`.
   void observe_epoch(uint64_t epoch);
@@ -144,78 +144,41 @@ class Ownership {
   /// This node won `slots` (election, takeover) under `epoch`: it claims them with it.
   void win(uint64_t epoch, const SlotRanges& slots);
 
-  // Slots on the move. What may be done is decided by the caller.
+  // For SlotCustodian, which decides what may be done.
 
-  /// `slots` are this node's, and nothing is given yet.
-  void give(const SlotRanges& slots, const NodeId& shard);
-  /// They were given to this node's shard by `giver`, which claims them under `epoch`: claims them
-  /// under a new one, or under its own, if that is greater, while it gives slots away itself. False:
-  /// it does that, and its own isn't greater; nothing is done. Of those that give slots to each other
-  /// at one time, one can always take.
-  bool take(const SlotRanges& slots, const NodeId& giver, uint64_t epoch);
-  /// Nobody is left who could take what is given: it stays, under a new epoch, above that of a claim
-  /// which hasn't been heard of.
-  void take_back();
-  /// Claims exactly these slots, under a new epoch if some are new. `given` are none of `served`, and
-  /// have been given to the shard `given_to`. Rule 5 doesn't hold: a strict shard that loses a slot in
-  /// this way claims it again. Returns false if nothing has changed.
+  /// Claims exactly these slots, under a new epoch if some are new and another node may have claimed them.
+  /// `given` are none of `served`, and have been given to the shard `given_to`. Returns false if nothing
+  /// has changed.
   bool assume(const SlotRanges& served, const SlotRanges& given, const NodeId& given_to);
   /// Rows of these, of other nodes, are copies from now on; or there are none any more.
   void add_spare(const SlotRanges& slots);
   void remove_spare(const SlotRanges& slots);
+  /// SlotMap::hint(), for those of the slots that this node doesn't claim.
+  void hint(const SlotRanges& slots, const NodeId& owner, TimeMs until);
+  /// Empties OwnershipState::left_migrating and left_importing.
+  void forget_open_slots();
 
   // CLUSTER commands. What may be asked of a replica is decided by the caller.
 
   /// kUnavailable: it gives slots away (rule 5), so what may need a new epoch has to wait.
   Status may_take_epoch() const;
-  /// kAlreadyExists: one of them has an owner (map().first_with_owner says which); nothing is done.
-  /// kUnavailable: as above.
-  Status add_slots(const SlotRanges& slots);
-  /// kNotFound: one of them has none. Those of others are unassigned in this view alone, till
-  /// `until` or their claim changes, as Redis does till the next heartbeat of the owner.
-  Status del_slots(const SlotRanges& slots, TimeMs until);
-  /// All of this node's own. Also what a node does to become a replica.
-  void flush_slots();
-  /// kInvalidArgument: not the owner.
-  Status set_migrating(uint16_t slot, const NodeId& to);
-  /// kInvalidArgument: already the owner.
-  Status set_importing(uint16_t slot, const NodeId& from);
-  void set_stable(uint16_t slot);
-  /// This node: claims it, with a new epoch where the claim would lose or the slot was importing, and
-  /// till `until` though its former owner does as well.
-  /// Another node: hints till `until`, and neither serves nor claims it any longer. The caller has
-  /// checked that no key is left behind, that the node is known and is a primary.
-  void set_owner(uint16_t slot, const NodeId& node, TimeMs until);
   /// kInvalidArgument: 0, or `knows_others`, or a config epoch is set.
   Status set_config_epoch(uint64_t epoch, bool knows_others);
   /// The new config epoch; nothing when it is the highest of all already ("STILL").
   std::optional<uint64_t> bump_epoch();
 
  private:
-  /// A slot that an operator has moved here lately.
-  struct Assigned {
-    uint16_t slot;
-    NodeId from;
-    TimeMs until;
-  };
-
   /// Tells the map, and the rest by way of ready_.
   void claim_changed();
   void apply_moves(std::vector<SlotMove> moves);
   void yield_lost();
-  SlotRanges awaited() const;
-  /// Ends the migrations with those nodes.
-  void close_slots(const std::function<bool(const NodeId&)>& with);
   void follow_winner(const std::vector<SlotMove>& moves);
   void follow(const NodeId& winner, uint32_t taken);
   void resolve_collision();
-  /// Claims what the caller says, under a new epoch where the claim would lose otherwise.
-  void claim_more(const SlotRanges& slots);
 
   const NodeId self_;
   NodeId primary_;
   bool migration_ = true;
-  std::vector<Assigned> assigned_;  // ascending by time
   std::map<NodeId, TimeMs> shedding_;  // until when is_shedding() holds
   bool may_collide_ = false;  // another may claim slots with our config epoch
   OwnershipState state_;

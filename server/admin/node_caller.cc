@@ -29,9 +29,7 @@ Result<bool> NodeCaller::is_serving(const ClusterMember& node) {
 Result<std::optional<std::string>> NodeCaller::stored_secret(const ClusterMember& node) {
   const Result<std::string> secret = ask_text(node, {"CLUSTER", "SECRET"});
   if (secret.ok()) return std::optional(*secret);
-  for (const std::string_view reason : {"'cluster-secret'", "unknown subcommand"}) {
-    if (secret.status().message().find(reason) != reason.npos) return std::optional<std::string>();
-  }
+  if (secret.status().message().contains("'cluster-secret'")) return std::optional<std::string>();
   return secret.status();
 }
 

@@ -34,7 +34,7 @@ class NodeCaller {
   Result<bool> is_serving(const ClusterMember& node);
   /// As that node sees them. There are none if the cluster was placed by hand, or the node can't be asked.
   MachineView machines_at(const ClusterMember& node);
-  /// nullopt: the node stores no secret, as it has the option `cluster-secret` or is too old.
+  /// nullopt: the node stores no secret, as it has the option `cluster-secret`.
   Result<std::optional<std::string>> stored_secret(const ClusterMember& node);
 };
 

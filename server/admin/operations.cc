@@ -7,7 +7,6 @@
 #include <set>
 
 #include "membership/formation/placement.h"
-#include "membership/shard/shard_config.h"
 #include "rpc/crypto.h"
 #include "server/services/health/cluster_problems.h"
 
@@ -38,6 +37,14 @@ OperationStep replicate_step(const ClusterMember& replica, const ClusterMember& 
           .text = fmt::format("Make {} a replica of {}, and wait for its copy.", replica.address(),
                               primary.address()),
           .awaited = "it follows its primary"};
+}
+
+// Until then, a failure of the primary would stop the shard.
+OperationStep await_voters_step(const ClusterMember& primary, RespCommand replica_ids) {
+  return {.kind = StepKind::kAwaitVoters,
+          .node = primary,
+          .words = std::move(replica_ids),
+          .awaited = "all members of the shard of " + primary.address() + " count"};
 }
 
 // Each shard has its own functions.
@@ -96,9 +103,8 @@ Status add_secret_steps(NodeCaller& nodes, const ClusterMembers& members, Operat
     const auto present = nodes.stored_secret(member);
     if (!present.ok()) return present.status();
     if (present->has_value()) continue;
-    steps->push_back(
-        {.kind = StepKind::kNote,
-         .text = "generated no secret: a node has the option cluster-secret, or is too old"});
+    steps->push_back({.kind = StepKind::kNote,
+                      .text = "generated no secret: a node has the option cluster-secret"});
     return {};
   }
   const std::string secret = secure_random_hex(64);
@@ -254,6 +260,7 @@ Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster&
   OperationSteps steps;
   OperationSteps replications;
   OperationSteps copies;
+  OperationSteps votes;
   ClusterMembers members;
   uint64_t epoch = 0;
   for (const PlannedCluster::Primary& planned : plan.primaries) {
@@ -270,13 +277,16 @@ Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster&
       steps.push_back(
           {StepKind::kTell, primary, {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(epoch)}});
     }
+    RespCommand replica_ids;
     for (const std::string& address : planned.replicas) {
       const ClusterMember& replica = founders.at(address);
       if (!replica.slots.empty()) return not_as_planned(replica);
       members.push_back(replica);
       replications.push_back(replicate_step(replica, primary));
       copies.push_back({.kind = StepKind::kAwaitCopy, .node = replica, .peer = primary});
+      replica_ids.push_back(replica.id);
     }
+    votes.push_back(await_voters_step(primary, std::move(replica_ids)));
   }
   if (first_knows->size() == 1) {
     if (const Status asked = add_secret_steps(nodes, members, &steps); !asked.ok()) return asked;
@@ -284,10 +294,14 @@ Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster&
   for (size_t i = 1; i < members.size(); ++i) steps.push_back(meet_step(members[0], members[i]));
   await_members(members, nullptr, &steps);
   steps.insert(steps.end(), replications.begin(), replications.end());
-  for (const ClusterMember& member : members)
-    steps.push_back(
-        {.kind = StepKind::kAwaitServing, .node = member, .awaited = "the cluster serves"});
+  for (const ClusterMember& member : members) {
+    steps.push_back({.kind = StepKind::kAwaitServing,
+                     .node = member,
+                     .slots = SlotRanges::all(),
+                     .awaited = "the cluster serves"});
+  }
   steps.insert(steps.end(), copies.begin(), copies.end());
+  steps.insert(steps.end(), votes.begin(), votes.end());
   return steps;
 }
 
@@ -330,7 +344,8 @@ Result<OperationSteps> add_operation(NodeCaller& nodes, const ClusterMembers& me
     steps.push_back({.kind = StepKind::kAwaitServing, .node = added, .awaited = "it serves"});
   if (primary != nullptr) {
     steps.push_back({.kind = StepKind::kAwaitCopy, .node = added, .peer = *primary});
-  } else if (!waits_for_place(nodes, added)) {  // it takes no write; a rebalance copies them
+    steps.push_back(await_voters_step(*primary, {added.id}));
+  } else if (!waits_for_place(nodes, added)) {  // it may become a replica; a rebalance copies them
     steps.push_back(copy_functions_step(**entry, added));
   }
   return steps;
@@ -372,7 +387,10 @@ Result<OperationSteps> replace_operation(const ClusterMembers& members, const Cl
   OperationSteps steps = join_steps(members, **entry, added);
   // The node forgets the owner for a moment, and claims the slots under a higher epoch.
   steps.push_back({StepKind::kTell, added, with_slots({"CLUSTER", "DELSLOTSRANGE"}, lost.slots)});
-  steps.push_back({StepKind::kTell, added, with_slots({"CLUSTER", "ADDSLOTSRANGE"}, lost.slots)});
+  steps.push_back({.kind = StepKind::kInsist,
+                   .node = added,
+                   .words = with_slots({"CLUSTER", "ADDSLOTSRANGE"}, lost.slots),
+                   .awaited = "it has found the lost nodes silent"});
   for (const ClusterMember& node : lost.nodes) {
     steps.push_back({.kind = StepKind::kInsist,
                      .node = added,
@@ -406,19 +424,19 @@ Result<OperationSteps> move_operation(const ClusterMembers& members,
 
 bool waits_for_place(NodeCaller& nodes, const ClusterMember& node) {
   if (!node.is_primary() || !node.slots.empty() || !can_be_asked(node)) return false;
-  // The node's problem `no-place` comes only a moment after it has joined.
-  if (option_of(nodes, node, "cluster-consistency") != "strict") return false;
+  const std::string shards = option_of(nodes, node, "cluster-shards");
+  if (shards.empty() || shards == "0" || option_of(nodes, node, "seeds").empty()) return false;
+  const InfoFields options = {{"replicas", option_of(nodes, node, "cluster-replicas")}};
   const InfoFields info = parse_info(reply_text(nodes.ask(node, {"INFO", "replication"})));
-  return !info.empty() && field_text(info, "shard_consistency") != "strict" &&
-         field_number(info, "connected_slaves") + 1 < int64_t{kMinStrictMembers};
+  return !info.empty() &&
+         field_number(info, "connected_slaves") < field_number(options, "replicas");
 }
 
 ClusterMembers placed_members(NodeCaller& nodes, ClusterMembers members) {
   const auto self = find_myself(members);
   const MachineView machines = self.ok() ? nodes.machines_at(**self) : MachineView();
   std::erase_if(members, [&](const ClusterMember& node) {
-    return machines.find(node.id) != nullptr ||
-           (waits_for_place(nodes, node) && !option_of(nodes, node, "seeds").empty());
+    return machines.find(node.id) != nullptr || waits_for_place(nodes, node);
   });
   return members;
 }
@@ -477,6 +495,12 @@ Result<OperationSteps> remove_operation(const ClusterMembers& members,
                     .text = "Remove " + address + " from the cluster." +
                             (leaving.failed ? " Writes that only it has are lost." : ""),
                     .awaited = "it can be forgotten"});
+  // First, because the shard may need the leaving member for the change of its members.
+  if (const auto primary = live_primary(members, leaving.primary);
+      !leaving.primary.empty() && primary.ok()) {
+    steps->push_back(await_voters_step(**primary, {}));
+    steps->back().peer = leaving;
+  }
   if (leaving.failed) return steps;
   steps->push_back({.kind = StepKind::kInsist,
                     .node = leaving,
@@ -498,7 +522,7 @@ OperationSteps failover_operation(const ClusterMembers& members, const ClusterMe
                                          primary.ok() ? (*primary)->address() : "its primary", how),
                      .awaited = "it is the primary"};
   if (how != "safe") step.words.push_back(how);
-  return {step};
+  return {step, {.kind = StepKind::kAwaitLead, .node = replica, .awaited = "it leads its shard"}};
 }
 
 }  // namespace syntropy

@@ -28,9 +28,10 @@ struct OperationStep {
     kCopySecret,     // from `peer` to `node`, if both store one
     kCopyFunctions,  // and the definitions of feeds, from `peer` to `node`
     kAwaitMembers,   // until `node` knows all ids in `words`; `peer` is the node that joins
-    kAwaitServing,   // until `node` serves keys
+    kAwaitServing,   // until `node` serves keys, and knows an owner of each of `slots`
     kAwaitLead,      // until the members of its shard have elected `node`
     kAwaitCopy,      // until `node` has all that its primary, `peer`, had when the step began
+    kAwaitVoters,  // until the shard of `node` counts the ids in `words`, its witness, and not `peer`
   };
 
   Kind kind = Kind::kTell;
@@ -103,8 +104,8 @@ Result<OperationSteps> replace_operation(const ClusterMembers& members, const Cl
 Result<OperationSteps> move_operation(const ClusterMembers& members,
                                       const Result<std::vector<PlannedMove>>& moves);
 
-/// Whether the node must be strict, and has neither slots nor the replicas to serve any. False if it
-/// can't be asked.
+/// Whether the node has come by its seeds, and has neither slots nor the replicas that its options ask for.
+/// False if it can't be asked.
 bool waits_for_place(NodeCaller& nodes, const ClusterMember& node);
 /// The members that may be given slots: all but fronts, and those that have come by their seeds and wait for a
 /// place. An operator has added any other node on purpose.

@@ -26,10 +26,6 @@ Status refuse_without_data(const std::string& name) {
 // Why there is nothing to recover.
 Status refuse_recovery(const std::vector<NodeReport>& reports) {
   for (const NodeReport& report : reports) {
-    if (!report.info.empty() && !report.info.contains("shard_id")) {
-      return Status::invalid_argument(report.member.address() +
-                                      " doesn't say how it stands in its shard: upgrade it first");
-    }
     const auto serves_shard = [&report](const NodeReport& other) {
       return !other.info.empty() && other.member.primary == report.member.id;
     };
@@ -44,6 +40,12 @@ Status refuse_recovery(const std::vector<NodeReport>& reports) {
 
 Status check_recoverable(const LostMajority& shard, const std::vector<NodeReport>& reports) {
   if (!shard.has_data()) return refuse_without_data(shard.name);
+  if (shard.has_unasked_witness) {
+    return Status::invalid_argument(
+        "the node that hosts the witness of " + shard.name +
+        " doesn't answer this tool, but the other nodes don't take it for down. If it has just "
+        "failed, run the command again in a few seconds");
+  }
   for (const NodeReport& report : reports) {
     const ClusterMember& member = report.member;
     if (member.failed || std::ranges::count(shard.silent, member.id, &ClusterMember::id) == 0)
@@ -74,7 +76,6 @@ Result<std::vector<LostMajority>> find_recoverable_shards(NodeCaller& nodes,
   std::vector<NodeReport> reports;
   for (const ClusterMember& member : members) reports.push_back(ask_standing(nodes, member));
   std::vector<LostMajority> shards = find_lost_majorities(reports);
-  std::erase_if(shards, [](const LostMajority& shard) { return !shard.refuses_writes; });
   if (shards.empty()) return refuse_recovery(reports);
   for (const LostMajority& shard : shards) {
     if (Status fits = check_recoverable(shard, reports); !fits.ok()) return fits;
@@ -87,20 +88,21 @@ std::vector<std::string> describe_recovery(const LostMajority& shard) {
   const Survivor& heir = shard.survivors.front();
   std::vector<std::string> lines = {
       fmt::format("{} has no sound majority of its {} members", shard.name, shard.members),
-      fmt::format("go on with {} as the primary: it is the most complete survivor ({})",
+      fmt::format("go on with {} as the primary: no survivor has a longer log ({})",
                   heir.node.address(), copy_of(heir))};
   for (const Survivor& other : shard.survivors) {
     if (&other == &heir) continue;
     lines.push_back(fmt::format("keep {} ({}){}", other.node.address(), copy_of(other),
-                                other.has_data() ? "; what only it has is merged" : ""));
+                                other.has_data() ? "; what only it has is set aside" : ""));
     if (other.is_witness && other.log > heir.log)
       lines.emplace_back("WARNING  the witness knows of later writes. These are lost");
   }
+  if (!shard.witness_fault.empty()) lines.push_back("NOTE  " + shard.witness_fault);
   for (const ClusterMember& member : shard.silent)
     lines.push_back("forget " + name_of_member(member) + ", and give up its data");
   lines.emplace_back(
-      "WARNING  acknowledged writes that no survivor has are lost, and a transaction among them "
-      "may be left in part. Writes that got no reply may appear");
+      "WARNING  acknowledged writes that no survivor has are lost. Writes that got no reply may "
+      "appear");
   if (!shard.silent.empty()) {
     lines.emplace_back(
         "WARNING  the forgotten members must be stopped for good. If they are only cut off, or "
@@ -131,18 +133,16 @@ std::vector<std::string> work_after_recovery(NodeCaller& nodes, const LostMajori
   const std::string name =
       info.contains("replica_set") ? shard.name : "the shard of " + primary.address();
   std::vector<std::string> lines;
-  if (field_text(info, "shard_consistency") == "switching") {
-    lines.push_back(name + " takes writes when all its nodes have copied " + primary.address() +
-                    ". 'syntropy cluster status' shows that");
-  }
+  if (field_number(info, "set_aside_entries") != 0)
+    lines.push_back("next: look at the writes that are set aside, with 'syntropy set-aside list'");
   const Result<ClusterMembers> members = nodes.members_at(primary);
   const size_t count =
       members.ok() ? 1 + std::ranges::count(*members, primary.id, &ClusterMember::primary) : 0;
-  if (count >= kMinStrictMembers) return lines;
+  if (count >= shard.members) return lines;
   lines.push_back(
-      fmt::format("next: bring {} back to three members; until then, it may keep one copy of a "
+      fmt::format("next: bring {} back to {} members; until then, it may keep one copy of a "
                   "write. Start the lost ones with empty folders{}",
-                  name,
+                  name, shard.members,
                   info.contains("replica_set")
                       ? ""
                       : ". Without seeds, add each with: syntropy cluster add NODE --replica-of " +

@@ -1,7 +1,7 @@
 // Plans the way back for the shards that have lost their majority: `syntropy cluster recover`.
 //
-// The most complete survivor becomes the primary, and forgets the lost members (CLUSTER RECOVER). The other
-// survivors hand over what only they have, so no write is lost that any of them holds.
+// The survivor with the longest log becomes the primary, and forgets the lost members (CLUSTER RECOVER). The
+// other survivors follow it. Writes that only they have are set aside.
 //
 // Errors and thread safety: as in operations.h.
 #pragma once
@@ -24,7 +24,7 @@ std::vector<std::string> describe_recovery(const LostMajority& shard);
 
 OperationSteps recover_operation(const std::vector<LostMajority>& shards);
 
-/// After the steps: lines that say whether the shard takes writes, and what is still to do.
+/// After the steps: lines that say what is still to do.
 std::vector<std::string> work_after_recovery(NodeCaller& nodes, const LostMajority& shard);
 
 }  // namespace syntropy

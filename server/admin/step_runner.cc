@@ -48,6 +48,8 @@ class StepRun {
         return repeat([this] { return check_lead(); });
       case Kind::kAwaitCopy:
         return await_copy();
+      case Kind::kAwaitVoters:
+        return repeat([this] { return check_voters(); });
     }
     return {};
   }
@@ -141,9 +143,6 @@ class StepRun {
 
   StepOutcome copy_feeds() {
     const Result<std::string> feeds = nodes_.ask_text(step_.peer, {"FEED", "DUMP"});
-    const bool is_older_node =
-        feeds.status().message().find("unknown command") != std::string_view::npos;
-    if (is_older_node) return outcome_of({});
     if (!feeds.ok() || feeds->empty()) return outcome_of(feeds.status());
     return repeat([&] { return send({"FEED", "RESTORE", *feeds}); });
   }
@@ -168,7 +167,12 @@ class StepRun {
 
   Status check_serving() {
     const Result<bool> serves = nodes_.is_serving(step_.node);
-    if (!serves.ok() || *serves) return serves.status();
+    const Result<ClusterMembers> members =
+        serves.ok() ? nodes_.members_at(step_.node) : serves.status();
+    if (!members.ok()) return members.status();
+    SlotRanges unowned = step_.slots;
+    for (const ClusterMember& member : *members) unowned.remove(member.slots);
+    if (*serves && unowned.empty()) return {};
     return Status::not_found(step_.node.address() + " does not serve keys.");
   }
 
@@ -177,6 +181,29 @@ class StepRun {
     if (!text.ok()) return text.status();
     if (parse_info(*text).contains("shard_members")) return {};
     return Status::not_found(step_.node.address() + " has not been elected.");
+  }
+
+  Status check_voters() {
+    const Result<std::string> text = nodes_.ask_text(step_.node, {"INFO", "default"});
+    const Result<ClusterMembers> members =
+        text.ok() ? nodes_.members_at(step_.node) : text.status();
+    if (!members.ok()) return members.status();
+    const InfoFields info = parse_info(*text);
+    const std::string voters = field_text(info, "shard_voters");
+    const auto counts = [&voters](const std::string& id) { return voters.contains(id); };
+    const bool is_changing =
+        info.contains("shard_former_voters") || (!step_.peer.id.empty() && counts(step_.peer.id));
+    if (is_changing || !std::ranges::all_of(step_.words, counts))
+      return Status::not_found("The shard of " + step_.node.address() +
+                               " is changing its members.");
+    const auto can_host_witness = [&](const ClusterMember& node) {
+      return can_be_asked(node) && !node.myself && node.primary != step_.node.id;
+    };
+    const bool awaits_witness =
+        field_number(info, "shard_members") == 2 && !info.contains("shard_hosted_voters") &&
+        !info.contains("machine_role") && std::ranges::any_of(*members, can_host_witness);
+    if (!awaits_witness) return {};
+    return Status::not_found("The shard of " + step_.node.address() + " has no witness yet.");
   }
 
   const OperationStep& step_;

@@ -1,5 +1,5 @@
 // Redirect: whether this node may serve a request, and where its client should go if not (Redis
-// Cluster specification, "Redirection and resharding": MOVED, ASK, TRYAGAIN, CROSSSLOT,
+// Cluster specification, "Redirection and resharding": MOVED, TRYAGAIN, CROSSSLOT,
 // CLUSTERDOWN). Pure functions of what the node knows of the cluster (Routing) and of the request.
 //
 //   its keys ---------------> RequestKeys: one slot? several keys?
@@ -8,7 +8,7 @@
 // A transaction is checked as one request: each command when it is queued, all their keys together
 // when it is executed, for the slot may have gone elsewhere in between.
 //
-// Keys are looked up only while their slot is on its way to or from this node (moves_here()).
+// A slot is served by one shard at a time, so there is no ASK.
 //
 // Thread safety: pure functions and values.
 #pragma once
@@ -44,32 +44,19 @@ class RequestKeys {
   bool crosses_slots() const { return crosses_slots_; }
   /// Whether the first key names a feed.
   bool names_feed() const { return names_feed_; }
-  /// Not all are the same key.
-  bool several() const { return several_; }
-
-  /// While the slot moves: a key of the request is here, or isn't.
-  void note_lookup(bool found) { ++(found ? found_ : missing_); }
-  bool were_looked_up() const { return found_ + missing_ != 0; }
-  uint32_t found() const { return found_; }
-  uint32_t missing() const { return missing_; }
 
  private:
   std::string_view first_;
   uint32_t count_ = 0;
-  uint32_t found_ = 0;
-  uint32_t missing_ = 0;
   uint16_t slot_ = 0;
   bool crosses_slots_ = false;
-  bool several_ = false;
   bool names_feed_ = false;
 };
 
 /// What else decides.
 struct RequestTerms {
   bool writes = false;           // the command, or one of the transaction
-  bool stays = false;            // kStaysWhereItMoves
   bool readonly = false;         // the client said READONLY
-  bool asking = false;           // the client said ASKING just before
   bool may_serve = false;        // ClusterGate::may_serve()
   bool reads_when_down = false;  // cluster-allow-reads-when-down
 };
@@ -79,11 +66,9 @@ struct Redirect {
   enum class Kind : uint8_t {
     kNone,
     kMoved,
-    kAsk,
     kCrossSlot,
     kReadOnlyReplica,
     kSlotInTransit,  // it is given away, or about to be
-    kKeysInTransit,  // some of the keys have moved, and some have not
     kSlotUnserved,
     kClusterDown,
     kDownForWrites,
@@ -92,8 +77,8 @@ struct Redirect {
   };
 
   Kind kind = Kind::kNone;
-  uint16_t slot = 0;                  // with kMoved and kAsk
-  const Routing::Node* to = nullptr;  // with kMoved, kAsk and kPrimary; points into the Routing
+  uint16_t slot = 0;                  // with kMoved
+  const Routing::Node* to = nullptr;  // with kMoved and kPrimary; points into the Routing
 
   explicit operator bool() const { return kind != Kind::kNone; }
   /// Whether the same request may succeed at this node in a moment.
@@ -101,9 +86,6 @@ struct Redirect {
   /// The error reply without its '-'. Empty for kNone. `uses_tls` as in port_for().
   std::string text(std::optional<bool> uses_tls = {}) const;
 };
-
-/// The keys must be looked up, and note_lookup() called for each, before redirect() is asked.
-bool moves_here(const Routing& routing, const RequestKeys& keys);
 
 /// A request without keys is served unless it writes (FLUSHALL) and this node is a replica or may
 /// have been replaced.

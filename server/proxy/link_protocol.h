@@ -5,8 +5,7 @@
 //   refusal      an error behind kRefusalMark
 //
 // A checkpoint shows that every request before it got exactly one reply. It is no command, so no
-// right, pause or long script changes its reply. A node of a version without checkpoints refuses it
-// as an unknown command, and that error quotes the token as well.
+// right, pause or long script changes its reply.
 //
 // From the first checkpoint on, the owner marks the errors with which it refuses a request itself.
 // Nothing of such a request was done. The mark is a RESP3 attribute, also in RESP2. No command and no

@@ -201,11 +201,7 @@ void ProxyLink::receive_greeting(const std::string& reply) {
 
 void ProxyLink::send(ProxyPool::Errand errand) {
   if (state_ != State::kReady) return unsent_.push_back(std::move(errand));
-  if (errand.asking) {
-    matcher_.add(asking(errand.part()), &output_);
-  } else {
-    matcher_.add(errand.part(), &output_);
-  }
+  matcher_.add(errand.part(), &output_);
   sent_.push_back({std::move(errand)});
   // Together with what else comes meanwhile.
   if (std::exchange(write_posted_, true)) return;

@@ -266,14 +266,10 @@ std::string scanned(const ProxyPlan& plan, const std::string& reply) {
 
 ProxyPart enclosed(ProxyPart part, const std::vector<std::string_view>& before,
                    const std::vector<std::string_view>& after) {
-  const std::string lead = request_of(before);
-  const std::string trail = after.empty() ? std::string() : request_of(after);
-  part.requests = lead + part.requests + trail;
-  part.replies += after.empty() ? 1 : 2;
+  part.requests = request_of(before) + part.requests + request_of(after);
+  part.replies += 2;
   ++part.counts;
   ++part.lead_replies;
-  part.lead_bytes += lead.size();
-  part.trail_bytes += trail.size();
   return part;
 }
 
@@ -350,7 +346,7 @@ const Routing::Node* member_at(const Routing& routing, std::string_view address)
 
 bool is_passing_refusal(std::string_view error) {
   constexpr auto kCodes = std::to_array<std::string_view>(
-      {"-MOVED ", "-ASK ", "-TRYAGAIN ", "-CLUSTERDOWN ", "-READONLY ", "-UNBLOCKED force "});
+      {"-MOVED ", "-TRYAGAIN ", "-CLUSTERDOWN ", "-READONLY ", "-UNBLOCKED force "});
   return std::ranges::any_of(kCodes,
                              [error](std::string_view code) { return error.starts_with(code); });
 }
@@ -447,8 +443,6 @@ void prefer_own_zone(const Routing& routing, ProxyPlan* plan) {
     }
   }
 }
-
-ProxyPart asking(const ProxyPart& part) { return enclosed(part, {"ASKING"}, {}); }
 
 ProxyPart with_write_acks(const ProxyPart& part, WriteAcks acks) {
   const std::string_view level = acks == WriteAcks::kOne        ? "1"

@@ -34,12 +34,11 @@ namespace syntropy {
 
 /// Requests that go to one node, one behind the other, of whose replies one counts.
 struct ProxyPart {
-  /// Says who can choose the text of an error (reply_matcher.h).
+  /// Any other kind than kPlain stands between two checkpoints (reply_matcher.h).
   enum class Kind : uint8_t {
     kPlain,
     kTransaction,
     kScript,      // it runs or loads a client's code
-    kBareScript,  // the same, and it must not be put into a transaction
   };
 
   uint16_t slot = 0;     // whose owner it is for, wherever that is by then
@@ -51,10 +50,7 @@ struct ProxyPart {
   std::vector<size_t> places;  // of its elements in the joined reply
   bool pinned = false;         // for `node` alone, whoever owns the slot; sent once
   Kind kind = Kind::kPlain;
-  // What the proxy has put before and behind the client's own requests.
-  size_t lead_replies = 0;
-  size_t lead_bytes = 0;
-  size_t trail_bytes = 0;
+  size_t lead_replies = 0;  // to what the proxy has put before the client's own requests
 };
 
 /// The state of a connection that a request needs.
@@ -108,7 +104,7 @@ const Routing::Node* member_at(const Routing& routing, std::string_view address)
 /// Of an error with which an owner itself refused a request: whether another node, or the same one
 /// later, may take the request.
 bool is_passing_refusal(std::string_view error);
-/// The member to which such an error sends the request by MOVED or ASK. Null if it names none.
+/// The member to which such an error sends the request by MOVED. Null if it names none.
 const Routing::Node* redirected_to(const Routing& routing, std::string_view error);
 
 /// The words as a client sends them.
@@ -129,8 +125,6 @@ ProxyPlan plan_transaction(const Routing& routing, const Client& client);
 /// For a read after READONLY: if the slot's owner is in another zone, a replica in this node's zone answers.
 void prefer_own_zone(const Routing& routing, ProxyPlan* plan);
 
-/// The part, as a client has to say it that was sent there by ASK.
-ProxyPart asking(const ProxyPart& part);
 /// The part, held by as many nodes as the client wants (CLIENT WRITE-ACKS).
 ProxyPart with_write_acks(const ProxyPart& part, WriteAcks acks);
 

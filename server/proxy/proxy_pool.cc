@@ -23,7 +23,7 @@ using Error = boost::system::error_code;
 
 constexpr std::chrono::milliseconds kRetry{20};
 constexpr std::chrono::milliseconds kWatchInterval{100};
-constexpr int kMostTurns = 16;  // MOVED and ASK that are followed
+constexpr int kMostTurns = 16;  // MOVED replies that are followed
 constexpr uint64_t kLeastPatienceMs = 1000;
 
 constexpr std::string_view kLeft = "-ERR the client has left\r\n";
@@ -209,7 +209,6 @@ void ProxyPool::send(Errand errand) {
 
 // To whoever owns the slot by then.
 void ProxyPool::send_later(Errand errand) {
-  errand.asking = false;
   auto timer = std::make_shared<asio::steady_timer>(loop_, kRetry);
   timer->async_wait([this, timer, errand = std::move(errand)](const Error& failed) mutable {
     if (failed) return;
@@ -221,10 +220,6 @@ void ProxyPool::send_later(Errand errand) {
 }
 
 void ProxyPool::answered(Errand errand, ProxyAnswer answer) {
-  if (answer.kind == ProxyAnswer::Kind::kNotQueued) {
-    errand.job->request.plan.parts[errand.index].kind = ProxyPart::Kind::kBareScript;
-    return send(std::move(errand));
-  }
   renew_patience(errand);
   const bool passes = answer.kind == ProxyAnswer::Kind::kRefusal && !errand.part().pinned &&
                       is_passing_refusal(answer.reply);
@@ -234,7 +229,6 @@ void ProxyPool::answered(Errand errand, ProxyAnswer answer) {
   // This node may be about to hear of a member that it doesn't know yet.
   if (target == nullptr) return send_later(std::move(errand));
   if (++errand.turns > kMostTurns) return finish(errand, std::move(answer.reply));
-  errand.asking = parse_redirection(answer.reply).value_or(Redirection()).is_ask;
   errand.node = address_of(*target);
   send(std::move(errand));
 }

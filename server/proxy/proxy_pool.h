@@ -9,7 +9,7 @@
 // What an I/O thread has for others in a turn comes in one go, and what goes to one node then is
 // written in one go: waking a thread and calling the kernel cost more than the rest.
 //
-// An owner's own refusal (reply_matcher.h) is followed: MOVED and ASK to the member that they name,
+// An owner's own refusal (reply_matcher.h) is followed: MOVED to the member that it names,
 // TRYAGAIN after a moment. Only a pinned part goes to an address that is no member's.
 // A part that was never sent, or only reads, is sent again, to whoever owns its slot by then, when a
 // node can't be reached; else the reply says that it may have been done. All within a time that a
@@ -85,7 +85,6 @@ class ProxyPool {
     std::shared_ptr<Job> job;
     size_t index = 0;     // of the part
     std::string node;     // where it is sent
-    bool asking = false;  // it was sent there by ASK
     int turns = 0;        // that it was sent elsewhere
 
     const ProxyPart& part() const { return job->request.plan.parts[index]; }

@@ -22,13 +22,12 @@ ReplyMatcher::ReplyMatcher(std::string token, bool shared, uint64_t max_held_byt
 
 void ReplyMatcher::greet(std::string* out) const { *out += encode_request({kCheckpoint, token_}); }
 
-Status ReplyMatcher::take_greeting(std::string_view reply) {
-  marks_ = reply.starts_with('+');
+Status ReplyMatcher::take_greeting(std::string_view reply) const {
   return is_checkpoint(reply) ? Status() : out_of_step("it did not answer the first checkpoint");
 }
 
 bool ReplyMatcher::is_checkpoint(std::string_view reply) const {
-  return reply.size() <= kMaxCheckpointBytes && reply.starts_with(marks_ ? '+' : '-') &&
+  return reply.size() <= kMaxCheckpointBytes && reply.starts_with('+') &&
          reply.find(token_) != std::string_view::npos;
 }
 
@@ -37,19 +36,8 @@ void ReplyMatcher::add(const ProxyPart& part, std::string* out) {
   const bool stands_alone = part.kind != Kind::kPlain;
   if (stands_alone) end_batch(out);
   Expected expected{.replies = part.replies, .counts = part.counts};
-  expected.trusts_text = !marks_ && part.kind != Kind::kBareScript;
-  expected.wrapped = !marks_ && part.kind == Kind::kScript;
-  if (expected.wrapped || part.kind == Kind::kTransaction) expected.multi = part.lead_replies;
-  if (expected.wrapped) {
-    const size_t body = part.requests.size() - part.lead_bytes - part.trail_bytes;
-    out->append(part.requests, 0, part.lead_bytes).append(encode_request({"MULTI"}));
-    out->append(part.requests, part.lead_bytes, body).append(encode_request({"EXEC"}));
-    out->append(part.requests, part.lead_bytes + body);
-    expected.replies += 2;
-    expected.counts += 2;
-  } else {
-    out->append(part.requests);
-  }
+  if (part.kind == Kind::kTransaction) expected.multi = part.lead_replies;
+  out->append(part.requests);
   expected_.push_back(std::move(expected));
   if (++unchecked_ >= kMaxUnchecked || stands_alone) end_batch(out);
 }
@@ -97,13 +85,11 @@ void ReplyMatcher::note(Expected& part, std::string reply) {
   const size_t index = part.received++;
   const bool marked = reply.starts_with(kRefusalMark);
   if (marked) reply.erase(0, kRefusalMark.size());
-  const bool refuses = marked || (part.trusts_text && reply.starts_with('-'));
   const bool is_of_client = index >= part.multi.value_or(part.counts) && index <= part.counts;
-  if (refuses && is_of_client && part.refusal.empty()) part.refusal = reply;
+  if (marked && is_of_client && part.refusal.empty()) part.refusal = reply;
   if (index == part.multi && reply.starts_with('-')) {
     // The commands behind it run one by one, so they must not be sent again.
-    part.trusts_text = false;
-    part.counts = std::exchange(part.wrapped, false) ? index + 1 : index;
+    part.counts = index;
     part.refusal.clear();
     part.multi = SIZE_MAX;
   }
@@ -112,14 +98,10 @@ void ReplyMatcher::note(Expected& part, std::string reply) {
 
 ProxyAnswer ReplyMatcher::answer_of(Expected part) {
   using Kind = ProxyAnswer::Kind;
-  constexpr std::string_view kOneElement = "*1\r\n";
-  if (part.wrapped && part.reply.starts_with(kOneElement))
-    return {Kind::kReply, part.reply.substr(kOneElement.size())};
   if (part.refusal.empty() || !part.reply.starts_with('-'))
     return {Kind::kReply, std::move(part.reply)};
-  if (part.wrapped && part.refusal.starts_with("-OOM ")) return {Kind::kNotQueued, part.refusal};
   // A client whose transaction is refused for good expects EXEC's error.
-  const bool counts_refusal = part.wrapped || is_passing_refusal(part.refusal);
+  const bool counts_refusal = is_passing_refusal(part.refusal);
   return {Kind::kRefusal, std::move(counts_refusal ? part.refusal : part.reply)};
 }
 

@@ -6,8 +6,7 @@
 //   2. On a shared link no answer is given before a later checkpoint has come back in its place. So a
 //      reply too many or too few reaches no client. A transaction or a script has checkpoints on
 //      both sides.
-//   3. No text that a script can choose counts as a refusal. An owner that marks no refusals gets
-//      each script inside MULTI and EXEC, where the script's reply is an element of an array.
+//   3. No text that a script can choose counts as a refusal.
 //
 // Thread safety: none.
 #pragma once
@@ -27,9 +26,8 @@ namespace syntropy {
 
 struct ProxyAnswer {
   enum class Kind : uint8_t {
-    kReply,      // for the client, whatever it says
-    kRefusal,    // an error of the owner itself; nothing was done
-    kNotQueued,  // a full store refused the MULTI around a script; nothing was done
+    kReply,    // for the client, whatever it says
+    kRefusal,  // an error of the owner itself; nothing was done
   };
   Kind kind = Kind::kReply;
   std::string reply;  // without a mark
@@ -43,8 +41,8 @@ class ReplyMatcher {
 
   /// Appends the first checkpoint to `out`. Its reply goes to take_greeting().
   void greet(std::string* out) const;
-  /// Learns whether the owner marks its refusals. kCorruption: that is no reply to the checkpoint.
-  Status take_greeting(std::string_view reply);
+  /// kCorruption: that is no reply to the checkpoint.
+  Status take_greeting(std::string_view reply) const;
 
   /// After the greeting: appends the requests of the part to `out`.
   void add(const ProxyPart& part, std::string* out);
@@ -64,8 +62,6 @@ class ReplyMatcher {
     size_t replies = 0;  // 0: a checkpoint
     size_t counts = 0;
     std::optional<size_t> multi = std::nullopt;  // the index of the reply to MULTI
-    bool wrapped = false;                        // the MULTI is ours, around a script
-    bool trusts_text = false;                    // an error without a mark is the owner's own
     size_t received = 0;
     std::string reply = {};
     std::string refusal = {};  // the first
@@ -79,7 +75,6 @@ class ReplyMatcher {
   const std::string token_;
   const bool shared_;
   const uint64_t max_held_bytes_;
-  bool marks_ = false;    // the owner marks its refusals
   size_t unchecked_ = 0;  // parts behind the last checkpoint
   std::deque<Expected> expected_;
   std::vector<ProxyAnswer> held_;  // until the next checkpoint

@@ -3,9 +3,11 @@
 data in them."""
 
 import os
+import re
 import subprocess
 
 from harness.case import E2ETest, main, wait_until
+from harness.cli import cli
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.quick import heavy
 
@@ -20,6 +22,10 @@ class ClusterCommand(E2ETest):
         self.addresses = [f"127.0.0.1:{node.port}" for node in self.cluster.nodes]
         self.run_tool("create", *self.addresses[:6], "--replicas", "1", "--yes")
         self.spare = self.cluster.nodes.pop()
+        for primary in self.cluster.nodes[:3]:
+            info = primary.fields("INFO", "replication")
+            self.assertEqual(info["shard_members"], "2")
+            self.assertIn(info["shard_witness"], self.addresses)
         for number in range(KEYS):
             slot = int(self.cluster[0].text("CLUSTER", "KEYSLOT", f"key:{number}"))
             self.cluster.owner_of_slot(slot).text("SET", f"key:{number}", number)
@@ -37,7 +43,7 @@ class ClusterCommand(E2ETest):
         text = self.run_tool("status")
         self.assertIn("16384 of 16384 slots have an owner", text)
         self.assertIn("the cluster is ok", text)
-        self.assertEqual(text.count("127.0.0.1:"), nodes, text)
+        self.assertEqual(text.count("127.0.0.1:") - text.count("witness at"), nodes, text)
         def whole():
             return sum(node.keys() for node in self.cluster.nodes if node.is_primary()) == KEYS
         wait_until(whole, SETTLE_TIMEOUT_S, "all keys are there once")
@@ -111,7 +117,7 @@ class ClusterCommand(E2ETest):
     def test_a_replica_comes_and_takes_over(self):
         self.run_tool("add", self.addresses[6], "--replica-of", self.addresses[1], "--yes")
         self.cluster.nodes.append(self.spare)
-        wait_until(self.spare.is_linked, SETTLE_TIMEOUT_S, "it follows")
+        self.assertEqual(self.cluster[1].fields("INFO", "replication")["shard_members"], "3")
         self.run_tool("failover", self.addresses[6], "--yes")
         self.assertTrue(self.spare.is_primary())
         self.check(7)
@@ -128,6 +134,29 @@ class ClusterCommand(E2ETest):
                                for known in self.cluster[0].nodes().values()),
                    SETTLE_TIMEOUT_S, "it is seen to be down")
         self.assertIn("DOWN", self.run_tool("status", code=1))
+
+
+class SmallShards(E2ETest):
+    def test_one_shard_grows_to_two_members_and_is_advised_a_witness(self):
+        cluster = Cluster(self, 2)
+        first, second = (f"127.0.0.1:{node.port}" for node in cluster.nodes)
+
+        def run_tool(*args, entry=cluster[0]):
+            code, text, error = cli("cluster", *args, "-p", entry.port)
+            self.assertEqual(code, 0, text + error)
+            return text
+        run_tool("create", first, "--yes")
+        cluster[0].text("SET", "key", "v")
+        self.assertNotIn("witness", run_tool("status"))
+        run_tool("add", second, "--replica-of", first, "--yes")
+        self.assertEqual(cluster[0].fields("INFO", "replication")["shard_members"], "2")
+        wait_until(lambda: re.search("ADVICE .* no witness", run_tool("status")), SETTLE_TIMEOUT_S,
+                   "status advises a witness")
+        run_tool("failover", second, "--yes")
+        self.assertEqual(cluster[1].text("GET", "key"), "v")
+        run_tool("remove", first, "--yes", entry=cluster[1])
+        self.assertEqual(cluster[1].fields("INFO", "replication")["shard_members"], "1")
+        cluster[1].text("SET", "key", "alone")
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 """Clients that know no cluster, through the proxy port of any node of six."""
 
 import random
+import select
 import socket
 import threading
 
@@ -231,17 +232,16 @@ class Proxy(SixNodes):
         owner = self.cluster.owner_of_slot(slot)
         other = next(node for node in self.cluster.nodes[:3] if node is not owner)
         client = self.proxy_client(self.cluster.nodes.index(owner))
-        client.set("{t}a", 1)
-        owner.text("CLUSTER", "SETSLOT", slot, "MIGRATING", other.id())
-        # One of the keys may be at the other node already.
-        self.assertRegex(str(owner.call("MGET", "{t}a", "{t}b")[1]), "TRYAGAIN")
-        connection = owner.connect()
-        self.addCleanup(connection.close)
-        stable = threading.Timer(
-            0.5, lambda: connection.text("CLUSTER", "SETSLOT", slot, "STABLE"))
-        stable.start()
-        self.assertEqual(client.mget("{t}a", "{t}b"), [b"1", None])
-        stable.join()
+        count = 0
+        for source, target in ((owner, other), (other, owner)):
+            source.text("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
+            with source.connect() as waiting:
+                waiting.send("CLUSTER", "GETKEYSINSLOT", slot, 10)
+                while not select.select([waiting.socket], [], [], 0)[0]:
+                    count += 1
+                    self.assertEqual(client.incr("{t}a"), count)
+            self.assertIs(self.cluster.owner_of_slot(slot), target)
+        self.assertEqual(client.incr("{t}a"), count + 1)
 
     def test_a_failover_is_waited_for(self):
         client = self.proxy_client(5)

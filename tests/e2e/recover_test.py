@@ -7,7 +7,7 @@ import subprocess
 from faults.disks import flip_in_the_last_write
 from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, fill
-from harness.cluster import SETTLE_TIMEOUT_S
+from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.replica_set import wait_formed
 
 OK = ("+", b"OK")
@@ -36,7 +36,6 @@ class Recover(E2ETest):
         for command in (("cluster", "status"), ("status",)):
             def names_the_cause(command=command):
                 code, text, _ = cli(*command, "-p", node.port)
-                self.assertNotIn("merge", text)
                 lines = [line for line in text.splitlines()
                          if line.startswith(("PROBLEM", "WARNING"))
                          and not any(cause in line for cause in OTHER_CAUSES)]
@@ -60,7 +59,6 @@ class Recover(E2ETest):
         wait_until(lambda: primary.call("DBSIZE") == (":", str(keys).encode()), SETTLE_TIMEOUT_S,
                    "it has the keys")
         self.assertEqual(primary.call("SET", "after", "v"), OK)
-        self.assertEqual(primary.fields("INFO", "replication")["shard_consistency"], "strict")
 
     def test_it_refuses_while_a_majority_is_sound(self):
         members = self.start_set()
@@ -82,7 +80,7 @@ class Recover(E2ETest):
         self.assertIn("writes that no survivor has are lost", asked.stdout)
         self.assertIn("pass --yes", asked.stderr)
         self.assertFalse(heir.is_primary())
-        self.assertIn("back to three members", self.recover(heir, heir))
+        self.assertIn("back to 3 members", self.recover(heir, heir))
         self.assertEqual(heir.call("SET", "alone", "v"), OK)
         self.assert_whole_again(members, KEYS + 1)
 
@@ -144,8 +142,38 @@ class Recover(E2ETest):
         self.recover(replica, replica)
         self.assert_whole_again(members, KEYS)
 
-    def test_a_shard_of_a_strict_cluster(self):
-        cluster = self.new_set(*QUICK, "--cluster-consistency", "strict", count=6, shards=2).start()
+    def test_a_set_of_two_goes_on_with_either_member(self):
+        for is_primary_lost in (True, False):
+            members = self.new_set(*QUICK, count=2).start()
+            primary, (replica,) = members.primary(), members.replicas()
+            self.assertEqual(primary.call("SET", "before", "v"), OK)
+            lost, heir = (primary, replica) if is_primary_lost else (replica, primary)
+            lost.kill()
+            self.assertIn("back to 2 members", self.recover(heir, heir))
+            self.assertEqual(heir.call("SET", "alone", "v"), OK)
+            self.assert_whole_again(members, 2)
+            for node in members.nodes:
+                node.kill()
+
+    def test_a_shard_of_two_is_recovered_only_without_its_witness(self):
+        cluster = Cluster(self, 6, node_timeout_ms=500).create(3)
+        primary, heir = cluster[0], cluster[3]
+        self.assertEqual(primary.call("SET", "b", "v"), OK)
+        heir.kill()
+        primary.await_suspicion(1)
+        code, _, error = cli("cluster", "recover", "-p", primary.port, "--yes")
+        self.assertEqual(code, 2)
+        self.assertIn("a majority of the members is sound", error)
+        # The witness knows of a write that the replica lacks, so it won't elect the replica.
+        self.assertEqual(primary.call("SET", "{b}lost", "v"), OK)
+        primary.kill()
+        heir.start()
+        heir.await_suspicion(1)
+        self.assertIn("knows of writes", self.recover(cluster[1], heir))
+        wait_until(lambda: heir.call("GET", "b") == ("$", b"v"), SETTLE_TIMEOUT_S, "it serves")
+
+    def test_a_shard_of_a_cluster(self):
+        cluster = self.new_set(*QUICK, count=6, shards=2).start()
         owner = next(node for node in cluster.nodes if node.call("SET", "b", "v") == OK
                      and node.is_primary() and "db0" in node.text("INFO", "keyspace"))
         heir, other = [node for node in cluster.nodes

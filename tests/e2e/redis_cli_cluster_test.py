@@ -1,36 +1,122 @@
 #!/usr/bin/env python3
-"""`redis-cli --cluster`, as Debian has it, against six nodes with data."""
+"""`redis-cli --cluster`, as Debian has it, against six nodes with default options that it has made a cluster."""
 
 import json
 import os
 import subprocess
 import tempfile
+import threading
 import unittest
 
 from harness.case import main, wait_until
 from harness.cli import CompareCase, fill
-from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
+from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.quick import heavy
-from harness.resp import Connection
+from harness.resp import Connection, ConnectionClosed
 from harness.server import find_redis_server, free_port
 
 GREEN = ("[OK] All nodes agree about slots configuration.", "[OK] All 16384 slots covered.")
 KEYS = 3000
 
 
+class Writer(threading.Thread):
+    """Adds keys through a cluster while it is open, and notes those that were acknowledged."""
+
+    def __init__(self, port, tags):
+        super().__init__()
+        self.entry = port
+        self.tags = tags
+        self.acknowledged = []
+        self.errors = set()  # the codes of the errors, but for MOVED
+        self.stopping = threading.Event()
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stopping.set()
+        self.join()
+
+    def run(self):
+        connections = {}
+        port, number = self.entry, 0
+        while not self.stopping.is_set():
+            key = f"{{{self.tags[number % len(self.tags)]}}}{number}"
+            try:
+                if port not in connections:
+                    connections[port] = Connection(port)
+                kind, text = connections[port].call("SET", key, "v")
+            except (OSError, ConnectionClosed):
+                if port in connections:
+                    connections.pop(port).close()
+                kind, text, port = "-", b"BROKEN", self.entry
+            if kind == "-" and text.startswith(b"MOVED"):
+                port = int(text.rpartition(b":")[2])
+                continue
+            number += 1
+            if kind == "-":
+                self.errors.add(text.split()[0].decode())
+            else:
+                self.acknowledged.append(key)
+        for connection in connections.values():
+            connection.close()
+
+    def await_writes(self):
+        """Until a further write with each tag is acknowledged."""
+        begin = len(self.acknowledged)
+        wait_until(lambda: len({key.partition("}")[0] for key in self.acknowledged[begin:]})
+                   == len(self.tags), SETTLE_TIMEOUT_S, "all shards take writes")
+
+
 class RedisCliCluster(CompareCase):
     def setUp(self):
         super().setUp()
-        self.cluster = Cluster(self, 6).create(3)
-        self.address = f"127.0.0.1:{self.cluster[0].port}"
+        self.cluster = Cluster(self, 0)
+        addresses = [self.start_node()[1] for _ in range(6)]
+        text = self.run_cli("create", *addresses, "--cluster-replicas", 1, "--cluster-yes")
+        self.assertIn(GREEN[1], text)
+        self.address = addresses[0]
+        wait_until(lambda: all(node.is_linked() for node in self.cluster.nodes[3:]),
+                   SETTLE_TIMEOUT_S, "the replicas follow")
+        self.cluster.wait_ok()
+        for primary in self.cluster.nodes[:3]:
+            wait_until(lambda node=primary: self.cluster.replica_of(node), SETTLE_TIMEOUT_S,
+                       "it knows its replica")
+            self.cluster.wait_members(primary)
         for number in range(300):
-            owner = self.cluster.owner_of_slot(
-                int(self.cluster[0].text("CLUSTER", "KEYSLOT", f"own:{number}")))
-            owner.text("SET", f"own:{number}", number)
+            self.ask("SET", f"own:{number}", number)
 
-    def run_cli(self, *args, code=0):
+    def start_node(self):
+        """The node, which is now among `self.cluster`, and its address for redis-cli."""
+        bus_port = free_port()
+        server = self.start_server("--cluster-enabled", "yes", "--cluster-port", bus_port)
+        node = self.cluster.adopt(server, bus_port)
+        self.addCleanup(node.disconnect)
+        return node, f"127.0.0.1:{server.port}"
+
+    def ask(self, *command):
+        """The reply of the node that owns the key."""
+        node = self.cluster[2]
+        kind, text = node.call(*command)
+        if kind == "-" and text.startswith(b"MOVED"):
+            port = int(text.rpartition(b":")[2])
+            return next(node for node in self.cluster.nodes if node.port == port).text(*command)
+        self.assertNotEqual(kind, "-", text)
+        return text.decode() if isinstance(text, bytes) else text
+
+    def assert_nothing_lost(self, writer):
+        self.assertEqual([key for key in writer.acknowledged if self.ask("GET", key) != "v"], [])
+        for number in range(300):
+            self.assertEqual(self.ask("GET", f"own:{number}"), str(number))
+
+    def await_keys(self, count):
+        """A source removes the rows of its slots a moment after their move."""
+        wait_until(lambda: self.keys() == count, SETTLE_TIMEOUT_S, "each key is there once")
+
+    def run_cli(self, *args, code=0, answer=b""):
         done = subprocess.run(["redis-cli", "--cluster", *map(str, args)], capture_output=True,
-                              timeout=120, check=False)
+                              input=answer, timeout=120, check=False)
         text = done.stdout.decode() + done.stderr.decode()
         self.assertEqual(done.returncode, code, text)
         return text
@@ -59,15 +145,35 @@ class RedisCliCluster(CompareCase):
             self.assertIn(line, text)
         self.check()
 
-    @heavy
+    def test_each_primary_is_replaced_by_itself_and_nothing_is_lost(self):
+        primary = self.cluster[0]
+        replica, = self.cluster.replica_of(primary)
+        with Writer(self.cluster[2].port, ["b", "c", "a"]) as writer:  # a tag for each shard
+            for lost, heir in ((primary, replica), (replica, primary)):
+                writer.await_writes()
+                lost.kill()
+                wait_until(heir.is_primary, SETTLE_TIMEOUT_S, "the replica has taken over")
+                writer.await_writes()
+                lost.start()
+                wait_until(lambda node=lost: node.is_linked() and "not-counted" not in node.text("INFO", "problems"),
+                           SETTLE_TIMEOUT_S, "it follows")
+        self.check()
+        self.assert_nothing_lost(writer)
+
     def test_slots_go_where_they_are_wanted(self):
-        self.run_cli("reshard", self.address, "--cluster-from", self.cluster[0].id(),
-                     "--cluster-to", self.cluster[1].id(), "--cluster-slots", "400", "--cluster-yes")
+        tags = [tag for tag in map(str, range(2000))
+                if int(self.cluster[0].text("CLUSTER", "KEYSLOT", tag)) < 100]
+        with Writer(self.cluster[0].port, tags) as writer:
+            self.run_cli("reshard", self.address, "--cluster-from", self.cluster[0].id(),
+                         "--cluster-to", self.cluster[1].id(), "--cluster-slots", 100, "--cluster-yes")
+            writer.await_writes()
+        self.assertEqual(writer.errors, set())
         self.assertEqual(self.cluster.owner_of_slot(0).id(), self.cluster[1].id())
         self.check()
         self.run_cli("rebalance", self.address, "--cluster-threshold", "1")
         self.check()
-        self.assertEqual(self.keys(), 300)
+        self.assert_nothing_lost(writer)
+        self.await_keys(300 + len(writer.acknowledged))
         slots = [sum(int(part.partition("-")[2] or part) - int(part.partition("-")[0]) + 1
                      for part in known["slots"]) for known in self.cluster[0].nodes().values()]
         self.assertEqual(sorted(slots)[3:], [5461, 5461, 5462])
@@ -76,59 +182,60 @@ class RedisCliCluster(CompareCase):
             self.assertEqual(node.call("CONFIG", "GET", "cluster-node-timeout")[1][1][1], b"3000")
         self.check()
 
-    def test_a_move_that_was_left_open_is_fixed(self):
+    def test_what_was_left_half_done_is_fixed(self):
         source, target = self.cluster[0], self.cluster[1]
-        key = next(f"own:{i}" for i in range(300)
-                   if int(source.text("CLUSTER", "KEYSLOT", f"own:{i}")) < 5461)
-        slot = source.text("CLUSTER", "KEYSLOT", key)
-        target.text("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id())
-        source.text("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
-        source.text("MIGRATE", "127.0.0.1", target.port, key, 0, 5000)
-        text = self.run_cli("check", self.address, code=1)
-        self.assertIn("in migrating state", text)
-        self.run_cli("fix", self.address)
+        slots = {int(source.text("CLUSTER", "KEYSLOT", f"own:{i}")): i for i in range(300)}
+        moved, dropped = sorted(slots)[:2]
+        # A reshard that is stopped here leaves no open slot.
+        target.text("CLUSTER", "SETSLOT", moved, "IMPORTING", source.id())
+        source.text("CLUSTER", "SETSLOT", moved, "MIGRATING", target.id())
+        wait_until(lambda: self.cluster.owner_of_slot(moved) is target, SETTLE_TIMEOUT_S, "it moves")
         self.check()
-        self.assertEqual(self.keys(), 300)
-        self.assertEqual(self.cluster.owner_of_slot(int(slot)).text("GET", key), key[4:])
+        source.text("CLUSTER", "DELSLOTS", dropped)
+        wait_until(lambda: not any(node.is_ok() for node in self.cluster.nodes), SETTLE_TIMEOUT_S,
+                   "all know that the slot has no owner")
+        self.assertIn("Not all 16384 slots are covered", self.run_cli("check", self.address, code=1))
+        self.run_cli("fix", self.address, answer=b"yes\n")
+        self.check()
+        for slot in (moved, dropped):
+            self.assertEqual(self.ask("GET", f"own:{slots[slot]}"), str(slots[slot]))
+        self.await_keys(300)
 
     @heavy
     def test_a_primary_comes_takes_its_share_and_goes(self):
-        bus_port = free_port()
-        server = self.start_server("--cluster-enabled", "yes", "--cluster-port", bus_port)
-        added = self.cluster.adopt(server, bus_port)
-        self.addCleanup(added.disconnect)
-        self.run_cli("add-node", f"127.0.0.1:{server.port}@{bus_port}", self.address)
+        added, address = self.start_node()
+        self.run_cli("add-node", f"{address}@{added.bus_port}", self.address)
         self.cluster.wait_known(7)
         self.cluster.wait_ok()
-        # A tenth of the others' share: redis-cli takes its time for each slot.
-        self.run_cli("rebalance", self.address, "--cluster-use-empty-masters",
-                     "--cluster-weight", f"{added.id()}=0.1")
-        self.check()
-        self.assertGreater(added.keys(), 0)
-        self.assertEqual(self.keys(), 300)
-        self.run_cli("rebalance", self.address, "--cluster-weight", f"{added.id()}=0")
-        self.check()
-        self.assertEqual(self.keys(), 300)
-        name = added.id()
-        self.run_cli("del-node", self.address, name)
+        with Writer(self.cluster[0].port, [f"own:{number}" for number in range(300)]) as writer:
+            self.run_cli("rebalance", self.address, "--cluster-use-empty-masters",
+                         "--cluster-weight", f"{added.id()}=0.03", "--cluster-threshold", "0.1")
+            self.check()
+            self.assertGreater(added.keys(), 0)
+            self.run_cli("rebalance", self.address, "--cluster-weight", f"{added.id()}=0",
+                         "--cluster-threshold", "0.1")
+            self.check()
+        self.assertEqual(writer.errors, set())
+        self.run_cli("del-node", self.address, added.id())
         self.cluster.nodes.remove(added)
         self.cluster.wait_known(6)
         self.check()
+        self.assert_nothing_lost(writer)
+        self.await_keys(300 + len(writer.acknowledged))
 
     def test_a_node_comes_and_goes(self):
-        bus_port = free_port()
-        server = self.start_server("--cluster-enabled", "yes", "--cluster-port", bus_port)
-        added = Node(server, bus_port)
-        self.addCleanup(added.disconnect)
-        text = self.run_cli("add-node", f"127.0.0.1:{server.port}@{bus_port}", self.address,
+        added, address = self.start_node()
+        text = self.run_cli("add-node", f"{address}@{added.bus_port}", self.address,
                             "--cluster-slave", "--cluster-master-id", self.cluster[1].id())
         self.assertIn("[OK] New node added correctly.", text)
         wait_until(added.is_linked, SETTLE_TIMEOUT_S, "the new node follows")
         self.check()
         text = self.run_cli("del-node", self.address, added.id())
         self.assertNotIn("ERR", text)
+        self.cluster.nodes.remove(added)
         self.cluster.wait_known(6)
         self.check()
+        self.assertEqual(self.ask("SET", "c", "v"), "OK")
 
     @unittest.skipUnless(find_redis_server(), "no redis-server")
     def test_a_redis_is_imported(self):

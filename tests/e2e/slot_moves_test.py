@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Slots that go to another shard: by CLUSTER MIGRATESLOTS under load, with either side killed at any
-moment, and key by key, by MIGRATE."""
+moment, and by the commands with which an operator places slots by hand."""
 
 import os
 import random
+import signal
 import threading
 import time
 
@@ -190,33 +191,72 @@ class SlotMoves(CompareCase):
         self.cluster.wait_ok()
         self.check_all({key: "0" for key in self.slots})
 
-    def test_keys_go_one_by_one(self):
+    def test_setslot_orders_a_move_whose_failure_is_an_error(self):
         source, target = self.cluster[0], self.cluster[1]
         key, slot = next((k, s) for k, s in self.slots.items() if s < SLOTS // 3)
-        source.text("SET", key, "v", "PX", "100000")
-        to = ("127.0.0.1", target.port, "", 0, 5000)
-        self.assertEqual(source.text("MIGRATE", *to[:2], "{" + key + "}none", *to[3:]), "NOKEY")
-        self.assertIn("MOVED", error(source.call("MIGRATE", *to[:2], key, *to[3:])))
+        self.assertIn("is not on its way here",
+                      error(target.call("CLUSTER", "SETSLOT", slot, "NODE", target.id())))
+        # The target's replica confirms nothing, so the move lasts until it is canceled.
+        replica = self.cluster.replica_of(target)[0]
+        os.kill(replica.server.process.pid, signal.SIGSTOP)
+        try:
+            source.text("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
+            source.text("CLUSTER", "CANCELSLOTMIGRATIONS")
+        finally:
+            os.kill(replica.server.process.pid, signal.SIGCONT)
+        self.assertIn("has failed: canceled", error(source.call("CLUSTER", "GETKEYSINSLOT", slot, 10)))
+        self.assertIn(("$", key.encode()), source.call("CLUSTER", "GETKEYSINSLOT", slot, 10)[1])
+
         target.text("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id())
         source.text("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
-        others = [k for k, s in self.slots.items() if s == slot]
+        self.assertEqual(source.call("CLUSTER", "GETKEYSINSLOT", slot, 10), ("*", []))
+        self.assertTrue(error(source.call("GET", key)).startswith(f"MOVED {slot} "))
+        for node in (target, source, self.cluster[2]):
+            node.text("CLUSTER", "SETSLOT", slot, "NODE", target.id())
+        target.text("ASKING")
+        self.assertEqual(target.text("GET", key), "0")
+
+        empty = next(s for s in range(SLOTS // 3) if s not in self.slots.values())
+        for node in (source, target):
+            node.text("CLUSTER", "SETSLOT", empty, "NODE", target.id())
+        self.assertIs(self.owner(empty), target)
+        self.check_all({key: "0" for key in self.slots})
+
+    def test_keys_of_a_slot_that_is_deleted_stay_or_are_set_aside(self):
+        source, target = self.cluster[0], self.cluster[1]
+        key, slot = next((k, s) for k, s in self.slots.items() if s < SLOTS // 3)
+        source.text("CLUSTER", "DELSLOTS", slot)
+        self.assertIn("CLUSTERDOWN", error(source.call("GET", key)))
+        source.text("CLUSTER", "ADDSLOTS", slot)
+        self.assertEqual(source.text("GET", key), "0")
+        for node in (target, source):
+            node.text("CLUSTER", "DELSLOTS", slot)
+        target.text("CLUSTER", "ADDSLOTS", slot)
+        self.assertIs(self.owner(slot), target)
+        wait_until(lambda: source.fields("INFO", "replication")["set_aside_entries"] == "1",
+                   SETTLE_TIMEOUT_S, "the keys are set aside")
+        self.assertIn(key, str(source.call("CLUSTER", "LISTSETASIDE")))
+
+    def test_migrate_moves_keys_to_another_server(self):
+        source = self.cluster[0]
+        key = next(k for k, s in self.slots.items() if s < SLOTS // 3)
+        source.text("SET", key, "v", "PX", "100000")
+        self.assertIn("MOVED", error(source.call("MIGRATE", "127.0.0.1", self.cluster[1].port, key, 0, 5000)))
+        server = self.start_server()
+        other = self.connect(server)
+        to = ("127.0.0.1", server.port, "", 0, 5000)
         self.assertEqual(source.text("MIGRATE", *to, "COPY", "KEYS", key), "OK")
         self.assertEqual(source.text("GET", key), "v")
-        refusal = error(source.call("MIGRATE", *to, "KEYS", *others))
+        refusal = error(source.call("MIGRATE", *to, "KEYS", key))
         self.assertTrue(refusal.startswith("ERR Target instance replied with error: BUSYKEY"), refusal)
         self.assertEqual(source.text("MIGRATE", *to, "REPLACE", "KEYS", key), "OK")
-        self.assertEqual(source.text("MIGRATE", *to, "KEYS", *others), "NOKEY")
-        self.assertTrue(error(source.call("GET", key)).startswith(f"ASK {slot} "))
-        target.text("ASKING")
-        self.assertEqual(target.text("GET", key), "v")
-        target.text("ASKING")
-        self.assertGreater(int(target.text("PTTL", key)), 90000)
+        self.assertEqual(source.text("MIGRATE", *to, "KEYS", key), "NOKEY")
+        self.assertGreater(int(other.call("PTTL", key)[1]), 90000)
         # As redis-server 7.0.15 has it for this value with an expiry, and for no key.
-        self.assertEqual([text for _, text in target.call("DEBUG", "DIGEST-VALUE", key, "none")[1]],
+        self.assertEqual([text for _, text in other.call("DEBUG", "DIGEST-VALUE", key, "none")[1]],
                          [b"311b17018163335616e089f6b951c82c477335ac", b"0" * 40])
-        for node in (target, source):
-            node.text("CLUSTER", "SETSLOT", slot, "NODE", target.id())
-        self.assertIn("MOVED", error(source.call("MIGRATE", "127.0.0.1", 1, key, 0, 100)))
+        self.assertEqual(other.call("MIGRATE", "127.0.0.1", source.port, key, 0, 5000), ("+", b"OK"))
+        self.assertEqual(source.text("GET", key), "v")
 
 
 if __name__ == "__main__":

@@ -42,6 +42,19 @@ uint16_t index_of(const Routing& routing, const NodeId& id) {
 
 NodeId node_id(char digit) { return *NodeId::parse(std::string(40, digit)); }
 
+Status FakeMoves::order(uint16_t slot, const NodeId&) {
+  orders.insert_or_assign(slot, Status::incomplete("under way"));
+  return {};
+}
+
+std::optional<Status> FakeMoves::take_outcome(uint16_t slot) {
+  const auto order = orders.find(slot);
+  if (order == orders.end()) return std::nullopt;
+  const Status outcome = order->second;
+  if (!outcome.is(StatusCode::kIncomplete)) orders.erase(order);
+  return outcome;
+}
+
 FakeCluster::FakeCluster(const std::vector<FakeMember>& members) {
   MembershipState state;
   state.id = members.front().id;
@@ -59,6 +72,9 @@ FakeCluster::FakeCluster(const std::vector<FakeMember>& members) {
   membership_ = std::make_unique<Membership>(options, state, random_, now());
   membership_->set_wall_ms(1'700'000'000'000);
   gate().set_serve_until(UINT64_MAX);
+  gate().set_lease_until({UINT64_MAX, UINT64_MAX});
+  constexpr uint64_t kEnd = UINT64_MAX - 1;
+  gate().set_commit_point({kTerm, kEnd, kEnd, kEnd});
   obey_membership();
 }
 
@@ -80,12 +96,7 @@ Routing FakeCluster::current_routing() const {
       routing.owner[slot] = owner;
     }
   }
-  for (const auto& [slot, to] : membership_->epochs().migrating) {
-    routing.migrating.push_back({slot, index_of(routing, to)});
-  }
-  for (const auto& [slot, from] : membership_->epochs().importing) {
-    routing.importing.push_back({slot, index_of(routing, from)});
-  }
+  routing.quorum.term = kTerm;
   return routing;
 }
 

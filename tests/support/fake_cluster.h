@@ -7,8 +7,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
-#include <stdexcept>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,9 +32,34 @@ struct FakeMember {
   NodeId shard = {};  // no node: its primary's id, or its own
 };
 
+/// Moves nothing. A test ends an order by setting its outcome.
+class FakeMoves final : public SlotMoves {
+ public:
+  std::map<uint16_t, Status> orders;
+  std::vector<std::function<bool()>> watchers;
+
+  /// Calls the watchers, as after a step of a move.
+  void step() {
+    std::erase_if(watchers, [](const std::function<bool()>& is_done) { return is_done(); });
+  }
+
+  void start(const SlotRanges&, const NodeId&) override {}
+  size_t cancel() override { return 0; }
+  std::vector<SlotMigration> migrations() const override { return {}; }
+  SlotRanges leaving() const override { return {}; }
+  SlotRanges arriving() const override { return {}; }
+  Status order(uint16_t slot, const NodeId& target) override;
+  std::optional<Status> take_outcome(uint16_t slot) override;
+  void cancel_order(uint16_t slot) override { orders.erase(slot); }
+  void watch(std::function<bool()> is_done) override { watchers.push_back(std::move(is_done)); }
+};
+
 class FakeCluster final : public Cluster {
  public:
-  /// The first is this node.
+  /// The term of the routing.
+  static constexpr Term kTerm = 1;
+
+  /// The first is this node. As a primary it has a lease, and all of its log is committed.
   explicit FakeCluster(const std::vector<FakeMember>& members);
   ~FakeCluster() override;
 
@@ -41,6 +67,8 @@ class FakeCluster final : public Cluster {
   Routing current_routing() const;
 
   // What is answered, and what was asked.
+  TimeMs now_ms = 1000;
+  FakeMoves moves;
   ReplicationStatus status;
   std::vector<LinkInfo> link_list;
   TransportStats traffic_stats;
@@ -77,10 +105,10 @@ class FakeCluster final : public Cluster {
   bool publish(std::string channel, std::string message, bool to_shard) override;
   std::vector<LinkInfo> links() const override { return link_list; }
   TransportStats traffic() const override { return traffic_stats; }
-  SlotMoves& mover() override { throw std::logic_error("no slots move here"); }
+  SlotMoves& mover() override { return moves; }
   Membership& membership() override { return *membership_; }
   void obey_membership() override;
-  TimeMs now() const override { return 1000; }
+  TimeMs now() const override { return now_ms; }
   Status reset(bool hard) override;
   Status store() override;
 

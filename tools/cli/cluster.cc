@@ -48,8 +48,13 @@ std::string slots_text(const SlotRanges& slots) {
   return text;
 }
 
-void print_members(const std::vector<ClusterMember>& members,
-                   const std::vector<HealthProblem>& problems) {
+// Empty: the primary's shard has no hosted witness, or the primary can't be asked.
+std::string witness_of(ClusterClient& cluster, const ClusterMember& primary) {
+  if (!can_be_asked(primary)) return {};
+  return field_text(parse_info(reply_text(cluster.ask(primary, {"INFO", "replication"}))), "shard_witness");
+}
+
+void print_members(ClusterClient& cluster, const std::vector<ClusterMember>& members) {
   const auto address = [](const ClusterMember& member) {
     return member.has_address() ? member.address() : "no address";
   };
@@ -60,9 +65,7 @@ void print_members(const std::vector<ClusterMember>& members,
   for (const ClusterMember& member : members) {
     if (!member.primary.empty()) continue;
     covered += member.slots.count();
-    const bool waits = std::ranges::any_of(problems, [&member](const HealthProblem& problem) {
-      return problem.kind == "no-place" && problem.node == member.address();
-    });
+    const bool waits = waits_for_place(cluster, member);
     std::printf("%s  %s  %u slots%s\n", member.id.substr(0, 8).c_str(), address(member).c_str(),
                 member.slots.count(), waits ? ", waits for a place" : state(member));
     if (!member.slots.empty()) std::printf("    slots %s\n", slots_text(member.slots).c_str());
@@ -71,6 +74,9 @@ void print_members(const std::vector<ClusterMember>& members,
       std::printf("    replica %s  %s%s\n", replica.id.substr(0, 8).c_str(),
                   address(replica).c_str(), state(replica));
     }
+    if (std::ranges::count(members, member.id, &ClusterMember::primary) != 1) continue;
+    if (const std::string host = witness_of(cluster, member); !host.empty())
+      std::printf("    witness at %s\n", host.c_str());
   }
   std::printf("%u of %u slots have an owner\n", covered, unsigned{kSlotCount});
 }
@@ -84,10 +90,11 @@ Status confirmed(const ClusterOptions& options) {
   return confirm("Do it?");
 }
 
-// Prints those that need attention. False if there is none.
+// Prints those that need attention, and the advice to add a witness. False if none needs attention.
 bool print_problems(const std::vector<HealthProblem>& problems) {
   std::set<std::string> printed;  // several nodes may say the same of a seed
   for (const HealthProblem& problem : problems) {
+    if (problem.kind == "no-witness") std::printf("ADVICE  %s\n", problem.text().c_str());
     if (!needs_attention(problem) || !printed.insert(problem.text()).second) continue;
     std::printf("%s  %s\n", problem.level == Severity::kCritical ? "PROBLEM" : "WARNING",
                 problem.text().c_str());
@@ -245,13 +252,16 @@ int show_cluster(const ClusterOptions& options) {
   ClusterMembers nodes = *members;
   std::erase_if(nodes,
                 [&](const ClusterMember& node) { return machines.find(node.id) != nullptr; });
-  print_members(nodes, problems);
+  print_members(cluster, nodes);
   if (!machines.machines.empty())
     std::printf("%s%s", machine_table_text(machines).c_str(),
                 placement_text(machines, kStepsInStatus).c_str());
   const Result<bool> serves = cluster.is_serving(ClusterClient::entry());
   if (!serves.ok()) return report_failure(serves.status());
-  const bool ok = *serves;
+  // The other shards serve without a shard that is lost, but its slots are not served.
+  uint32_t served = 0;
+  for (const ClusterMember& member : *members) served += member.failed ? 0 : member.slots.count();
+  const bool ok = *serves && served != 0;
   const bool down = std::any_of(members->begin(), members->end(),
                                 [](const ClusterMember& member) { return member.failed; });
   const bool has_problems = print_problems(problems);
@@ -261,11 +271,12 @@ int show_cluster(const ClusterOptions& options) {
            (problem.kind == "disk-full" && node.ok() && (*node)->is_primary());
   });
   std::printf("the cluster is %s\n", !ok            ? "NOT SERVING"
+                                     : served < kSlotCount ? "NOT SERVING some slots"
                                      : refuses      ? "REFUSING WRITES"
                                      : down         ? "serving, with nodes down"
                                      : has_problems ? "serving, with problems"
                                                     : "ok");
-  return ok && !down && !has_problems ? kExitOk : kExitUnhealthy;
+  return ok && served == kSlotCount && !down && !has_problems ? kExitOk : kExitUnhealthy;
 }
 
 Result<ClusterMember> node_at(const std::string& text) {
@@ -326,10 +337,10 @@ int replace_shard(const ClusterOptions& options, const ClusterMembers& members,
   return carry_out(options, members, ClusterClient::entry(), *steps);
 }
 
-// The nodes of a cluster must agree on these options, and a set changes their defaults.
+// The nodes of a cluster must agree on these options.
 void print_other_settings(ClusterClient& cluster, const ClusterMember& added) {
   for (const char* const option :
-       {"cluster-node-timeout", "cluster-consistency", "cluster-databases"}) {
+       {"cluster-node-timeout", "cluster-databases"}) {
     const std::string theirs = option_of(cluster, added, option);
     const std::string ours = option_of(cluster, ClusterClient::entry(), option);
     if (theirs.empty() || ours.empty() || theirs == ours) continue;
@@ -450,11 +461,7 @@ int rebalance(const ClusterOptions& options) {
   if (!steps.ok()) return report_failure(steps.status());
   for (const ClusterMember& member : *members) {
     if (!waits_for_place(cluster, member)) continue;
-    const bool gets_slots = std::ranges::any_of(
-        *steps, [&member](const OperationStep& step) { return step.peer.id == member.id; });
-    std::printf("%s%s %s: a strict shard needs three nodes\n", gets_slots ? "WARNING  " : "",
-                member.address().c_str(),
-                gets_slots ? "will refuse its slots until it has two replicas" : "gets no slots");
+    std::printf("%s gets no slots: it waits for its replicas\n", member.address().c_str());
   }
   if (steps->empty()) {
     std::puts("every primary has its share already");
@@ -618,8 +625,9 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
   }
   declare("recover", "Go on with the survivors after a majority is lost for good", recover_majority)
       .first->footer(
-          "The most complete survivor of each such shard becomes its primary, and the lost members\n"
-          "are forgotten. Writes that no survivor has are lost. Refused if a majority is sound.");
+          "In each such shard, the survivor with the longest log becomes the primary, and the lost\n"
+          "members are forgotten. Writes that only other survivors have are set aside, and those that\n"
+          "no survivor has are lost. Refused if a majority is sound.");
 }
 
 }  // namespace syntropy

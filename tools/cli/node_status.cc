@@ -109,7 +109,7 @@ Result<NodeStatus> read_node_status(const InfoFields& fields, std::string_view s
   status.write_stalled = info.flag("storage_write_stalled");
   status.sync_policy = sync_policy;
   read_durability(info, &status);
-  status.listed = problems_of_node(fields, {});
+  status.listed = read_problems(fields);
   return status;
 }
 

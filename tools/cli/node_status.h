@@ -73,7 +73,7 @@ struct NodeStatus {
   uint64_t clock_refusals = 0;  // stamps of others too far ahead to be followed
   uint64_t clock_worst_drift_ms = 0;
 
-  std::vector<HealthProblem> listed;  // problems_of_node()
+  std::vector<HealthProblem> listed;  // read_problems()
   /// What only other nodes of its cluster know. These are warnings, whatever their level.
   std::vector<HealthProblem> elsewhere;
 

@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <string>
 
-#include "server/protocol/resp/dialect.h"
+#include "server/protocol/resp/redis_version.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "tools/cli/commands.h"
 
@@ -16,7 +16,7 @@ void add_version_command(CLI::App& app, int* exit_code) {
   command->callback([exit_code] {
     std::printf("syntropy %s (reads stores up to format %u, speaks the protocol of Redis %s)\n",
                 std::string(server_version()).c_str(), kStoreFormat,
-                std::string(redis_version()).c_str());
+                std::string(kRedisVersion).c_str());
     *exit_code = kExitOk;
   });
 }

@@ -92,7 +92,7 @@ constexpr FieldMetric kFieldMetrics[] = {
     {"total_disk_fetches", "syntropy_disk_fetches_total", "Commands that waited for the disk."},
     {"merkle_mended_rows", "syntropy_rows_repaired_total", "Rows that differed on a replica."},
     {"set_aside_entries", "syntropy_set_aside_entries",
-     "Entries of writes that the shard could not merge."},
+     "Entries of writes that the shard has set aside."},
     {"set_aside_transactions", "syntropy_set_aside_transactions",
      "Transactions that are set aside."},
     {"set_aside_bytes", "syntropy_set_aside_bytes", "Size of the entries that are set aside."},
@@ -310,7 +310,7 @@ HttpResponse metrics_of(ServerContext& server) {
   out.add("redis_instance_info", "Role and version of the node.", labels, 1);
   for (const FieldMetric& metric : kFieldMetrics) out.add(metric, info);
   add_labelled_metrics(info, &out);
-  for (const HealthProblem& problem : read_problems(info).value_or(std::vector<HealthProblem>())) {
+  for (const HealthProblem& problem : read_problems(info)) {
     out.add("syntropy_problem", "1 for each current problem.",
             metric_label("level", severity_name(problem.level)) + "," +
                 metric_label("kind", problem.kind) + "," + metric_label("node", problem.node),

@@ -56,7 +56,7 @@ json node_json(const ClusterMember& member, const InfoFields& info, const InfoFi
   if (info.empty()) return node;
   node["recent_ops_per_sec"] = field_text(info, "recent_ops_per_sec");
   node["keys"] = field_number(parse_info_parts(field_text(info, "db0")), "keys");
-  node["consistency"] = field_text(info, "shard_consistency");
+  node["witness_host"] = field_text(info, "shard_witness");
   node["backup_role"] = field_text(info, "backup_role");
   node["following"] = field_text(info, "master_link_status") == "up";
   if (const InfoFields link = replica_line(primary, "slave", member); !link.empty()) {

@@ -1,15 +1,22 @@
-// What SlotMover does with slots that come, and with rows that are of no use here any more.
+// What SlotMover does with slots that come, and with queries about its own.
 
 #include <algorithm>
 #include <utility>
 
 #include "server/cluster/moves/slot_mover.h"
 #include "server/system/logger.h"
-#include "storage/merge/purge_scan.h"
 
 namespace syntropy {
 
-// --- imports -------------------------------------------------------------------------------------
+// A yes lets the other shard remove its rows of the slots, so it must still hold after a failover here.
+bool SlotMover::serves(const SlotRanges& slots, TimeMs now) const {
+  const ShardGroup& group = membership().group();
+  // The other shard may be the target. Before it has accepted a move, the move relies on none of its rows.
+  const bool is_leaving = export_ && export_->session->stage() > SlotExport::Stage::kOffering &&
+                          export_->session->slots().intersects(slots);
+  return membership().custodian().is_settled() && now < group.lease_until() && !is_leaving &&
+         group.slots().served.contains(slots) && !group.slots().split_slots().intersects(slots);
+}
 
 void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   Membership& membership = this->membership();
@@ -21,21 +28,12 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   if (membership.has_lost_data() || membership.health(now) == ClusterHealth::kCutOff) {
     return refuse("the target can't take slots now", true);
   }
-  const RowCoverage coverage = keyspace_.coverage();
-  HlcStamp flushed = 0;
-  for (const HlcStamp stamp : coverage.flush_stamps) flushed = std::max(flushed, stamp);
-  if (offer.hand_over) {
-    // What is about to go to him who offers is wanted there.
-    const bool leaves =
-        own.given.intersects(slots) || (export_ && export_->session->slots().intersects(slots));
-    if (leaves || !own.slots.contains(slots)) {
-      return refuse("the rows belong to another node", true);
-    }
-    if (!membership.has_settled_slots()) return refuse("the owner has no majority now", true);
-    return import.session.accept(flushed, /*takes_rows=*/!membership.group().is_strict());
+  if (offer.purpose == SlotOffer::Purpose::kQuery) {
+    if (serves(slots, now)) return import.session.accept(0);
+    return refuse("the shard doesn't serve all of the slots now", true);
   }
   Status whole;
-  events_.complete(Copy::kAcknowledged, 0, [&whole](const Status& all) { whole = all; });
+  events_.complete(0, [&whole](const Status& all) { whole = all; });
   if (!whole.ok()) return refuse("in the target's shard: " + std::string(whole.message()), true);
   if (slots.empty() || own.slots.intersects(slots)) {
     return refuse("the target owns some of the slots already", false);
@@ -43,20 +41,22 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   if (!membership.slots().slots_of(import.from).contains(slots)) {
     return refuse("the target doesn't see the source as the owner of the slots yet", true);
   }
-  // Rows that were about to be offered to their owner are wanted here now, as he says himself. He
-  // refuses them while he offers his, so waiting for the end of that would be for long.
-  if (hand_over_ && hand_over_->session->slots().intersects(slots)) {
-    hand_over_->pipe.close();
-    hand_over_.reset();
+  const bool is_reunion = offer.purpose == SlotOffer::Purpose::kReunion;
+  if (!is_reunion && membership.group().slots().orphaned.intersects(slots)) {
+    leftovers_.look_now();
+    return refuse("the target has keys of the slots, which it must set aside first", true);
   }
-  if (removal_.slots.intersects(slots) || arriving().intersects(slots)) {
+  if (!leftovers_.make_way(slots) || arriving().intersects(slots)) {
     return refuse("the target is busy with rows of the slots", true);
   }
   if (const Status expected = membership.expect_slots(slots, import.from, now); !expected.ok()) {
     return refuse("at the target: " + std::string(expected.message()), true);
   }
   if (!events_.persist()) return refuse("the target can't store its state", true);
-  import.session.accept(flushed);
+  HlcStamp floor = is_reunion ? keyspace_.latest_stamp() : 0;
+  const RowCoverage coverage = keyspace_.coverage();
+  for (const HlcStamp flushed : coverage.flush_stamps) floor = std::max(floor, flushed);
+  import.session.accept(floor);
   SlotMigration migration;
   migration.slots = slots;
   migration.source = import.from;
@@ -94,25 +94,36 @@ bool SlotMover::pump_import(Import& import, TimeMs now) {
         });
       });
     }
-    if (ready->secure) {
-      events_.secure([this, stream, serial = import.serial](const Status& done) {
-        const auto at = imports_.find(stream);
-        if (at == imports_.end() || at->second.serial != serial) return;
-        const Status unsettled = Status::unavailable("the shard's slots are changing");
-        at->second.session.secured(membership().has_settled_slots() ? done : unsettled);
-        pump(transport_.now());
-        events_.pumped();
-      });
-    }
+    import.must_secure = import.must_secure || ready->secure;
+    if (import.must_secure) secure(import);
     if (ready->send.empty() && ready->rows.empty()) break;
   }
   return true;
 }
 
+// The source gives the slots away on this answer. So a successor of this node must expect them too.
+void SlotMover::secure(Import& import) {
+  const auto is_expected = [this, slots = import.session.slots(), from = import.from] {
+    const ShardGroup& group = membership().group();
+    const NodeId shard = membership().shard_of(from);
+    return group.committed_slots() != nullptr && group.committed_slots()->may_take(slots, shard) &&
+           group.slots().may_take(slots, shard);
+  };
+  if (!is_expected()) return;
+  import.must_secure = false;
+  events_.secure([this, is_expected, stream = import.pipe.id(), serial = import.serial](const Status& done) {
+    const auto at = imports_.find(stream);
+    if (at == imports_.end() || at->second.serial != serial) return;
+    at->second.session.secured(is_expected() ? done : Status::unavailable("the shard's slots are changing"));
+    pump(transport_.now());
+    events_.pumped();
+  });
+}
+
 // They are this node's from here on, unless they have gone elsewhere meanwhile.
 void SlotMover::take_grant(const NodeId& from, const SlotGrant& grant) {
   if (!events_.leading()) return;
-  const bool had = membership().epochs().slots.contains(grant.slots);
+  const bool had = membership().group().slots().served.contains(grant.slots);
   const Status taken = membership().take_slots(grant.slots, from, grant.epoch, transport_.now());
   if (!taken.ok()) {
     logger().warn("slots {} were offered by {}, but this node could not take them: {}",
@@ -138,129 +149,6 @@ void SlotMover::end_import(StreamId stream) {
     end_note(*at->second.number, "failed", "the connection with the source has ended");
   }
   imports_.erase(at);
-}
-
-// --- spare rows ----------------------------------------------------------------------------------
-
-// Rows of slots that are neither this node's nor on their way here.
-void SlotMover::look_for_strays(TimeMs now) {
-  if (now < strays_at_) return;
-  strays_at_ = UINT64_MAX;
-  work_.read([this, role = roles_left_, lost = lost_] {
-    const Result<SlotRanges> occupied = rows_.occupied_slots();
-    transport_.post([this, role, lost, occupied] {
-      if (role != roles_left_ || !events_.leading()) return;
-      strays_at_ = transport_.now() + options_.strays_ms;
-      if (!occupied.ok()) return events_.pumped();  // the trees are being made
-      const Membership& membership = this->membership();
-      const OwnershipState& own = membership.epochs();
-      lost_.remove(lost.difference(*occupied));
-      lost_.remove(own.slots);
-      SlotRanges strays;
-      for (const NodeId& owner : membership.slots().owners()) {
-        if (owner == membership.self()) continue;
-        strays.add(occupied->intersection(membership.slots().slots_of(owner)));
-      }
-      strays = strays.difference(own.slots).difference(own.spare).difference(arriving());
-      for (const auto& [slot, from] : own.importing) strays.remove({{slot, slot}});
-      if (strays.empty()) return events_.pumped();
-      logger().info("slots {} belong to another node, but still have rows here", strays.text());
-      this->membership().add_spare_slots(strays, transport_.now());
-      (void)events_.persist();
-      events_.pumped();
-    });
-  });
-}
-
-// Offers them to their owner, and removes them when it has had all of them.
-void SlotMover::sweep(TimeMs now) {
-  if (!removal_.slots.empty()) {
-    if (now >= removal_.next_at) remove_step();
-    return;
-  }
-  if (hand_over_) {
-    const SlotRanges owned = this->membership().slots().slots_of(hand_over_->owner);
-    if (!owned.contains(hand_over_->session->slots())) {
-      (void)hand_over_->session->cancel("they now belong to another node");
-    }
-    pump_export(*hand_over_, now);
-    if (hand_over_->session->ended()) end_hand_over();
-    return;
-  }
-  if (now < sweep_at_) return;
-  sweep_at_ = now + options_.sweep_ms;
-  const Membership& membership = this->membership();
-  const SlotRanges spare = membership.epochs().spare.difference(arriving());
-  if (spare.empty() || membership.health(now) == ClusterHealth::kCutOff) return;
-  for (const SlotRange& range : spare.ranges()) {
-    const NodeId owner = membership.slots().owner(range.first);
-    // Another owner in this shard is about to give its slots to this node, and shares this log.
-    if (!owner || owner == membership.self() || membership.group().known().find(owner) != nullptr)
-      continue;
-    hand_over_.emplace(transport_);
-    hand_over_->owner = owner;
-    open(&*hand_over_, spare.intersection(membership.slots().slots_of(owner)),
-         SlotExport::Kind::kHandOver, now);
-    return pump_export(*hand_over_, now);
-  }
-}
-
-void SlotMover::end_hand_over() {
-  const SlotExport& session = *hand_over_->session;
-  const bool done = session.stage() == SlotExport::Stage::kDone;
-  // What has begun to come meanwhile, or is this node's by now, stays.
-  const SlotRanges slots =
-      session.slots().intersection(membership().epochs().spare).difference(arriving());
-  hand_over_->pipe.close();
-  hand_over_.reset();
-  if (!done || slots.empty()) return;
-  removal_.slots = slots;
-  remove_step();
-}
-
-void SlotMover::remove_step() {
-  // Slots that have become this node's own meanwhile are spare no longer.
-  const SlotRanges rest = removal_.slots.intersection(membership().epochs().spare);
-  if (std::exchange(removal_.slots, rest) != rest) removal_.from.clear();
-  if (rest.empty()) {
-    sweep_at_ = transport_.now();
-    pump(transport_.now());
-    return events_.pumped();
-  }
-  if (events_.may_be_read(rest)) {
-    constexpr TimeMs kRetryMs = 10;
-    removal_.next_at = transport_.now() + kRetryMs;
-    return;
-  }
-  removal_.serial = ++serial_;
-  removal_.next_at = UINT64_MAX;
-  const SlotRange range = removal_.slots.ranges().front();
-  const TimeMs began = transport_.now();
-  work_.change([this, began, serial = removal_.serial, range, from = removal_.from] {
-    const Result<PurgeScan> scan =
-        scan_rows(keyspace_, range.first, range.last, UINT64_MAX, from, options_.rows_per_step);
-    const Status done = scan.ok() ? applier_.remove(scan->rows) : scan.status();
-    const std::string next = scan.ok() ? scan->next : std::string();
-    transport_.post([this, began, serial, range, done, next] {
-      if (removal_.serial != serial || removal_.slots.empty()) return;
-      removal_.from = next;
-      if (!done.ok()) {
-        logger().warn("rows of slots {} can't be removed: {}", SlotRanges{range}.text(),
-                      done.message());
-        removal_ = {};  // they are offered again
-      } else if (next.empty()) {
-        removal_.slots.remove(range);
-        if (removal_.slots.empty()) sweep_at_ = transport_.now();
-        membership().remove_spare_slots({range}, transport_.now());
-        (void)events_.persist();
-        logger().info("slots {} hold no rows here any more", SlotRanges{range}.text());
-      }
-      const TimeMs now = transport_.now();
-      removal_.next_at = now + own_rate().pause_after(0, 0, now - began);
-      pump(now);
-      events_.pumped();
-    });
-  });
 }
 
 }  // namespace syntropy

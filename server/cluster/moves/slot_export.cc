@@ -9,7 +9,7 @@ SlotExport::SlotExport(RowSessions& rows, SlotRanges slots, Kind kind, Replicati
                        const SlotExportOptions& options, TimeMs now)
     : rows_(rows),
       slots_(std::move(slots)),
-      hands_over_(kind == Kind::kHandOver),
+      is_reunion_(kind == Kind::kReunion),
       session_(session),
       options_(options),
       stage_(kind == Kind::kGrant ? Stage::kGranting : Stage::kConnecting),
@@ -37,7 +37,7 @@ void SlotExport::disconnected(TimeMs now) {
 void SlotExport::break_off(std::string why, TimeMs now) {
   if (!why.empty()) trouble_ = std::move(why);
   if (std::exchange(linked_, false)) disconnect_ = true;
-  connect_at_ = now + options_.retry_ms;
+  connect_at_ = next_retry(now);
   asker_.reset();
   restamp_.reset();
   settled_ = false;
@@ -46,11 +46,18 @@ void SlotExport::break_off(std::string why, TimeMs now) {
   stage_ = Stage::kConnecting;
 }
 
+// Most obstacles last for a round trip, such as a change of the slots that isn't committed yet.
+TimeMs SlotExport::next_retry(TimeMs now) {
+  constexpr TimeMs kFirstRetryMs = 5;
+  backoff_ms_ = std::min(std::max(2 * backoff_ms_, kFirstRetryMs), options_.retry_ms);
+  return now + backoff_ms_;
+}
+
 void SlotExport::release_writes() {
   spool_pause_.reset();
   pause_due_ = false;
   pause_until_ = UINT64_MAX;
-  if (!hands_over_ && (holding() || paused_)) resume_due_ = true;
+  if (holding() || paused_) resume_due_ = true;
   paused_ = false;
 }
 
@@ -111,9 +118,10 @@ void SlotExport::on(const SlotAccept& message, TimeMs now) {
   if (stage_ != Stage::kOffering) return;
   progress_at_ = now;
   stage_ = Stage::kRestamping;
-  // What was flushed by the owner of the slots is gone.
-  if (message.flushed == 0 || hands_over_) return restamped(Status(), now);
-  restamp_ = message.flushed;
+  // A reunion passes all rows, because it also removes the dead ones.
+  const HlcStamp floor = is_reunion_ ? std::max(message.floor, rows_.latest_stamp()) : message.floor;
+  if (floor == 0) return restamped(Status(), now);
+  restamp_ = floor;
 }
 
 void SlotExport::on(const SlotRefusal& message, TimeMs now) {
@@ -130,7 +138,6 @@ void SlotExport::on(const SlotReady& message, TimeMs now) {
     return begin_round(now);
   }
   if (stage_ != Stage::kConfirming) return;
-  if (hands_over_) return taken();
   if (now >= pause_until_) return;
   stage_ = Stage::kGiving;
   give_due_ = true;
@@ -155,7 +162,7 @@ void SlotExport::paused(const Status& done, TimeMs now) {
     trouble_ = std::string(done.message());
     pause_until_ = UINT64_MAX;
     stage_ = Stage::kCopying;
-    return begin_round(now + options_.retry_ms);
+    return begin_round(next_retry(now));
   }
   paused_ = true;
   stage_ = Stage::kFinishing;
@@ -204,7 +211,7 @@ void SlotExport::asked(const Result<RowStep>& step, TimeMs now) {
     release_writes();
     settled_ = false;
     stage_ = Stage::kCopying;
-    return begin_round(now + options_.retry_ms);
+    return begin_round(next_retry(now));
   }
   size_t bytes = 0;
   for (const std::string& request : step->requests) bytes += request.size();
@@ -214,17 +221,18 @@ void SlotExport::asked(const Result<RowStep>& step, TimeMs now) {
   rows_moved_ += step->pushed - step_rows_;
   step_rows_ = step->pushed;
   progress_at_ = now;
-  asker_->worked(*step);
+  if (is_reunion_) {
+    RowStep without_purges = *step;
+    without_purges.purges.clear();  // they name the keys that only the target has
+    asker_->worked(without_purges);
+  } else {
+    asker_->worked(*step);
+  }
   if (asker_->done()) end_round(now);
 }
 
 void SlotExport::end_round(TimeMs now) {
   bulk_moved_ = true;
-  if (hands_over_) {
-    stage_ = Stage::kConfirming;
-    control_at_ = now;
-    return;
-  }
   if (stage_ == Stage::kFinishing) {
     // The round that moved rows doesn't tell what has become of them.
     if (step_rows_ != 0) return begin_round(now);
@@ -269,8 +277,10 @@ void SlotExport::lengthen_pause() {
 void SlotExport::send_control(TimeMs now, Ready* ready) {
   if (now < control_at_) return;
   control_at_ = now + options_.retry_ms;
-  if (stage_ == Stage::kOffering)
-    ready->send.emplace_back(SlotOffer{session_, hands_over_, slots_});
+  if (stage_ == Stage::kOffering) {
+    using Purpose = SlotOffer::Purpose;
+    ready->send.emplace_back(SlotOffer{session_, is_reunion_ ? Purpose::kReunion : Purpose::kMove, slots_});
+  }
   if (stage_ == Stage::kSettling || stage_ == Stage::kConfirming) {
     ready->send.emplace_back(SlotConfirm{session_, round_});
   }
@@ -287,7 +297,7 @@ SlotExport::Ready SlotExport::take_ready(TimeMs now) {
       now >= progress_at_ + options_.patience_ms) {
     fail(trouble_.empty() ? "the target doesn't answer" : trouble_);
   }
-  if (holding() && !hands_over_ && now >= pause_until_) {
+  if (holding() && now >= pause_until_) {
     // Clients have waited long enough.
     release_writes();
     lengthen_pause();
@@ -332,7 +342,7 @@ SlotExport::Ready SlotExport::take_ready(TimeMs now) {
 
 TimeMs SlotExport::next_deadline() const {
   if (ended()) return disconnect_ || resume_due_ ? 0 : UINT64_MAX;
-  const bool pausing = (holding() && !hands_over_) || (given_ && paused_);
+  const bool pausing = holding() || (given_ && paused_);
   TimeMs next = pausing ? pause_until_ : UINT64_MAX;
   if (!given_ && stage_ <= Stage::kOffering) {
     next = std::min(next, progress_at_ + options_.patience_ms);

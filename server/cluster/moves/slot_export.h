@@ -11,8 +11,6 @@
 //   offer -> copy, copy, ... -> settle -> copy -> pause -> finish -> confirm -> give -> grant
 //            \_____ nothing is lost up to here: whatever fails, the slots stay _____/   until claimed
 //
-// Rows of slots that are the target's already are handed over in one round: offer -> copy -> confirm.
-//
 // Thread safety: one thread. No I/O, no clock: what takes time is handed out as work.
 #pragma once
 
@@ -39,7 +37,7 @@ struct SlotExportOptions {
   uint64_t few_rows = 500;
   TimeMs short_ms = 50;
   TimeMs pause_ms = 1000;       // of writes to the slots, at first; then the move tries again later
-  TimeMs retry_ms = 500;        // of what wasn't answered
+  TimeMs retry_ms = 500;        // of what wasn't answered; what has failed is first tried sooner
   TimeMs silence_ms = 10'000;   // ends a connection
   TimeMs patience_ms = 60'000;  // without a target that accepts: the move has failed
 };
@@ -77,8 +75,8 @@ class SlotExport {
 
   enum class Kind : uint8_t {
     kMove,
-    kGrant,     // what was given away before
-    kHandOver,  // of slots that are the target's
+    kGrant,    // what was given away before
+    kReunion,  // SlotOffer::Purpose::kReunion
   };
 
   /// `rows` outlives it. Connects at once.
@@ -109,6 +107,7 @@ class SlotExport {
 
   const SlotRanges& slots() const { return slots_; }
   ReplicationSessionId session() const { return session_; }
+  bool is_reunion() const { return is_reunion_; }
   Stage stage() const { return stage_; }
   bool is_given() const { return given_; }  // durably
   bool ended() const { return stage_ == Stage::kDone || stage_ == Stage::kFailed; }
@@ -131,13 +130,14 @@ class SlotExport {
   bool pause_is_due(TimeMs now);
   void lengthen_pause();
   void break_off(std::string why, TimeMs now);
+  TimeMs next_retry(TimeMs now);
   void release_writes();
   void fail(std::string why);
   void send_control(TimeMs now, Ready* ready);
 
   RowSessions& rows_;
   const SlotRanges slots_;
-  const bool hands_over_;
+  const bool is_reunion_;
   const ReplicationSessionId session_;
   const SlotExportOptions options_;
 
@@ -148,6 +148,7 @@ class SlotExport {
   bool connecting_ = false;
   bool disconnect_ = false;
   TimeMs connect_at_;
+  TimeMs backoff_ms_ = 0;  // of the last retry
   TimeMs last_heard_;
   TimeMs progress_at_;  // patience counts from here
 

@@ -35,12 +35,8 @@ Status SlotImport::step(const ReplicaMessage& message, TimeMs now) {
     if (answerer_ && answerer_->end() && !answerer_->end()->missed) rate_ = CompareRate();
     const bool next = !answerer_ || (ask->round > answerer_->round() && !answerer_->working());
     if (next) {
-      // Of its own slots this node knows what has gone for good.
-      using SlotOwner = RowSender::SlotOwner;
-      const SlotOwner this_shard = takes_rows_ ? SlotOwner::kThisShard : SlotOwner::kStrictShard;
-      const SlotOwner owner = offer_.hand_over ? this_shard : SlotOwner::kSender;
-      answerer_.emplace(ask->round, rows_.answers({.same_shard = false, .slot_owner = owner}),
-                        /*told_flushes=*/true, rate_, stream_);
+      answerer_.emplace(ask->round, rows_.answers(RowSender::kSlotOwner), /*waits_for_asker=*/true,
+                        rate_, stream_);
     }
     if (answerer_->round() == ask->round) return answerer_->accept(ask->piece);
   }
@@ -51,10 +47,9 @@ Status SlotImport::step(const ReplicaMessage& message, TimeMs now) {
   return {};
 }
 
-void SlotImport::accept(HlcStamp flushed, bool takes_rows) {
-  takes_rows_ = takes_rows;
-  slots_ = offer_.slots;
-  verdict_ = SlotAccept{session_, flushed};
+void SlotImport::accept(HlcStamp floor) {
+  if (offer_.purpose != SlotOffer::Purpose::kQuery) slots_ = offer_.slots;
+  verdict_ = SlotAccept{session_, floor};
   verdict_due_ = true;
 }
 
@@ -68,10 +63,11 @@ Status SlotImport::answered(const Result<std::string>& reply, TimeMs now) {
 }
 
 void SlotImport::secured(const Status& done) {
-  securing_ = false;
+  const uint64_t round = std::exchange(securing_, 0);
+  if (confirm_ == round) confirm_ = 0;
   if (!done.ok()) return;  // the owner asks again
-  ready_ = std::exchange(confirm_, 0);
-  ready_due_ = ready_ != 0;
+  ready_ = round;
+  ready_due_ = true;
 }
 
 Result<SlotImport::Ready> SlotImport::take_ready(TimeMs now) {
@@ -85,7 +81,8 @@ Result<SlotImport::Ready> SlotImport::take_ready(TimeMs now) {
     answerer_->collect(session_, now, &ready.rows);
     const bool all_here = answerer_->round() == confirm_ && answerer_->end() &&
                           !answerer_->end()->missed && !answerer_->working();
-    if (all_here && !securing_) securing_ = ready.secure = true;
+    ready.secure = all_here && securing_ == 0;
+    if (ready.secure) securing_ = confirm_;
   }
   if (std::exchange(ready_due_, false)) ready.send.emplace_back(SlotReady{session_, ready_});
   return ready;

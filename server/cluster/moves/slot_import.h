@@ -39,8 +39,8 @@ class SlotImport {
   void step(const SlotMessage& message, TimeMs now);
   /// Ask and ReplyAck; others are ignored. kCorruption: those are no asks.
   Status step(const ReplicaMessage& message, TimeMs now);
-  /// Without `takes_rows`, the rows of a hand-over are dropped.
-  void accept(HlcStamp flushed, bool takes_rows = true);
+  /// `floor` is SlotAccept::floor.
+  void accept(HlcStamp floor);
   void refuse(std::string reason, bool later);
   /// Not ok: the session can't go on.
   Status answered(const Result<std::string>& reply, TimeMs now);
@@ -50,10 +50,8 @@ class SlotImport {
   Result<Ready> take_ready(TimeMs now);
   TimeMs next_deadline() const;
 
-  /// Accepted ones.
+  /// Those of an accepted move. A query has none.
   const SlotRanges& slots() const { return slots_; }
-  /// They are this node's already: only their rows come.
-  bool hand_over() const { return offer_.hand_over; }
 
  private:
   void on(const SlotOffer& message);
@@ -67,13 +65,12 @@ class SlotImport {
   ReplicationSessionId session_ = 0;
   SlotOffer offer_;
   SlotRanges slots_;
-  bool takes_rows_ = true;
   bool judge_due_ = false;
   std::optional<SlotMessage> verdict_;
   bool verdict_due_ = false;
   std::optional<ComparisonAnswerer> answerer_;
   uint64_t confirm_ = 0;  // the round that the owner asks about; 0: none
-  bool securing_ = false;
+  uint64_t securing_ = 0;  // the round that is being made safe; 0: none
   uint64_t ready_ = 0;  // the round that is safe
   bool ready_due_ = false;
 };

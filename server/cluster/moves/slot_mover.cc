@@ -3,15 +3,16 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/cluster/replication/oldest_reader.h"
 #include "server/system/logger.h"
 #include "storage/feed/feed_catalog.h"
 #include "storage/merge/purge_scan.h"
+#include "storage/merge/row_purger.h"
 
 namespace syntropy {
 namespace {
 
 constexpr TimeMs kCompleteMs = 200;  // for the replicas to have the last of the log
+constexpr TimeMs kWatchMs = 10;      // between two calls of the watchers, at most
 
 const char* name_of(SlotExport::Stage stage) {
   using Stage = SlotExport::Stage;
@@ -40,6 +41,32 @@ const char* name_of(SlotExport::Stage stage) {
   return "failed";
 }
 
+Leftovers::Options leftover_options(const SlotMover::Options& options) {
+  return {options.sweep_ms, options.strays_ms, options.exports.silence_ms, options.rows_per_step,
+          options.exports.rate.percent};
+}
+
+// Removes without a trace those of the rows whose keys are deleted or have expired.
+Status remove_dead_keys(Keyspace& keyspace, const std::vector<PurgedRow>& rows, uint64_t now_ms) {
+  Tick tick(keyspace);
+  tick.begin_command(now_ms, ReadTier::kDisk);
+  tick.begin_write();
+  if (Status role = keyspace.replication_log()->check_writer(); !role.ok()) return role;
+  const HlcStamp newest = keyspace.latest_stamp();
+  for (const PurgedRow& row : rows) {
+    const Result<RowKeyView> key = decode_row_key(row.row_key);
+    if (!key.ok()) return key.status();
+    if (tick.get(key->db, key->key)) continue;
+    if (!tick.error().ok()) return tick.error();
+    RowPurger purger(tick);
+    const Result<bool> removed = has_subkey(row.row_key)
+                                     ? purger.purge_row(row.row_key, newest, RowPurger::LiveRow::kRemove)
+                                     : purger.remove_value(row.row_key, newest);
+    if (!removed.ok()) return removed.status();
+  }
+  return tick.commit();
+}
+
 }  // namespace
 
 SlotMover::SlotMover(Keyspace& keyspace, RowTrees& trees, Transport& transport, StoreWork& work,
@@ -52,7 +79,21 @@ SlotMover::SlotMover(Keyspace& keyspace, RowTrees& trees, Transport& transport, 
       options_(options),
       events_(std::move(events)),
       applier_(keyspace),
-      rows_(keyspace, trees, applier_, TreeSessions::Peers::kOtherShards) {}
+      rows_(keyspace, trees, applier_, TreeSessions::Peers::kOtherShards),
+      leftovers_(keyspace, rows_, transport, work, leftover_options(options),
+                 {.membership = events_.membership,
+                  .locate = events_.locate,
+                  .arriving = [this] { return arriving(); },
+                  .may_be_read = events_.may_be_read,
+                  .worked = [this] {
+                    pump(transport_.now());
+                    events_.pumped();
+                  }}) {}
+
+void SlotMover::set_options(const Options& options) {
+  options_ = options;
+  leftovers_.set_options(leftover_options(options));
+}
 
 // --- what is told of moves -----------------------------------------------------------------------
 
@@ -81,12 +122,13 @@ void SlotMover::end_note(size_t number, std::string_view state, std::string_view
   told->message = message;
   told->updated_s = wall_s();
   told->ended = true;
+  end_order(number, *told);
 }
 
 void SlotMover::describe_export(const char* end) {
   const SlotExport& session = *export_->session;
   const std::lock_guard<std::mutex> lock(mutex_);
-  SlotMigration* const found = note(*export_->number);
+  SlotMigration* const found = note(export_->number);
   if (found == nullptr) return;
   SlotMigration& told = *found;
   const std::string state = end != nullptr ? end : name_of(session.stage());
@@ -98,6 +140,7 @@ void SlotMover::describe_export(const char* end) {
   told.heard_s =
       std::max(told.heard_s, wall_s() - (transport_.now() - session.last_heard()) / 1000);
   told.ended = end != nullptr || session.ended();
+  if (told.ended) end_order(export_->number, told);
 }
 
 std::vector<SlotMigration> SlotMover::migrations() const {
@@ -120,20 +163,91 @@ SlotRanges SlotMover::arriving() const {
   return slots;
 }
 
-NodeId SlotMover::goal_of(const Export& moving) const {
-  return moving.owner ? moving.owner : membership().primary_of_shard(moving.shard);
+// --- orders --------------------------------------------------------------------------------------
+
+Status SlotMover::order(uint16_t slot, const NodeId& target) {
+  if (leaving().contains(slot)) {
+    const auto known = orders_.find(slot);
+    if (known != orders_.end() && known->second.target == target) return {};
+    return Status::already_exists("slot " + std::to_string(slot) + " is being moved already");
+  }
+  const size_t number = add_export({{slot, slot}}, target);
+  orders_.insert_or_assign(slot, Order{number, target});
+  queue_.push_back(number);
+  pump(transport_.now());
+  events_.pumped();
+  return {};
+}
+
+void SlotMover::end_order(size_t number, const SlotMigration& ended) {
+  const uint16_t slot = ended.slots.ranges().front().first;
+  const auto order = orders_.find(slot);
+  if (order == orders_.end() || order->second.number != number) return;
+  order->second.outcome =
+      ended.state == "success"
+          ? Status()
+          : Status::unavailable("the move of slot " + std::to_string(slot) + " has failed: " +
+                                (ended.message.empty() ? ended.state : ended.message));
+}
+
+std::optional<Status> SlotMover::take_outcome(uint16_t slot) {
+  const auto order = orders_.find(slot);
+  if (order == orders_.end()) return std::nullopt;
+  const Status outcome = order->second.outcome;
+  if (!outcome.is(StatusCode::kIncomplete)) orders_.erase(order);
+  return outcome;
+}
+
+void SlotMover::cancel_order(uint16_t slot) {
+  const auto order = orders_.find(slot);
+  if (order == orders_.end()) return;
+  const size_t number = order->second.number;
+  if (std::erase(queue_, number) != 0) end_note(number, "canceled", "");
+  if (export_ && export_->number == number) (void)export_->session->cancel("canceled");
+  pump(transport_.now());
+  notify_watchers();  // first, so that a client which waits for the move gets its error
+  const auto left = orders_.find(slot);
+  if (left != orders_.end() && !left->second.outcome.is(StatusCode::kIncomplete)) orders_.erase(left);
+  events_.pumped();
+}
+
+void SlotMover::watch(std::function<bool()> is_done) {
+  watchers_.push_back(std::move(is_done));
+  notify_soon();
+}
+
+// Not at once: a watcher may change the membership, whose orders the caller may be carrying out.
+void SlotMover::notify_soon() {
+  watched_at_ = transport_.now();
+  if (watchers_.empty() || std::exchange(is_notice_posted_, true)) return;
+  transport_.post([this] {
+    is_notice_posted_ = false;
+    if (watchers_.empty()) return;
+    notify_watchers();
+    events_.pumped();
+  });
+}
+
+void SlotMover::notify_watchers() {
+  for (std::function<bool()>& is_done : std::exchange(watchers_, {})) {
+    if (!is_done()) watchers_.push_back(std::move(is_done));
+  }
 }
 
 // --- exports -------------------------------------------------------------------------------------
 
-void SlotMover::start(const SlotRanges& slots, const NodeId& target) {
+size_t SlotMover::add_export(const SlotRanges& slots, const NodeId& target) {
   SlotMigration migration;
   migration.exports = true;
   migration.slots = slots;
   migration.source = membership().self();
   migration.target = target;
   migration.state = "waiting";
-  queue_.push_back(add(std::move(migration)));
+  return add(std::move(migration));
+}
+
+void SlotMover::start(const SlotRanges& slots, const NodeId& target) {
+  queue_.push_back(add_export(slots, target));
   pump(transport_.now());
   events_.pumped();
 }
@@ -153,50 +267,48 @@ size_t SlotMover::cancel() {
   return ended;
 }
 
-void SlotMover::open(Export* next, SlotRanges slots, SlotExport::Kind kind, TimeMs now) {
+void SlotMover::open(size_t number, const NodeId& shard, SlotRanges slots, SlotExport::Kind kind,
+                     TimeMs now) {
   uint64_t session = 0;
   while (session == 0) session = random_.next();
-  next->serial = ++serial_;
-  next->session =
+  Export& next = export_.emplace(transport_);
+  next.number = number;
+  next.serial = ++serial_;
+  next.shard = shard;
+  next.session =
       std::make_unique<SlotExport>(rows_, std::move(slots), kind, session, options_.exports, now);
 }
 
 SlotMover::Export* SlotMover::find_export(uint64_t serial) {
-  if (export_ && export_->serial == serial) return &*export_;
-  return hand_over_ && hand_over_->serial == serial ? &*hand_over_ : nullptr;
+  return export_ && export_->serial == serial ? &*export_ : nullptr;
 }
 
 void SlotMover::begin_next(TimeMs now) {
   if (export_) return;
-  const OwnershipState& own = membership().epochs();
-  Export next(transport_);
-  if (!own.given.empty()) {
-    // Before a restart, or to a successor (membership/given_slots.h).
-    next.shard = own.given_to;
-    if (next.shard == membership().shard()) {
-      logger().warn("this node was replaced, and gives its successor the remaining slots {}",
-                    own.given.text());
-    }
-    SlotMigration migration;
-    migration.exports = true;
-    migration.slots = own.given;
-    migration.source = membership().self();
-    migration.target = membership().primary_of_shard(next.shard);
-    next.number = add(std::move(migration));
-    open(&next, own.given, SlotExport::Kind::kGrant, now);
-  } else {
-    if (queue_.empty()) return;
-    next.number = queue_.front();
-    queue_.pop_front();
-    SlotMigration migration;
-    {
-      const std::lock_guard<std::mutex> lock(mutex_);
-      migration = *note(*next.number);
-    }
-    next.shard = membership().shard_of(migration.target);
-    open(&next, migration.slots, SlotExport::Kind::kMove, now);
+  const auto resume = [&](const NodeId& shard, const SlotRanges& slots, SlotExport::Kind kind) {
+    open(add_export(slots, membership().primary_of_shard(shard)), shard, slots, kind, now);
+  };
+  // They were given before a restart, or by this node's predecessor.
+  if (const OwnershipState& own = membership().epochs(); !own.given.empty())
+    return resume(own.given_to, own.given, SlotExport::Kind::kGrant);
+  for (const ShardSlots::Share& share : membership().group().slots().split) {
+    if (!membership().epochs().slots.contains(share.slots) || now < reunion_at_) continue;
+    reunion_at_ = now + options_.sweep_ms;
+    logger().warn(
+        "slot {} was left in the midst of a migration. Its requests wait until its remaining keys "
+        "have been moved",
+        share.slots.text());
+    return resume(share.shard, share.slots, SlotExport::Kind::kReunion);
   }
-  export_.emplace(std::move(next));
+  if (queue_.empty()) return;
+  const size_t number = queue_.front();
+  queue_.pop_front();
+  SlotMigration migration;
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    migration = *note(number);
+  }
+  open(number, membership().shard_of(migration.target), migration.slots, SlotExport::Kind::kMove, now);
 }
 
 // Who owns the slots by now decides what becomes of a move.
@@ -210,11 +322,10 @@ void SlotMover::look_at_claims() {
     // By a grant it is the target's, or another has taken them.
     if (!session.cancel("the slots now belong to another node")) session.taken();
   } else if (!own.contains(session.slots())) {
-    const bool goes_on = !session.cancel("some of the slots now belong to another node");
-    // The successor would refuse the grant. The next one names only the slots that are left.
-    if (goes_on && export_->shard == membership().shard()) session.taken();
-  } else if (membership().epochs().given_to == membership().shard()) {
-    (void)session.cancel("this node was replaced");
+    (void)session.cancel("some of the slots now belong to another node");
+  } else if (session.is_reunion() != membership().group().slots().split_slots().intersects(session.slots())) {
+    (void)session.cancel(session.is_reunion() ? "the slot was declared stable"
+                                              : "a slot is left in the midst of a migration");
   } else if (export_->shard == membership().shard()) {
     (void)session.cancel("the target is now in this node's shard");
   } else if (!membership().primary_of_shard(export_->shard)) {
@@ -228,10 +339,6 @@ void SlotMover::look_at_claims() {
         "this shard's databases were swapped with SWAPDB, and other shards would see its keys in "
         "the wrong ones: swap them back while it is a replica set, or restore a backup into a new "
         "cluster");
-  } else if (const OldestReader oldest = oldest_reader_in(membership(), export_->shard);
-             oldest.level < keyspace_.formats().held_by_rows()) {
-    (void)session.cancel("node " + events_.name(oldest.node) +
-                         " of the target's shard can't read this shard's data: upgrade it first");
   }
 }
 
@@ -246,13 +353,13 @@ void SlotMover::pump_export(Export& moving, TimeMs now) {
     SlotExport::Ready ready = session.take_ready(now);
     if (ready.disconnect) moving.pipe.close();
     if (ready.connect) {
-      moving.pipe.open(events_.locate(goal_of(moving)), kSlotStream);
+      moving.pipe.open(events_.locate(membership().primary_of_shard(moving.shard)), kSlotStream);
       if (moving.pipe.id() == 0) session.disconnected(now);
     }
     for (SlotMessage& message : ready.send) {
       auto* const grant = std::get_if<SlotGrant>(&message);
-      if (grant != nullptr && !membership().has_settled_slots()) continue;  // it comes again
-      if (grant != nullptr && !moving.plain) grant->epoch = membership().epochs().config_epoch;
+      if (grant != nullptr && !membership().custodian().is_settled()) continue;  // it comes again
+      if (grant != nullptr) grant->epoch = membership().epochs().config_epoch;
       moving.pipe.push(message);
     }
     for (const ReplicaMessage& message : ready.rows) moving.pipe.push(message);
@@ -271,9 +378,10 @@ void SlotMover::end_export() {
     logger().warn("the move of slots {} has failed, so they stay on this node: {}",
                   session.slots().text(), session.trouble());
   }
+  if (session.stage() == SlotExport::Stage::kDone) reunion_at_ = 0;
   export_->pipe.close();
   export_.reset();
-  sweep_at_ = 0;  // what has gone is spare
+  leftovers_.sweep_soon(transport_.now());
 }
 
 // What the session wants done with the store.
@@ -282,24 +390,17 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
   if (ready.resume) events_.release();
   if (ready.restamp) restamp(serial, *ready.restamp, moving.session->slots(), {});
   if (ready.ask) {
-    work_.read([this, serial, is_move = moving.number.has_value(), work = *ready.ask] {
+    work_.read([this, serial, work = *ready.ask] {
       Result<RowStep> step = ask_work(work);
       // Before rows go: see invariant 3.
       const bool rows_go = step.ok() && step->pushed != 0 && !step->requests.empty();
       const Status synced = rows_go ? keyspace_.engine().sync() : Status();
       if (!synced.ok()) step = synced;
-      transport_.post([this, serial, step, rows_go, is_move] {
+      transport_.post([this, serial, step, rows_go] {
         if (!rows_go) return asked(serial, step);
-        const auto go_on = [this, serial, step](const Status& safe) {
+        events_.commit([this, serial, step](const Status& safe) {
           asked(serial, safe.ok() ? step : Result<RowStep>(safe));
-        };
-        if (!is_move || membership().group().is_strict()) return events_.commit(go_on);
-        // See invariant 5.
-        const TimeMs timeout_ms = options_.exports.silence_ms / 2;
-        events_.complete(Copy::kSynced, timeout_ms, [this, go_on](const Status& all) {
-          transport_.post([go_on, all] { go_on(all); });
         });
-        events_.pumped();
       });
     });
   }
@@ -312,7 +413,7 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
     events_.pumped();
   };
   const SlotRanges slots = moving.session->slots();
-  events_.complete(Copy::kAcknowledged, 0, [this, told, slots](const Status& all) {
+  events_.complete(0, [this, told, slots](const Status& all) {
     if (!all.ok()) return transport_.post([told, all] { told(all); });
     events_.hold(
         slots, [this, told](const Status& held) { transport_.post([told, held] { told(held); }); });
@@ -330,11 +431,11 @@ void SlotMover::asked(uint64_t serial, const Result<RowStep>& step) {
 // The target has all, and nothing is written there any more.
 void SlotMover::give(Export& moving, TimeMs now) {
   if (moving.storing) {
-    moving.storing = !events_.persist() || !membership().has_settled_slots();
+    moving.storing = !events_.persist() || !membership().custodian().is_settled();
     if (!moving.storing) moving.session->given(Status(), now);
   } else if (!std::exchange(moving.completing, true)) {
     const uint64_t serial = moving.serial;
-    events_.complete(Copy::kAcknowledged, kCompleteMs, [this, serial](const Status& all) {
+    events_.complete(kCompleteMs, [this, serial](const Status& all) {
       transport_.post([this, serial, all] { await_feed_readers(serial, all); });
     });
   }
@@ -374,11 +475,14 @@ void SlotMover::complete(uint64_t serial, const Status& all) {
 
 void SlotMover::restamp(uint64_t serial, HlcStamp floor, SlotRanges rest, std::string from) {
   if (rest.empty()) return restamped(serial, Status());
-  work_.change([this, serial, floor, rest = std::move(rest), from = std::move(from)]() mutable {
+  work_.change([this, serial, floor, rest = std::move(rest), from = std::move(from),
+                is_reunion = export_->session->is_reunion(), max_rows = options_.rows_per_step]() mutable {
     const SlotRange range = rest.ranges().front();
     Result<PurgeScan> scan =
-        scan_rows(keyspace_, range.first, range.last, floor, from, options_.rows_per_step);
-    const Status done = scan.ok() ? applier_.restamp(scan->rows, floor) : scan.status();
+        scan_rows(keyspace_, range.first, range.last, floor, from, max_rows);
+    Status done = scan.status();
+    if (done.ok() && is_reunion) done = remove_dead_keys(keyspace_, scan->rows, clock_.wall_ms());
+    if (done.ok()) done = applier_.restamp(scan->rows, floor);
     std::string next = scan.ok() ? std::move(scan->next) : std::string();
     if (done.ok() && next.empty()) rest.remove(range);
     transport_.post([this, serial, floor, done, rest = std::move(rest), next = std::move(next)] {
@@ -403,9 +507,7 @@ void SlotMover::restamped(uint64_t serial, const Status& done) {
 
 void SlotMover::leave_role() {
   serial_ += 1;
-  ++roles_left_;
-  strays_at_ = 0;
-  lost_.clear();
+  leftovers_.reset();
   if (export_) {
     const bool given =
         export_->storing || export_->session->stage() == SlotExport::Stage::kGranting;
@@ -414,8 +516,8 @@ void SlotMover::leave_role() {
     const SlotExport::Ready last = export_->session->take_ready(transport_.now());
     if (last.resume) events_.release();
     const SlotRanges& slots = export_->session->slots();
-    if (given && !membership().slots().slots_of(goal_of(*export_)).contains(slots)) {
-      end_note(*export_->number, "failed",
+    if (given && !membership().slots().slots_of(membership().primary_of_shard(export_->shard)).contains(slots)) {
+      end_note(export_->number, "failed",
                "this node was replaced, and the new primary owns the slots");
     } else {
       describe_export(given || export_->session->stage() == SlotExport::Stage::kFailed ? nullptr
@@ -431,10 +533,6 @@ void SlotMover::leave_role() {
     imports_.begin()->second.pipe.close();
     end_import(imports_.begin()->first);
   }
-  if (hand_over_) hand_over_->pipe.close();
-  hand_over_.reset();
-  removal_ = {};
-  sweep_at_ = 0;
 }
 
 void SlotMover::drop(const NodeId& node) {
@@ -464,27 +562,28 @@ void SlotMover::interrupted() {
 void SlotMover::stop() {
   ++serial_;
   export_.reset();
-  hand_over_.reset();
   imports_.clear();
+  watchers_.clear();
+  leftovers_.stop();
 }
 
 bool SlotMover::has(StreamId stream) const {
   if (stream == 0) return false;
   return (export_ && export_->pipe.id() == stream) ||
-         (hand_over_ && hand_over_->pipe.id() == stream) || imports_.count(stream) != 0;
+         leftovers_.stream() == stream || imports_.count(stream) != 0;
 }
 
 bool SlotMover::on_open(StreamId stream, const Remote& remote, uint8_t purpose) {
   const TimeMs now = transport_.now();
   if (export_ && export_->pipe.id() == stream) {
     export_->session->connected(now);
-  } else if (hand_over_ && hand_over_->pipe.id() == stream) {
-    hand_over_->session->connected(now);
+  } else if (leftovers_.stream() == stream) {
+    leftovers_.on_open();
   } else {
     const bool known = membership().members().find(remote.id) != nullptr;
     if (remote.outbound || purpose != kSlotStream || !known || !events_.leading()) return false;
     imports_.try_emplace(stream, ++serial_, remote.id,
-                         SlotImport(rows_, own_rate(), options_.exports.stream),
+                         SlotImport(rows_, {.percent = options_.exports.rate.percent}, options_.exports.stream),
                          StreamPipe(transport_, stream));
   }
   pump(now);
@@ -499,9 +598,10 @@ Status SlotMover::on_frame(StreamId stream, uint8_t type, std::string_view paylo
     if (!message.ok()) return message.status();
     control = std::move(*message);
   }
-  const bool handed = hand_over_ && hand_over_->pipe.id() == stream;
-  if (handed || (export_ && export_->pipe.id() == stream)) {
-    SlotExport& session = *(handed ? hand_over_ : export_)->session;
+  if (leftovers_.stream() == stream) {
+    if (control) leftovers_.on_message(*control, now);
+  } else if (export_ && export_->pipe.id() == stream) {
+    SlotExport& session = *export_->session;
     if (control) {
       session.step(*control, now);
     } else {
@@ -529,12 +629,10 @@ Status SlotMover::on_frame(StreamId stream, uint8_t type, std::string_view paylo
 void SlotMover::on_closed(StreamId stream) {
   const TimeMs now = transport_.now();
   if (export_ && export_->pipe.id() == stream) {
-    if (export_->session->stage() == SlotExport::Stage::kGranting) export_->plain ^= true;
     export_->pipe.forget();
     export_->session->disconnected(now);
-  } else if (hand_over_ && hand_over_->pipe.id() == stream) {
-    hand_over_->pipe.forget();
-    hand_over_->session->disconnected(now);
+  } else if (leftovers_.stream() == stream) {
+    leftovers_.on_closed(now);
   } else if (pumping_) {
     closed_.push_back(stream);
     return;
@@ -545,7 +643,8 @@ void SlotMover::on_closed(StreamId stream) {
 }
 
 void SlotMover::pump(TimeMs now) {
-  if (pumping_ || !events_.leading()) return;
+  if (pumping_) return;
+  if (!events_.leading()) return notify_soon();
   pumping_ = true;
   begin_next(now);
   if (export_) {
@@ -563,31 +662,26 @@ void SlotMover::pump(TimeMs now) {
     over.push_back(stream);
   }
   for (const StreamId stream : over) end_import(stream);
-  look_for_strays(now);
-  sweep(now);
+  leftovers_.tick(now);
   pumping_ = false;
+  notify_soon();
 }
 
 TimeMs SlotMover::next_deadline() const {
-  if (!events_.leading()) return UINT64_MAX;
+  TimeMs next = watchers_.empty() ? UINT64_MAX : watched_at_ + kWatchMs;
+  if (!events_.leading()) return next;
   const OwnershipState& own = membership().epochs();
   if (!export_ && (!queue_.empty() || !own.given.empty())) return 0;
-  TimeMs next = strays_at_;
+  next = std::min(next, leftovers_.next_deadline());
+  if (!export_ && own.slots.intersects(membership().group().slots().split_slots()))
+    next = std::min(next, reunion_at_);
   if (export_) {
-    next = export_->pipe.deadline(export_->session->next_deadline(), options_.exports.silence_ms);
+    next = std::min(next, export_->pipe.deadline(export_->session->next_deadline(), options_.exports.silence_ms));
     if (export_->storing) next = std::min(next, transport_.now() + options_.exports.retry_ms);
   }
   for (const auto& [stream, import] : imports_) {
     next = std::min(
         next, import.pipe.deadline(import.session.next_deadline(), options_.exports.silence_ms));
-  }
-  if (hand_over_) {
-    next = std::min(next, hand_over_->pipe.deadline(hand_over_->session->next_deadline(),
-                                                    options_.exports.silence_ms));
-  } else if (!removal_.slots.empty()) {
-    next = std::min(next, removal_.next_at);
-  } else if (!own.spare.empty()) {
-    next = std::min(next, sweep_at_);
   }
   return next;
 }

@@ -5,11 +5,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "membership/base/node_id.h"
 #include "storage/base/slot_ranges.h"
+#include "storage/base/status.h"
 
 namespace syntropy {
 
@@ -43,6 +46,20 @@ class SlotMoves {
   virtual std::vector<SlotMigration> migrations() const = 0;
   /// Any thread. Slots of moves to other nodes that haven't ended.
   virtual SlotRanges leaving() const = 0;
+  /// Slots whose rows are being received.
+  virtual SlotRanges arriving() const = 0;
+
+  /// CLUSTER SETSLOT MIGRATING: as start(), and the outcome is kept. kAlreadyExists: another move of the
+  /// slot is under way. If an order for the same target is, nothing happens.
+  virtual Status order(uint16_t slot, const NodeId& target) = 0;
+  /// kIncomplete: the ordered move is under way. Any other outcome is returned only once. Nullopt: there
+  /// is no order for the slot.
+  virtual std::optional<Status> take_outcome(uint16_t slot) = 0;
+  /// CLUSTER SETSLOT STABLE: drops the order, and ends its move unless the slot is given away.
+  virtual void cancel_order(uint16_t slot) = 0;
+  /// Calls `is_done` after each step of a move and at short intervals, until it returns true or the node
+  /// stops. `is_done` may change the membership.
+  virtual void watch(std::function<bool()> is_done) = 0;
 };
 
 }  // namespace syntropy

@@ -12,8 +12,8 @@
 //   is written any more)
 //   SlotGrant ... ------------------------>                 they are yours: until a claim is heard of
 //
-// Who has rows of slots that are another's hands them over in the same way, up to SlotReady: then he
-// may remove them.
+// A primary also asks another one whether its shard serves some slots, by a SlotOffer with
+// Purpose::kQuery. SlotAccept says yes, and ends that conversation.
 //
 // All carry the session that the first message named; those of another are ignored, but for a
 // grant, which says everything itself. Every message may be lost, doubled or late.
@@ -31,15 +31,21 @@
 namespace syntropy {
 
 struct SlotOffer {
+  enum class Purpose : uint8_t {
+    kMove,
+    kQuery,
+    kReunion,  // a move of split slots (ShardSlots::split): the target keeps the keys that only it has
+  };
+
   ReplicationSessionId session = 0;
-  bool hand_over = false;  // the slots are the other's already
+  Purpose purpose = Purpose::kMove;
   SlotRanges slots;
 };
 
 struct SlotAccept {
   ReplicationSessionId session = 0;
-  /// Rows with a version up to this one were flushed at the target, and won't be taken.
-  HlcStamp flushed = 0;
+  /// Rows with a version up to this one would lose at the target, for example against a flush.
+  HlcStamp floor = 0;
 };
 
 struct SlotRefusal {
@@ -61,7 +67,7 @@ struct SlotReady {
 struct SlotGrant {
   ReplicationSessionId session = 0;
   SlotRanges slots;
-  uint64_t epoch = 0;  // of the claim that the new owner's has to be above; 0: not told
+  uint64_t epoch = 0;  // of the claim that the new owner's has to be above
 };
 
 using SlotMessage =

@@ -114,10 +114,8 @@ void cluster_secret_command(Call& call) {
   call.reply.bulk(*secret);
 }
 
-void asking_command(Call& call) {
-  call.client.asking = 2;
-  call.reply.ok();
-}
+// No slot is ever at two shards, so there is nothing to note.
+void asking_command(Call& call) { call.reply.ok(); }
 
 constexpr uint32_t kAsk = kStale | kWorker | kAsksLoop | kNoRows;
 constexpr uint32_t kChange = kAdmin | kStale | kNoAsyncLoading | kWorker | kAsksLoop | kNoRows;
@@ -157,9 +155,9 @@ constexpr CommandSpec kClusterSubcommands[] = {
                                  in_cluster<cluster_countkeysinslot_command>, "3.0.0",
                                  "Counts this node's keys in a slot.", "O(1)", "slot")),
     keyless_spec("delslots", -3, kChange, with_slots<cluster_delslots_command>, "3.0.0",
-                 "Marks slots as unowned in this node's view.", kPerSlot, "slot [slot ...]"),
+                 "Gives up slots, or marks them as unowned in this node's view.", kPerSlot, "slot [slot ...]"),
     keyless_spec("delslotsrange", -4, kChange, with_slots<cluster_delslotsrange_command>, "7.0.0",
-                 "Marks slot ranges as unowned in this node's view.", kPerRange,
+                 "As DELSLOTS, for ranges of slots.", kPerRange,
                  "start-slot end-slot [start-slot end-slot ...]"),
     using_databases(
         DatabaseUse::kAll,
@@ -176,7 +174,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
         DatabaseUse::kSelected,
         keyless_spec("getkeysinslot", 4, kStale | kWorker | kAsksLoop,
                      in_cluster<cluster_getkeysinslot_command>, "3.0.0",
-                     "Lists this node's keys in a slot.",
+                     "Lists this node's keys in a slot, or waits for its ordered move.",
                      "O(log(N)) where N is the number of requested keys", "slot count"))),
     using_databases(
         DatabaseUse::kAll,
@@ -243,7 +241,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
                  "3.0.0", "Sets the config epoch of a node that knows no others.", "O(1)",
                  "config-epoch"),
     keyless_spec("setslot", -4, kChange, with_slots<cluster_setslot_command>, "3.0.0",
-                 "Sets the migration state or the owner of a slot.", "O(1)",
+                 "Orders an atomic move of a slot, or names its owner.", "O(1)",
                  "slot <IMPORTING node-id|MIGRATING node-id|NODE node-id|STABLE>"),
     varying(keyless_spec("shards", 2, kAsk | kLoading, with_slots<cluster_shards_command>, "7.0.0",
                          "Describes the shards: their slots and nodes.", kPerNode)),
@@ -270,7 +268,7 @@ constexpr CommandSpec kClusterSpecs[] = {
      .flags = kFast | kNoRows,
      .handler = with_slots<asking_command>,
      .since = "3.0.0",
-     .summary = "Lets the next command use a slot that this node is importing.",
+     .summary = "Does nothing, because no node answers with ASK.",
      .complexity = "O(1)",
      .categories = "@fast @connection"},
     container_spec("cluster", "3.0.0", "Cluster commands.", kClusterSubcommands, kRunsAtMember),

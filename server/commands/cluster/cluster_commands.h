@@ -54,7 +54,7 @@ NodeId known_node(const Membership& membership, std::string_view id);
 bool is_replica(const Membership& membership, const NodeId& node);
 
 // Handlers. The table calls them only in cluster mode, so `call.server.cluster` is not null.
-// cluster_set_aside.cc: what could not be merged. These three also run at a standalone site.
+// cluster_set_aside.cc: writes that the shard's data lack. These three also run at a standalone site.
 void cluster_dropsetaside_command(Call& call);
 void cluster_getsetaside_command(Call& call);
 void cluster_listsetaside_command(Call& call);

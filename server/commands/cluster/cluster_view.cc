@@ -91,18 +91,6 @@ std::string flags_text(const ClusterView& view, const ClusterView::Member& membe
   return flags;
 }
 
-/// " 0-2 4 [93->-id]"
-void append_slots(const ClusterView& view, const ClusterView::Member& member, std::string* line) {
-  if (!member.slots.empty()) line->append(" ").append(member.slots.text());
-  if (member.id != view.self) return;
-  for (const auto& [slot, to] : view.epochs.migrating) {
-    *line += fmt::format(" [{}->-{}]", slot, to.hex());
-  }
-  for (const auto& [slot, from] : view.epochs.importing) {
-    *line += fmt::format(" [{}-<-{}]", slot, from.hex());
-  }
-}
-
 /// Slots whose owner is in that state.
 uint32_t slots_of(const ClusterView& view, Liveness liveness) {
   uint32_t count = 0;
@@ -287,7 +275,7 @@ std::string node_line(const ClusterView& view, const ClusterView::Member& member
       address.bus_port, address.hostname.empty() ? "" : ",", address.hostname,
       flags_text(view, member), member.primary ? member.primary.hex() : "-",
       alive ? context.wall_ms : 0, member.epoch, connected ? "connected" : "disconnected");
-  append_slots(view, member, &line);
+  if (!member.slots.empty()) line.append(" ").append(member.slots.text());
   return line;
 }
 

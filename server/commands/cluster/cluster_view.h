@@ -5,7 +5,7 @@
 // operator's question costs the loop little.
 //
 // A node's line:  <id> <ip>:<port>@<bus port>[,hostname] <flags> <primary|-> <ping> <pong> <epoch>
-//                 connected|disconnected [<slot>|<first>-<last>|[<slot>->-<id>]|[<slot>-<-<id>]]...
+//                 connected|disconnected [<slot>|<first>-<last>]...
 // Nodes watch a few others each, not all, so there is no time of the last pong: <pong> is the time
 // of the answer for a node that is held to be alive, else 0; <ping> is always 0.
 //

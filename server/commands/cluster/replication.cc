@@ -14,7 +14,6 @@
 #include "server/commands/server/info.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
-#include "server/protocol/resp/dialect.h"
 #include "server/services/follower.h"
 #include "server/services/replica_feed.h"
 #include "storage/engine/durability.h"
@@ -32,7 +31,7 @@ bool is_replica(const Call& call) {
   if (call.server.cluster == nullptr) return false;
   const std::shared_ptr<const Routing> routing = call.server.cluster->gate().routing();
   // A member that has yet to join must not pass a balancer's check for the primary.
-  return routing != nullptr && (routing->is_set ? !routing->leads_set() : bool{routing->primary});
+  return routing != nullptr && (routing->forwards_requests ? !routing->leads_set() : bool{routing->primary});
 }
 
 ReplicaFeed::View feed_view(const Call& call) {
@@ -242,7 +241,7 @@ void follow_nobody(Call& call, Follower& follower) {
 }
 
 void replicaof_command(Call& call) {
-  if (call.server.is_set && is_replica(call)) {
+  if (call.server.forwards_requests && is_replica(call)) {
     return call.reply.error(
         "ERR send REPLICAOF to the primary of the replica set, or use FAILOVER");
   }
@@ -445,6 +444,13 @@ void info_standing(const ShardStanding& standing, InfoSection& out) {
   out.field("shard_config_version", config.stamp.version);
   out.field("shard_voters", ids(config.members));
   if (config.is_joint()) out.field("shard_former_voters", ids(config.former));
+  if (!standing.hosted_voters.empty()) out.field("shard_hosted_voters", ids(standing.hosted_voters));
+  for (size_t i = 0; i < standing.witnesses.size(); ++i) {
+    const WitnessVoter& witness = standing.witnesses[i];
+    out.field(fmt::format("hosted_witness{}", i),
+              fmt::format("id={},recovering={:d},log_term={},log_offset={}", witness.id.hex(),
+                          witness.recovering, witness.mark.term, witness.mark.offset));
+  }
   out.flag("shard_recovering", standing.is_recovering);
   if (!standing.log) return;
   out.field("shard_log_term", standing.log->term);
@@ -477,11 +483,12 @@ void info_replication(const Call& call, InfoSection& out) {
   }
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
-  if (const auto routing = call.server.cluster ? call.server.cluster->gate().routing() : nullptr) {
+  const auto routing = call.server.cluster ? call.server.cluster->gate().routing() : nullptr;
+  if (routing != nullptr) {
     // A tool that finds this field looks for the members, which replica-set-port hides.
     if (config.is_set() && !call.client.uses_set_port) out.field("replica_set", config.replica_set);
     if (config.is_witness) out.flag("replica_set_witness", true);
-    out.field("shard_consistency", consistency_name(routing->quorum.mode));
+    out.field("shard_consistency", "strict");
   }
   if (call.server.cluster != nullptr || call.server.keyspace.site().is_linked()) {
     const SetAsideTotals& set_aside = call.server.keyspace.set_aside();
@@ -490,10 +497,12 @@ void info_replication(const Call& call, InfoSection& out) {
     out.field("set_aside_bytes", set_aside.bytes.load());
   }
   if (status.term != 0) out.field("shard_term", status.term);
-  if (status.members != 0) {
-    out.field("shard_members", status.members);
+  if (routing != nullptr && routing->members.count != 0) {
+    out.field("shard_members", routing->members.count);
     out.field("shard_commit_offset", status.committed);
   }
+  if (routing != nullptr && !routing->members.witness.empty())
+    out.field("shard_witness", routing->members.witness);
   if (const auto standing = call.server.cluster ? call.server.cluster->standing() : nullptr)
     info_standing(*standing, out);
   const ReplicationLog* const log = call.server.keyspace.replication_log();
@@ -523,7 +532,7 @@ std::optional<uint64_t> wait_timeout(Call& call, size_t index) {
   const auto timeout = int64_argument(call, index, "ERR timeout is not an integer or out of range");
   if (!timeout) return std::nullopt;
   if (*timeout < 0) return refuse(call, "ERR timeout is negative");
-  if (static_cast<uint64_t>(*timeout) > INT64_MAX - call.now_ms && !answers_as_redis_7_0())
+  if (static_cast<uint64_t>(*timeout) > INT64_MAX - call.now_ms)
     return refuse(call, "ERR timeout is out of range");
   return *timeout;
 }

@@ -108,7 +108,7 @@ std::string node_name(const Member& member) {
 
 /// Votes that replace a primary.
 size_t majority(const Call& call, const ClusterView& view) {
-  return (call.server.is_set ? view.members.size() : view.primaries_with_slots) / 2 + 1;
+  return (call.server.forwards_requests ? view.members.size() : view.primaries_with_slots) / 2 + 1;
 }
 
 Fields master_fields(const Call& call, const ClusterView& view, const Primary& primary) {
@@ -203,7 +203,7 @@ void sentinels(Call& call) {
 void ckquorum(Call& call) {
   const ClusterView view = view_of(call);
   if (find_primary(call, view) == nullptr) return call.reply.error(kNoSuchMaster);
-  if (call.server.is_set) {
+  if (call.server.forwards_requests) {
     const auto alive = std::ranges::count(view.members, Liveness::kAlive, &Member::liveness);
     const std::string text = fmt::format("{} of {} members are alive", alive, view.members.size());
     if (std::cmp_less(alive, majority(call, view))) return call.reply.error("NOQUORUM " + text);

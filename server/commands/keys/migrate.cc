@@ -1,8 +1,7 @@
-// MIGRATE: moves keys to another node, one connection and one round trip for all of them.
+// MIGRATE: moves keys to another server, one connection and one round trip for all of them.
 //
-// A key is sent as it is at one moment; it goes from here only if it is still that, else it is sent
-// again. It goes without a trace: a tombstone would be newer than what the other node has of it,
-// should the slot ever come back.
+// A key is sent as it is at one moment. It is deleted here only if it is still that, and else sent again.
+// No key moves between the nodes of one cluster this way, because only the owner of its slot takes it.
 #include <algorithm>
 #include <climits>
 #include <limits>
@@ -18,7 +17,6 @@
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
 #include "server/protocol/client/node_connection.h"
-#include "storage/merge/row_purger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 
@@ -86,7 +84,6 @@ bool parse(Call& call, MigrateRequest* request) {
 /// A key as it was sent.
 struct Sent {
   std::string key;
-  std::string row_key;
   HlcStamp stamp = 0;  // the newest in the row
 };
 
@@ -152,10 +149,7 @@ class Migration {
                                         std::to_string(ttl), std::move(payload)};
       if (replace) words.emplace_back("REPLACE");
       target_->queue(words);
-      Sent one{key, {}, *newest};
-      const uint16_t physical = call_.server.keyspace.physical_database(call_.db());
-      encode_row_key(physical, key, {}, &one.row_key);
-      sent.push_back(std::move(one));
+      sent.push_back({key, *newest});
     }
     return sent;
   }
@@ -220,29 +214,37 @@ class Migration {
     return false;
   }
 
-  /// Whether the key stays in this cluster.
-  bool is_slot_move(std::string_view key) const {
-    if (!call_.server.has_slots()) return false;
-    RequestKeys keys;
-    keys.add(key);
-    return moves_here(*call_.server.cluster->gate().routing(), keys);
-  }
-
-  /// Removes what is still as it was sent; the rest has to be sent again.
+  /// Deletes what is still as it was sent; the rest has to be sent again.
   Status remove(const std::vector<Sent>& sent, std::vector<std::string>* again) {
     if (sent.empty()) return {};
-    return run_alone(call_.server, {.now_ms = 0, .lock = RunLock::kExclusive}, [&](Tick& tick) {
-      if (is_slot_move(sent.front().key))
-        tick.feeds().set_removals(TickFeeds::Removals::kMovedToOtherShard);
+    const RunTerms terms{.now_ms = call_.server.clock.wall_ms(), .lock = RunLock::kExclusive};
+    return run_alone(call_.server, terms, [&](Tick& tick) {
+      if (Status own = check_slot(sent.front().key, tick); !own.ok()) return own;
       for (const Sent& one : sent) {
-        const Result<bool> gone = RowPurger(tick).remove_value(one.row_key, one.stamp);
-        if (!gone.ok()) return gone.status();
-        if (!*gone) again->push_back(one.key);
-        removed_ += *gone ? 1 : 0;
+        const std::optional<RowView> row = tick.get(call_.db(), one.key);
+        if (!row) continue;
+        const Result<HlcStamp> newest = newest_stamp_of(*row);
+        if (!newest.ok()) return newest.status();
+        if (*newest > one.stamp) {
+          again->push_back(one.key);
+        } else if (tick.erase(call_.db(), one.key)) {
+          ++removed_;
+        }
       }
       call_.tick.set_changes(removed_);
       return Status();
     });
+  }
+
+  /// The slot may have begun to move while the other server answered.
+  Status check_slot(std::string_view key, Tick& tick) const {
+    if (!call_.server.has_slots()) return {};
+    const std::shared_ptr<const Routing> routing = call_.server.cluster->gate().routing();
+    tick.set_routing_generation(routing->generation);
+    RequestKeys keys;
+    keys.add(key);
+    if (!redirect(*routing, keys, {.writes = true, .may_serve = true})) return {};
+    return Status::unavailable("the keys were copied, but not deleted here: their slot is being moved");
   }
 
   Call& call_;
@@ -287,11 +289,11 @@ bool find_migrated_keys(std::span<const std::string_view> args, std::vector<size
 constexpr CommandSpec kMigrateSpecs[] = {
     {.name = "migrate",
      .arity = -6,
-     .flags = kWrite | kMovableKeys | kWorker | kStaysWhereItMoves,
+     .flags = kWrite | kMovableKeys | kWorker | kAsksPeer,
      .keys = {3, 3, 1, "RW access delete"},
      .handler = migrate_command,
      .since = "2.6.0",
-     .summary = "Moves keys to another node.",
+     .summary = "Moves keys to another server.",
      .complexity = "O(N) where N is the size of the values",
      .syntax = "host port <key|\"\"> destination-db timeout [COPY] [REPLACE] "
                "[AUTH password|AUTH2 username password] [KEYS key [key ...]]",

@@ -25,8 +25,8 @@ TEST(Ownership, StateComesBackFromItsBytes) {
   state.last_vote_epoch = 399;
   state.voted_for = node(7);
   state.voted_over = node(8);
-  state.migrating = {{3, node(1)}, {9, node(2)}};
-  state.importing = {{16383, node(3)}};
+  state.left_migrating = {{3, node(1)}, {9, node(2)}};
+  state.left_importing = {{16383, node(3)}};
   state.given = {{5, 7}, {200, 200}};
   state.given_to = node(9);
   state.spare = {{100, 150}};
@@ -60,8 +60,8 @@ TEST(Ownership, StateComesBackFromItsBytes) {
 
 TEST(Ownership, StateFromHostileBytesIsRefusedOrEncodesToTheSameBytes) {
   OwnershipState state = claiming(300, {{0, 99}, {200, 200}});
-  state.migrating = {{3, node(1)}, {9, node(2)}};
-  state.importing = {{16383, node(3)}};
+  state.left_migrating = {{3, node(1)}, {9, node(2)}};
+  state.left_importing = {{16383, node(3)}};
   const std::string good = encode(state);
   SeededRandom random(31);
   int decoded = 0;
@@ -210,7 +210,7 @@ TEST(Ownership, EqualEpochOfANodeWithoutSlotsIsNoCollision) {
 TEST(Ownership, FirstClaimUnderAnEpochInUseTakesANewOne) {
   Ownership own(node(1), {});
   own.set_claim(node(2), {0, {{0, 9}}}, kLinger);
-  ASSERT_TRUE(own.add_slots({{10, 19}}).ok());
+  ASSERT_TRUE(own.assume({{10, 19}}, {}, {}));
   own.take_ready();
   EXPECT_EQ(own.config_epoch(), 1u);
   EXPECT_EQ(own.map().slots_of(node(1)).text(), "10-19");
@@ -283,11 +283,11 @@ TEST(Ownership, WhoHearsOfALaterClaimOfItsOwnFollowsNobody) {
 TEST(Ownership, WhatIsGivenStaysClaimedUntilItIsTaken) {
   Ownership own(node(2), claiming(5, {{0, 9}}));
   own.take_ready();
-  own.give({{3, 4}}, node(100));
+  own.assume({{0, 2}, {5, 9}}, {{3, 4}}, node(100));
   OwnershipReady ready = own.take_ready();
   EXPECT_TRUE(ready.persist);
   EXPECT_TRUE(ready.view_changed);
-  EXPECT_FALSE(ready.publish) << "who takes its place takes them too";
+  EXPECT_EQ(own.claim(), (SlotsFact{5, {{0, 9}}})) << "who takes its place takes them too";
   EXPECT_TRUE(own.owns(3));
   own.set_claim(node(1), {6, {{3, 3}}}, kLinger);
   EXPECT_EQ(own.state().given, (SlotRanges{{4, 4}}));
@@ -301,20 +301,20 @@ TEST(Ownership, WhatIsGivenStaysClaimedUntilItIsTaken) {
 
 TEST(Ownership, WhatNobodyIsLeftToTakeStaysUnderANewEpoch) {
   Ownership own(node(2), claiming(5, {{0, 9}}));
-  own.give({{3, 4}}, node(100));
+  own.assume({{0, 2}, {5, 9}}, {{3, 4}}, node(100));
   own.take_ready();
-  own.take_back();
+  own.assume({{0, 9}}, {}, {});
   const OwnershipReady ready = own.take_ready();
   EXPECT_TRUE(ready.persist && ready.publish && ready.view_changed);
   EXPECT_TRUE(own.state().given.empty());
   EXPECT_FALSE(own.state().given_to);
   EXPECT_TRUE(own.state().spare.empty());
-  EXPECT_EQ(own.claim(), (SlotsFact{7, {{0, 9}}}));
+  EXPECT_EQ(own.claim(), (SlotsFact{9, {{0, 9}}}));
 }
 
 TEST(Ownership, WhatWasLostWithoutHavingBeenGivenIsNotSpare) {
   Ownership own(node(2), claiming(5, {{0, 9}}));
-  own.give({{3, 4}}, node(100));
+  own.assume({{0, 2}, {5, 9}}, {{3, 4}}, node(100));
   own.set_claim(node(1), {6, {{4, 6}}}, kLinger);
   EXPECT_EQ(own.state().spare, (SlotRanges{{4, 4}}));
   EXPECT_EQ(own.state().given, (SlotRanges{{3, 3}}));
@@ -327,7 +327,7 @@ TEST(Ownership, WhatIsTakenIsClaimedUnderANewEpochAndSpareNoMore) {
   own.add_spare({{0, 3}, {20, 25}});
   EXPECT_EQ(own.state().spare, (SlotRanges{{20, 25}})) << "rows of its own slots aren't";
   own.take_ready();
-  EXPECT_TRUE(own.take({{20, 23}}, node(2), 0));
+  EXPECT_TRUE(own.assume({{0, 9}, {20, 23}}, {}, {}));
   EXPECT_EQ(own.claim(), (SlotsFact{9, {{0, 9}, {20, 23}}}));
   EXPECT_TRUE(own.owns(20));
   EXPECT_EQ(own.state().spare, (SlotRanges{{24, 25}}));
@@ -343,167 +343,24 @@ TEST(Ownership, WhatAPromotedReplicaHoldsIsNotKnownToBeSpare) {
   EXPECT_TRUE(own.state().spare.empty());
 }
 
-TEST(OwnershipCommands, AddSlotsTakesOnlyThoseWithoutOwner) {
+TEST(Ownership, LoneNodeKeepsItsEpochForItsFirstSlots) {
   Ownership own(node(1), {});
-  own.set_claim(node(2), {1, {{5, 5}}}, kLinger);
-  EXPECT_TRUE(own.add_slots({{0, 9}}).is(StatusCode::kAlreadyExists));
-  EXPECT_TRUE(own.state().slots.empty());
-  own.take_ready();
-  EXPECT_TRUE(own.add_slots({{0, 4}}).ok());
-  EXPECT_EQ(own.state().slots.text(), "0-4");
-  const OwnershipReady ready = own.take_ready();
-  EXPECT_TRUE(ready.persist && ready.publish && ready.view_changed);
-  EXPECT_TRUE(own.add_slots({{4, 4}}).is(StatusCode::kAlreadyExists)) << "its own";
+  EXPECT_TRUE(own.assume({{0, 9}}, {}, {}));
+  EXPECT_FALSE(own.assume({{0, 9}}, {}, {}));
+  EXPECT_TRUE(own.set_config_epoch(2, false).ok());
 }
 
-TEST(OwnershipCommands, DelSlotsGivesUpItsOwnAndUnassignsOthersInThisViewForAWhile) {
-  Ownership own(node(1), claiming(5, {{0, 9}}));
-  own.set_claim(node(2), {4, {{10, 19}}}, kLinger);
-  EXPECT_TRUE(own.del_slots({{19, 20}}, 100).is(StatusCode::kNotFound));
-  EXPECT_TRUE(own.owns(9));
-  own.take_ready();
-  ASSERT_TRUE(own.del_slots({{8, 11}}, 100).ok());
-  EXPECT_EQ(own.state().slots.text(), "0-7");
-  EXPECT_FALSE(own.map().owner(10));
-  EXPECT_TRUE(own.take_ready().view_changed);
-  EXPECT_EQ(own.next_deadline(), 100u);
-  own.tick(100);
-  EXPECT_EQ(own.map().owner(10), node(2));
-  EXPECT_FALSE(own.map().owner(8));
-  EXPECT_TRUE(own.take_ready().view_changed);
-}
-
-TEST(OwnershipCommands, DelSlotsThenAddSlotsTakesASlotFromItsOwner) {
-  Ownership own(node(1), claiming(5, {{0, 9}}));
-  own.set_claim(node(2), {7, {{10, 19}}}, kLinger);
-  ASSERT_TRUE(own.del_slots({{10, 10}}, 100).ok());
-  ASSERT_TRUE(own.add_slots({{10, 10}}).ok());
-  EXPECT_EQ(own.config_epoch(), 9u) << "under its old epoch the claim would lose";
-  EXPECT_EQ(own.map().owner_by_claims(10), node(1));
-}
-
-TEST(OwnershipCommands, FlushSlotsGivesUpAll) {
-  Ownership own(node(1), claiming(5, {{0, 9}}));
-  own.flush_slots();
-  EXPECT_EQ(own.claim(), (SlotsFact{5, {}}));
-  EXPECT_EQ(own.map().covered(), 0u);
-}
-
-TEST(OwnershipCommands, SetSlotMigratingAndImportingAndStable) {
-  Ownership own(node(1), claiming(5, {{0, 9}}));
-  EXPECT_TRUE(own.set_migrating(10, node(2)).is(StatusCode::kInvalidArgument));
-  EXPECT_TRUE(own.set_importing(9, node(2)).is(StatusCode::kInvalidArgument));
-  ASSERT_TRUE(own.set_migrating(9, node(2)).ok());
-  ASSERT_TRUE(own.set_migrating(9, node(3)).ok());
-  ASSERT_TRUE(own.set_migrating(2, node(2)).ok());
-  ASSERT_TRUE(own.set_importing(10, node(2)).ok());
-  EXPECT_EQ(own.state().migrating,
-            (std::vector<std::pair<uint16_t, NodeId>>{{2, node(2)}, {9, node(3)}}));
-  EXPECT_EQ(own.state().importing, (std::vector<std::pair<uint16_t, NodeId>>{{10, node(2)}}));
-  own.take_ready();
-  ASSERT_TRUE(own.set_migrating(3, node(2)).ok());
-  EXPECT_TRUE(own.take_ready().view_changed) << "clients are sent there from now on";
-  ASSERT_TRUE(own.set_importing(11, node(2)).ok());
-  EXPECT_TRUE(own.take_ready().view_changed);
-  own.set_stable(3);
-  EXPECT_TRUE(own.take_ready().view_changed);
-  own.set_stable(11);
-  own.set_stable(9);
-  own.set_stable(10);
-  EXPECT_TRUE(own.take_ready().persist);
-  EXPECT_EQ(own.state().migrating.size(), 1u);
-  EXPECT_TRUE(own.state().importing.empty());
-  own.set_stable(9);
-  EXPECT_FALSE(own.take_ready().persist);
-}
-
-TEST(OwnershipCommands, WhoBecomesAReplicaClosesTheSlotsThatItImported) {
-  Ownership own(node(1), {});
-  ASSERT_TRUE(own.set_importing(10, node(2)).ok());
-  own.take_ready();
-  own.set_primary(node(3));
-  EXPECT_TRUE(own.state().importing.empty()) << "SETSLOT STABLE isn't taken by a replica";
-  const OwnershipReady ready = own.take_ready();
-  EXPECT_TRUE(ready.persist && ready.view_changed);
-}
-
-TEST(OwnershipCommands, SlotsThatMovedToOrFromAForgottenNodeAreClosed) {
-  Ownership own(node(1), claiming(5, {{0, 9}}));
-  ASSERT_TRUE(own.set_importing(10, node(2)).ok());
-  ASSERT_TRUE(own.set_importing(11, node(3)).ok());
-  ASSERT_TRUE(own.set_migrating(0, node(2)).ok());
-  own.take_ready();
-  own.remove(node(2));
-  EXPECT_TRUE(own.state().migrating.empty());
-  EXPECT_EQ(own.state().importing, (std::vector<std::pair<uint16_t, NodeId>>{{11, node(3)}}));
-  EXPECT_TRUE(own.take_ready().persist);
-}
-
-TEST(OwnershipCommands, MigrationEndsWithTheSlot) {
-  Ownership own(node(1), claiming(5, {{0, 9}}));
-  ASSERT_TRUE(own.set_migrating(9, node(2)).ok());
-  own.set_claim(node(2), {6, {{9, 9}}}, kLinger);
-  EXPECT_TRUE(own.state().migrating.empty());
-}
-
-TEST(OwnershipCommands, SetSlotNodeOfAnImportedSlotTakesANewEpoch) {
-  Ownership target(node(1), claiming(5, {{0, 9}}));
-  target.set_claim(node(2), {5 - 1, {{10, 19}}}, kLinger);
-  target.observe_epoch(6);
-  ASSERT_TRUE(target.set_importing(10, node(2)).ok());
-  target.set_owner(10, node(1), 100);
-  EXPECT_EQ(target.config_epoch(), 7u);
-  EXPECT_TRUE(target.owns(10));
-  EXPECT_TRUE(target.state().importing.empty());
-  EXPECT_EQ(target.map().owner_by_claims(10), node(1));
-}
-
-// The source has taken a later epoch, or the same, of which the target hears only now.
-TEST(OwnershipCommands, AMovedSlotStaysWithTheTargetThoughTheSourceClaimedItMeanwhile) {
-  for (const bool told : {true, false}) {
-    Ownership target(node(1), claiming(5, {{0, 9}}));
-    target.set_claim(node(2), {4, {{10, 19}}}, kLinger);
-    target.set_owner(10, node(1), 100);
-    target.set_claim(node(2), {7, {{10, 19}}}, kLinger);
-    EXPECT_EQ(target.claim().slots.text(), "0-10");
-    EXPECT_EQ(target.map().owner(10), node(2)) << "who may be serving it still";
-    EXPECT_EQ(target.next_deadline(), 100u);
-    if (told) target.set_claim(node(2), {7, {{11, 19}}}, kLinger);
-    target.tick(100);
-    EXPECT_EQ(target.owns(10), told);
-    EXPECT_EQ(target.claim().slots.text(), told ? "0-10" : "0-9");
-  }
-}
-
-TEST(OwnershipCommands, SetSlotNodeAtTheSourcePointsToTheTargetUntilThatHasIt) {
-  Ownership source(node(2), claiming(5, {{10, 19}}));
-  ASSERT_TRUE(source.set_migrating(10, node(1)).ok());
-  source.set_owner(10, node(1), 100);
-  EXPECT_EQ(source.map().owner(10), node(1)) << "before the target's claim arrives";
-  EXPECT_EQ(source.claim().slots.text(), "11-19") << "at once: it may serve it no more";
-  EXPECT_TRUE(source.state().migrating.empty());
-  const OwnershipReady ready = source.take_ready();
-  EXPECT_TRUE(ready.persist && ready.publish && ready.view_changed);
-  EXPECT_FALSE(ready.follow);
-  source.set_claim(node(1), {6, {{10, 10}}}, kLinger);
-  source.tick(100);
-  EXPECT_EQ(source.map().owner(10), node(1));
-}
-
-TEST(OwnershipCommands, ASlotThatAnOperatorGaveAwayIsNotTakenBackByALaterEpoch) {
-  Ownership source(node(2), claiming(5, {{10, 19}}));
-  source.set_owner(10, node(1), 100);
-  EXPECT_TRUE(source.take({{30, 39}}, node(3), 0));  // before the target's claim arrives
-  source.set_claim(node(1), {6, {{10, 10}}}, kLinger);
-  EXPECT_EQ(source.claim(), (SlotsFact{7, {{11, 19}, {30, 39}}}));
-  EXPECT_EQ(source.map().owner_by_claims(10), node(1));
-}
-
-TEST(OwnershipCommands, WhatAnOperatorGaveAwayHasNoOwnerWithoutTheTarget) {
-  Ownership source(node(2), claiming(5, {{10, 19}}));
-  source.set_owner(10, node(1), 100);
-  source.tick(100);
-  EXPECT_FALSE(source.map().owner(10));
+TEST(Ownership, NoEpochIsTakenForACollisionWhileSlotsAreGiven) {
+  Ownership giver(node(2), claiming(4, {{0, 99}}));
+  giver.assume({{50, 99}}, {{0, 49}}, node(10));
+  giver.set_claim(node(3), {4, {{300, 300}}}, kLinger);
+  giver.take_ready();
+  EXPECT_EQ(giver.config_epoch(), 4u);
+  EXPECT_TRUE(giver.may_take_epoch().is(StatusCode::kUnavailable));
+  giver.set_claim(node(1), {5, {{0, 49}}}, kLinger);
+  giver.take_ready();
+  EXPECT_GT(giver.config_epoch(), 5u);
+  EXPECT_EQ(giver.claim().slots, (SlotRanges{{50, 99}}));
 }
 
 TEST(Ownership, WhatIsGivenUpLingersUntilTheNextOwnerIsHeardOf) {
@@ -512,7 +369,7 @@ TEST(Ownership, WhatIsGivenUpLingersUntilTheNextOwnerIsHeardOf) {
   third.set_claim(node(2), {4, {{12, 19}}}, 100);  // no more 10 and 11
   EXPECT_EQ(third.map().owner(10), node(2));
   EXPECT_FALSE(third.map().owner_by_claims(10));
-  EXPECT_TRUE(third.add_slots({{11, 11}}).ok()) << "it may be assigned";
+  EXPECT_TRUE(third.assume({{0, 9}, {11, 11}}, {}, {})) << "it may be assigned";
   EXPECT_EQ(third.map().owner(11), node(3));
   third.set_claim(node(1), {6, {{10, 10}}}, 100);
   EXPECT_EQ(third.map().owner(10), node(1));
@@ -528,7 +385,7 @@ TEST(Ownership, WhatIsGivenUpLingersUntilTheNextOwnerIsHeardOf) {
 TEST(Ownership, AnOperatorsWordGoesBeforeWhatLingers) {
   Ownership third(node(3), claiming(5, {{0, 9}}));
   third.set_claim(node(2), {4, {{10, 19}}}, kLinger);
-  third.set_owner(10, node(1), 100);
+  third.hint({{10, 10}}, node(1), 100);
   third.set_claim(node(2), {4, {{11, 19}}}, kLinger);
   EXPECT_EQ(third.map().owner(10), node(1));
   third.tick(kLinger);
@@ -537,22 +394,11 @@ TEST(Ownership, AnOperatorsWordGoesBeforeWhatLingers) {
   EXPECT_FALSE(third.map().owner(10)) << "nobody lingers for one who is forgotten";
 }
 
-TEST(OwnershipCommands, SetSlotNodeOfTheLastSlotMakesTheSourceFollow) {
-  for (const bool migration : {false, true}) {
-    Ownership source(node(2), claiming(5, {{10, 10}}));
-    source.allow_replica_migration(migration);
-    source.set_owner(10, node(1), 100);
-    EXPECT_EQ(source.take_ready().follow, migration ? node(1) : NodeId());
-    source.set_claim(node(1), {6, {{10, 10}, {12, 13}}}, kLinger);
-    EXPECT_FALSE(source.take_ready().follow);
-  }
-}
-
 TEST(OwnershipCommands, SetSlotNodeAtAThirdNodeIsAHint) {
   Ownership third(node(3), claiming(5, {{0, 9}}));
   third.set_claim(node(2), {4, {{10, 19}}}, kLinger);
   third.take_ready();
-  third.set_owner(10, node(1), 100);
+  third.hint({{10, 10}}, node(1), 100);
   EXPECT_EQ(third.map().owner(10), node(1));
   const OwnershipReady ready = third.take_ready();
   EXPECT_TRUE(ready.view_changed);

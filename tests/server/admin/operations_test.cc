@@ -159,7 +159,31 @@ TEST_F(Operations, FailoverEndsWhenTheReplicaOwnsSlots) {
   nodes_.answers["3 CLUSTER NODES"] = {text(line("r", 3, "myself,master"))};
   EXPECT_EQ(run(steps).end, End::kTimedOut);
   nodes_.answers["3 CLUSTER NODES"] = {text(line("r", 3, "myself,master", "8192-16383"))};
+  EXPECT_EQ(run(steps).end, End::kTimedOut) << "its shard has not elected it";
+  nodes_.answers["3 INFO replication"] = {text("shard_members:2\r\n")};
   EXPECT_EQ(run(steps).end, End::kDone);
+}
+
+TEST_F(Operations, ReplicaIsAddedWhenItAndTheWitnessCount) {
+  const std::string joined = layout_ + line("r", 3, "slave", "", "a");
+  ClusterMember added = parse_cluster_nodes(joined)->back();
+  added.primary.clear();
+  const OperationSteps steps = {add_operation(nodes_, members_, added, &members_[0])->back()};
+  nodes_.answers["1 CLUSTER NODES"] = {text(joined)};
+  const auto end_with = [&](const std::string& info) {
+    nodes_.answers["1 INFO default"] = {text(info)};
+    return run(steps).end;
+  };
+  EXPECT_EQ(end_with("shard_members:1\r\nshard_voters:a\r\n"), End::kTimedOut);
+  EXPECT_EQ(end_with("shard_members:1\r\nshard_voters:a r\r\nshard_former_voters:a\r\n"),
+            End::kTimedOut);
+  const std::string pair = "shard_members:2\r\nshard_voters:a r\r\n";
+  EXPECT_EQ(end_with(pair), End::kTimedOut);
+  EXPECT_EQ(end_with("shard_members:2\r\nshard_voters:a r w\r\nshard_hosted_voters:w\r\n"),
+            End::kDone);
+  nodes_.answers["1 CLUSTER NODES"] = {
+      text(line("a", 1, "myself,master", "0-16383") + line("r", 3, "slave", "", "a"))};
+  EXPECT_EQ(end_with(pair), End::kDone) << "no node could host a witness";
 }
 
 }  // namespace

@@ -10,7 +10,6 @@ namespace syntropy {
 namespace {
 
 constexpr uint16_t kSlotOfB = 3300;   // "b", "{b}1"
-constexpr uint16_t kSlotOfA = 15495;  // "a"
 constexpr std::string_view kDownForWrites =
     "CLUSTERDOWN The cluster is down and only accepts read commands";
 
@@ -61,16 +60,13 @@ std::string error_of(const Routing& routing, const RequestKeys& keys, const Requ
 
 // --- keys ----------------------------------------------------------------------------------------
 
-TEST(RequestKeys, KnowTheirSlotAndWhetherTheyAreSeveral) {
+TEST(RequestKeys, KnowTheirSlotAndWhetherTheyCrossSlots) {
   EXPECT_TRUE(RequestKeys().empty());
   const RequestKeys one = keys_of({"b"});
   EXPECT_EQ(one.slot(), kSlotOfB);
-  EXPECT_FALSE(one.several());
   const RequestKeys twice = keys_of({"b", "b"});
-  EXPECT_FALSE(twice.several());
   EXPECT_FALSE(twice.crosses_slots());
   const RequestKeys tagged = keys_of({"b", "{b}1"});
-  EXPECT_TRUE(tagged.several());
   EXPECT_FALSE(tagged.crosses_slots());
   const RequestKeys apart = keys_of({"b", "b", "a"});
   EXPECT_TRUE(apart.crosses_slots());
@@ -183,31 +179,12 @@ TEST(Redirect, WritesWithoutKeysNeedAPrimaryThatMayServe) {
 
 // --- slots on their way --------------------------------------------------------------------------
 
-/// With what a look at the keys found.
-RequestKeys looked_up(RequestKeys keys, int found, int missing) {
-  for (int i = 0; i < found; ++i) keys.note_lookup(true);
-  for (int i = 0; i < missing; ++i) keys.note_lookup(false);
-  return keys;
-}
-
-Routing migrating() {
-  Routing routing = two_primaries();
-  routing.migrating = {{kSlotOfB, 1}};
-  return routing;
-}
-
-Routing importing() {
-  Routing routing = two_primaries();
-  routing.importing = {{kSlotOfA, 1}};
-  return routing;
-}
-
-TEST(Redirect, WritesWaitForASlotThatIsAboutToGo) {
+TEST(Redirect, RequestsWaitForASlotThatIsAboutToGo) {
   Routing routing = two_primaries();
   routing.held = {{kSlotOfB, kSlotOfB}};
   EXPECT_TRUE(redirect(routing, keys_of({"b"}), write_terms()).kind == Redirect::Kind::kSlotInTransit);
-  EXPECT_EQ(error_of(routing, keys_of({"b"}), healthy()), "") << "reads don't";
-  EXPECT_EQ(error_of(routing, keys_of({"f"}), write_terms()), "") << "nor those of other slots";
+  EXPECT_TRUE(redirect(routing, keys_of({"b"}), healthy()).kind == Redirect::Kind::kSlotInTransit);
+  EXPECT_EQ(error_of(routing, keys_of({"f"}), write_terms()), "") << "not those of other slots";
   EXPECT_TRUE(redirect(routing, RequestKeys(), write_terms()).kind == Redirect::Kind::kSlotInTransit) << "FLUSHALL";
   EXPECT_EQ(error_of(routing, RequestKeys(), healthy()), "");
 }
@@ -217,46 +194,6 @@ TEST(Redirect, NothingIsServedOfASlotThatWasGivenAway) {
   routing.given = {{kSlotOfB, kSlotOfB}};
   EXPECT_TRUE(redirect(routing, keys_of({"b"}), write_terms()).kind == Redirect::Kind::kSlotInTransit);
   EXPECT_TRUE(redirect(routing, keys_of({"b"}), healthy()).kind == Redirect::Kind::kSlotInTransit);
-}
-
-TEST(Redirect, KeysAreLookedUpOnlyInSlotsOnTheirWay) {
-  EXPECT_FALSE(moves_here(two_primaries(), keys_of({"b"})));
-  EXPECT_TRUE(moves_here(migrating(), keys_of({"b"})));
-  EXPECT_FALSE(moves_here(migrating(), keys_of({"a"})));
-  EXPECT_TRUE(moves_here(importing(), keys_of({"a"})));
-  EXPECT_FALSE(moves_here(migrating(), RequestKeys()));
-}
-
-TEST(Redirect, AKeyThatHasLeftIsAskedForAtTheTarget) {
-  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b"}), 1, 0), write_terms()), "");
-  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b"}), 0, 1), healthy()),
-            "ASK 3300 10.0.0.2:7002");
-  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b", "{b}1"}), 0, 2), healthy()),
-            "ASK 3300 10.0.0.2:7002");
-}
-
-TEST(Redirect, KeysOfWhichSomeHaveLeftAreTriedAgain) {
-  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b", "{b}1"}), 1, 1), healthy()),
-            "TRYAGAIN Multiple keys request during rehashing of slot");
-}
-
-TEST(Redirect, TheTargetServesThoseWhoSaidAsking) {
-  RequestTerms terms = healthy();
-  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a"}), 0, 1), terms),
-            "MOVED 15495 10.0.0.2:7002");
-  terms.asking = true;
-  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a"}), 0, 1), terms), "");
-  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a", "a"}), 0, 2), terms), "");
-  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a", "{a}1"}), 2, 0), terms), "");
-  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a", "{a}1"}), 1, 1), terms),
-            "TRYAGAIN Multiple keys request during rehashing of slot");
-}
-
-TEST(Redirect, AskingOpensNoOtherSlots) {
-  RequestTerms terms = healthy();
-  terms.asking = true;
-  EXPECT_EQ(error_of(two_primaries(), keys_of({"a"}), terms), "MOVED 15495 10.0.0.2:7002");
-  EXPECT_EQ(error_of(importing(), keys_of({"foo"}), terms), "MOVED 12182 10.0.0.2:7002");
 }
 
 }  // namespace

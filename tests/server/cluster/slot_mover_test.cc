@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,10 +20,6 @@ using testing::SimNode;
 class SlotMoverTest : public testing::ClusterScene {
  protected:
   static constexpr TimeMs kLongMs = 30'000;
-
-  SlotMoverTest() {
-    settings_.sync = SyncPolicy::kEverySecond;  // what is to be on disk earlier the mover sees to
-  }
 
   void SetUp() override { form(3, 6); }
 
@@ -85,23 +82,17 @@ TEST_F(SlotMoverTest, NoRowGoesWhileItsOwnerCannotSync) {
   for (const std::string& key : keys_) EXPECT_FALSE(has_row(node(1), key)) << key;
 }
 
-TEST_F(SlotMoverTest, NoRowGoesThatAReplicaOfItsOwnerLacks) {
-  network_.cut(node(0).host(), node(3).host());
+TEST_F(SlotMoverTest, NoRowGoesThatIsNotCommitted) {
+  // Without its replica and its witness, the owner commits nothing.
+  const bool hosts_witness = node(0).membership().witness_host() == node(1).id();
+  const size_t target = hosts_witness ? 2 : 1;
+  for (size_t other = 1; other < 6; ++other) {
+    if (other != target) network_.cut(node(0).host(), node(other).host());
+  }
   fill();
-  move();
+  node(0).cluster().mover().start(slots_, node(target).id());
   run(900);
-  for (const std::string& key : keys_) EXPECT_FALSE(has_row(node(1), key)) << key;
-  network_.heal(node(0).host(), node(3).host());
-  EXPECT_TRUE(run_until([&] { return moved(); }, kLongMs));
-}
-
-// The replica may be promoted after a power cut. The target would hand back the rows that it has lost.
-TEST_F(SlotMoverTest, NoRowGoesThatAReplicaOfItsOwnerHasNotSynced) {
-  move_under_writes([&] {
-    for (const std::string& key : keys_) {
-      ASSERT_TRUE(!has_row(node(1), key) || has_durable(node(3), key)) << key;
-    }
-  });
+  for (const std::string& key : keys_) EXPECT_FALSE(has_row(node(target), key)) << key;
 }
 
 TEST_F(SlotMoverTest, SlotsAreGivenWhenAReplicaOfTheTargetHasSyncedTheirRows) {
@@ -207,19 +198,38 @@ TEST_F(SlotMoverTest, NothingIsGrantedThatIsNotGivenDurably) {
   EXPECT_EQ(told.front().state, owns(1) ? "success" : "failed");
 }
 
-TEST_F(SlotMoverTest, StrayRowsStayUntilTheirOwnerHasThem) {
+TEST_F(SlotMoverTest, StrayRowsStayUntilTheirOwnerSaysThatItServesTheSlots) {
   const std::string key = keys_in(slots_, 1).front();
-  cut_off(0);
+  for (const size_t other : {0, 3}) network_.cut(node(2).host(), node(other).host());
   ASSERT_TRUE(put(node(2), key).ok());
   ASSERT_TRUE(run_until([&] { return !node(2).membership().epochs().spare.empty(); }, kLongMs));
-  // They are offered to node 0 until node 3 takes its place.
-  const auto are_safe = [&] {
-    EXPECT_TRUE(has_row(node(2), key) || has_durable(node(3), key));
-    return has_row(node(3), key);
-  };
-  ASSERT_TRUE(run_until(are_safe, kLongMs));
-  heal(0);
-  EXPECT_TRUE(run_until([&] { return are_safe() && !has_row(node(2), key); }, kLongMs));
+  run(3000);
+  EXPECT_TRUE(has_row(node(2), key));
+  for (const size_t other : {0, 3}) network_.heal(node(2).host(), node(other).host());
+  EXPECT_TRUE(run_until([&] { return !has_row(node(2), key); }, kLongMs));
+  EXPECT_FALSE(has_row(node(0), key)) << "the owner has all that was committed";
+}
+
+TEST_F(SlotMoverTest, SlotsMoveOneByOneWithoutWaitingForTimers) {
+  SlotMoves& mover = node(0).cluster().mover();
+  const TimeMs began = network_.now();
+  for (uint16_t slot = 0; slot < 20; ++slot) {
+    ASSERT_TRUE(mover.order(slot, node(1).id()).ok());
+    std::optional<Status> outcome;
+    mover.watch([&] { return !(outcome = mover.take_outcome(slot))->is(StatusCode::kIncomplete); });
+    ASSERT_TRUE(run_until([&] { return outcome && outcome->ok(); }, kLongMs));
+    EXPECT_TRUE(node(1).membership().epochs().slots.contains(slot));
+  }
+  EXPECT_LT(network_.now() - began, 20 * 150U);
+}
+
+TEST_F(SlotMoverTest, OrderOfACanceledMoveEndsWithAnError) {
+  SlotMoves& mover = node(0).cluster().mover();
+  ASSERT_TRUE(mover.order(5, node(1).id()).ok());
+  EXPECT_TRUE(mover.order(5, node(2).id()).is(StatusCode::kAlreadyExists));
+  ASSERT_EQ(mover.cancel(), 1U);
+  EXPECT_TRUE(mover.take_outcome(5).value_or(Status()).is(StatusCode::kUnavailable));
+  EXPECT_FALSE(mover.take_outcome(5));
 }
 
 TEST_F(SlotMoverTest, WriteThatWasJudgedBeforeTheSlotsWereGivenIsRefused) {
@@ -275,28 +285,97 @@ TEST_F(SlotMoverTest, RowsOfACanceledMoveLeaveTheTargetAndStayWithTheirOwner) {
 
 // No replica has a second copy of a row.
 class LoneSlotMoverTest : public SlotMoverTest {
+ protected:
   void SetUp() override { form(3, 3); }
+
+  static void set(SimNode& at, const std::string& key, const std::string& value,
+                  uint64_t expiry = 0) {
+    const auto write = [&](Tick& tick) { tick.put(0, key, RowKind::kString, value, expiry); };
+    ASSERT_TRUE(at.write(at.generation(), write).ok());
+  }
+  static std::string value_at(SimNode& at, const std::string& key) {
+    Tick tick(at.keyspace());
+    tick.begin_command(at.clock().wall_ms(), ReadTier::kDisk);
+    const std::optional<RowView> row = tick.get(0, key);
+    return row ? std::string(row->payload) : "none";
+  }
+  /// Stops the node with the state of a shard of version 1, which has no config.
+  static void stop_as_version_1(SimNode& at, const std::function<void(OwnershipState&)>& edit) {
+    MembershipState state = at.membership().state();
+    edit(state.ownership);
+    ASSERT_TRUE(testing::put(at.engine(), meta_key("cluster/state"), encode(state)).ok());
+    ASSERT_TRUE(testing::erase(at.engine(), meta_key("cluster/shard")).ok());
+    ASSERT_TRUE(at.engine().sync().ok());
+    at.kill();
+  }
 };
 
-// The operator takes a slot away without its rows, and the last slots follow by a move at once.
-TEST_F(LoneSlotMoverTest, RowsOfALostSlotAreHandedOverThoughTheLastSlotsWereGivenAway) {
+TEST_F(LoneSlotMoverTest, KeysOfASlotThatWasAssignedElsewhereAreSetAside) {
   const std::string key = keys_in({{0, 0}}, 1).front();
   ASSERT_TRUE(put(node(0), key).ok());
-  // Node 1 has purged since, so a copy of such an old row looks deleted to it.
-  const HlcStamp written = node(0).keyspace().latest_stamp();
-  run(100);
-  const std::string deleted = keys_in(node(1).membership().epochs().slots, 1).front();
-  ASSERT_TRUE(put(node(1), deleted).ok());
-  const auto erase = [&](Tick& tick) { tick.erase(0, deleted); };
-  ASSERT_TRUE(node(1).write(node(1).generation(), erase).ok());
-  ASSERT_TRUE(run_until([&] { return node(1).keyspace().purged_up_to() > written; }, kLongMs));
-  network_.cut(node(0).host(), node(2).host());  // so that node 0 can't hand the row over itself
-  ASSERT_TRUE(node(2).membership().set_slot_owner(0, node(2).id(), node(2).now()).ok());
+  ASSERT_TRUE(drop_slot(node(0), 0).ok());
+  node(0).cluster().obey_membership();
+  run(5000);
+  EXPECT_TRUE(has_row(node(0), key)) << "the slot may be added here again";
+  ASSERT_TRUE(node(2).membership().add_slots({{0, 0}}, node(2).now()).ok());
   node(2).cluster().obey_membership();
-  ASSERT_TRUE(run_until([&] { return !node(0).membership().epochs().slots.contains(0); }, kLongMs));
-  node(0).cluster().mover().start(node(0).membership().epochs().slots, node(1).id());
-  ASSERT_TRUE(run_until([&] { return node(0).membership().primary() == node(1).id(); }, kLongMs));
-  EXPECT_TRUE(run_until([&] { return has_row(node(1), key); }, kLongMs)) << "which passes it on";
+  ASSERT_TRUE(run_until([&] { return !has_row(node(0), key); }, kLongMs));
+  EXPECT_TRUE(node(0).keys_set_aside().contains(key));
+}
+
+TEST_F(LoneSlotMoverTest, ForgottenOwnerThatReturnsConcedesItsSlots) {
+  fill();
+  const SlotRanges slots = node(0).membership().epochs().slots;
+  const NodeId forgotten = node(0).id();
+  node(0).kill();
+  ASSERT_TRUE(run_until(
+      [&] { return node(1).membership().liveness(forgotten) == Liveness::kFailed; }, kLongMs));
+  ASSERT_TRUE(node(1).membership().forget(forgotten, node(1).now()).ok());
+  ASSERT_TRUE(node(1).membership().add_slots(slots, node(1).now()).ok());
+  node(1).cluster().obey_membership();
+  run(3000);
+  node(0).start();
+  meet(1, 0);
+  const auto has_conceded = [&] {
+    EXPECT_FALSE(node(0).serves(100));
+    return node(0).keys_set_aside().size() == keys_.size() || HasFailure();
+  };
+  ASSERT_TRUE(run_until(has_conceded, kLongMs));
+  EXPECT_TRUE(node(0).membership().group().slots().served.empty());
+  EXPECT_TRUE(node(1).serves(100));
+}
+
+// Version 1 served a key at the source if that had it, and else at the target.
+TEST_F(LoneSlotMoverTest, SlotThatVersion1LeftOpenKeepsAllItsKeys) {
+  const uint16_t slot = slot_of("b");
+  SimNode& source = node(0);
+  SimNode& target = node(1);
+  source.clock().jump_to_ms(400);  // so its tombstones are newer than the target's rows
+  set(source, "{b}stays", "source");
+  set(source, "{b}both", "source");
+  set(source, "{b}deleted", "old");
+  ASSERT_TRUE(erase(source, "{b}deleted").ok());
+  set(source, "{b}expired", "old", source.clock().wall_ms() + 1);
+  for (const char* const key : {"{b}moved", "{b}both", "{b}deleted", "{b}expired", "{b}stays"})
+    set(target, key, "target");
+  ASSERT_TRUE(erase(target, "{b}stays").ok());
+  const NodeId source_id = source.id();
+  const NodeId target_id = target.id();
+  stop_as_version_1(source, [&](OwnershipState& own) { own.left_migrating = {{slot, target_id}}; });
+  stop_as_version_1(target, [&](OwnershipState& own) { own.left_importing = {{slot, source_id}}; });
+  source.start();
+  ASSERT_TRUE(run_until([&] { return source.serves(0); }, kLongMs));
+  EXPECT_FALSE(source.serves(slot));
+  source.lose_power();
+  target.start();
+  source.start();
+  ASSERT_TRUE(run_until([&] { return target.serves(slot) || source.serves(slot); }, kLongMs));
+  for (const char* const key : {"{b}stays", "{b}both"})
+    EXPECT_EQ(value_at(target, key), "source") << key;
+  for (const char* const key : {"{b}moved", "{b}deleted", "{b}expired"})
+    EXPECT_EQ(value_at(target, key), "target") << key;
+  EXPECT_TRUE(run_until([&] { return source.keyspace().key_count(0) == 0; }, kLongMs));
+  EXPECT_TRUE(target.keys_set_aside().empty());
 }
 
 TEST_F(LoneSlotMoverTest, NodeThatJoinsAnotherShardGetsRowsThatAreOlderThanItsOwnFlush) {
@@ -312,16 +391,14 @@ TEST_F(LoneSlotMoverTest, NodeThatJoinsAnotherShardGetsRowsThatAreOlderThanItsOw
   EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size() + 1);
 }
 
-TEST_F(SlotMoverTest, SlotThatAnOperatorHasJustAssignedMovesBackWithoutDelay) {
-  const uint16_t slot = node(1).membership().epochs().slots.ranges().front().first;
-  for (const size_t i : {0, 1}) {
-    ASSERT_TRUE(node(i).membership().set_slot_owner(slot, node(0).id(), node(i).now()).ok());
-    node(i).cluster().obey_membership();
-  }
-  run(300);
-  node(0).cluster().mover().start({{slot, slot}}, node(1).id());
-  ASSERT_TRUE(run_until([&] { return node(1).serves(slot); }, kLongMs));
-  EXPECT_TRUE(run_until([&] { return !is_given(); }, 500));
+TEST_F(SlotMoverTest, SlotsThatHaveJustArrivedMoveBackWithTheirRows) {
+  fill();
+  move();
+  ASSERT_TRUE(run_until([&] { return owns(1); }, kLongMs));
+  node(1).cluster().mover().start(slots_, node(0).id());
+  ASSERT_TRUE(run_until([&] { return !owns(1) && node(0).serves(100); }, 2000));
+  run(3000);
+  for (const std::string& key : keys_) EXPECT_TRUE(has_row(node(0), key)) << key;
 }
 
 }  // namespace

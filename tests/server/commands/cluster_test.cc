@@ -59,7 +59,33 @@ class ClusterTest : public CommandFixture {
   FakeCluster& cluster() { return *cluster_; }
   Membership& membership() { return cluster_->membership(); }
 
+  /// Runs a command that must wait. Its reply comes to `late_reply_`.
+  void run_waiting(const std::string& line) {
+    late_reply_.clear();
+    ASSERT_EQ(run(line), "");
+    ASSERT_TRUE(client_.replica_wait);
+    std::exchange(client_.replica_wait, {})->for_slots([this](const auto& write) {
+      ReplyWriter writer(&late_reply_, 2);
+      write(writer);
+    });
+    cluster().moves.step();
+    EXPECT_EQ(late_reply_, "");
+  }
+  /// Ends the ordered move of the slot, and returns the reply of the command that waits.
+  std::string end_move(uint16_t slot, const Status& outcome) {
+    cluster().moves.orders.at(slot) = outcome;
+    cluster().moves.step();
+    return late_reply_;
+  }
+  /// Returns the reply of the command that waits.
+  std::string pass_node_timeout() {
+    cluster().now_ms += membership().node_timeout_ms();
+    cluster().moves.step();
+    return late_reply_;
+  }
+
  private:
+  std::string late_reply_;
   std::unique_ptr<FakeCluster> cluster_;
 };
 
@@ -241,16 +267,47 @@ TEST_F(ClusterTest, FlushslotsNeedsAnEmptyDatabase) {
   EXPECT_TRUE(membership().epochs().slots.empty());
 }
 
-TEST_F(ClusterTest, SetslotMarksSlotsOnTheirWay) {
+TEST_F(ClusterTest, GetkeysinslotWaitsForTheMoveThatSetslotHasOrdered) {
   join_three();
-  EXPECT_EQ(run("CLUSTER SETSLOT 5 MIGRATING " + hex('2')), kOkReply);
+  run("SET b x");  // slot 3300
   EXPECT_EQ(run("CLUSTER SETSLOT 9000 importing " + hex('2')), kOkReply);
-  EXPECT_THAT(run("CLUSTER NODES"),
-              HasSubstr(" [5->-" + hex('2') + "] [9000-<-" + hex('2') + "]\n"));
+  EXPECT_TRUE(cluster().moves.orders.empty());
+  EXPECT_EQ(run("CLUSTER SETSLOT 3300 MIGRATING " + hex('2')), kOkReply);
+  EXPECT_THAT(run("CLUSTER NODES"), Not(HasSubstr("[")));
+  run_waiting("CLUSTER GETKEYSINSLOT 3300 10");
+  EXPECT_EQ(end_move(3300, Status()), array({}));
+}
+
+TEST_F(ClusterTest, FailedMoveGivesAnErrorAndNoEmptyList) {
+  join_three();
+  run("SET b x");
+  run("CLUSTER SETSLOT 3300 MIGRATING " + hex('2'));
+  run_waiting("CLUSTER GETKEYSINSLOT 3300 10");
+  EXPECT_EQ(end_move(3300, Status::unavailable("it has failed")), error("ERR it has failed"));
+  EXPECT_EQ(run("CLUSTER GETKEYSINSLOT 3300 10"), array({bulk("b")}));
+
+  run("CLUSTER SETSLOT 3300 MIGRATING " + hex('2'));
+  end_move(3300, Status::unavailable("it has failed at once"));
+  EXPECT_EQ(run("CLUSTER GETKEYSINSLOT 3300 10"), error("ERR it has failed at once"));
+}
+
+TEST_F(ClusterTest, SetslotStableDropsTheOrder) {
+  join_three();
+  run("CLUSTER SETSLOT 5 MIGRATING " + hex('2'));
   EXPECT_EQ(run("CLUSTER SETSLOT 5 STABLE"), kOkReply);
-  EXPECT_EQ(run("CLUSTER SETSLOT 9000 STABLE"), kOkReply);
-  EXPECT_TRUE(membership().epochs().migrating.empty());
-  EXPECT_TRUE(membership().epochs().importing.empty());
+  EXPECT_TRUE(cluster().moves.orders.empty());
+}
+
+TEST_F(ClusterTest, NoCommandTakesASlotFromAShardThatServesIt) {
+  join_three();
+  run_waiting("CLUSTER SETSLOT 9000 NODE " + hex('1'));
+  EXPECT_THAT(pass_node_timeout(), StartsWith("-ERR hash slot 9000 is not on its way here."));
+  run("CLUSTER DELSLOTS 9000");
+  run_waiting("CLUSTER ADDSLOTS 9000");
+  EXPECT_THAT(pass_node_timeout(), HasSubstr("serves the slots: move them with"));
+  EXPECT_FALSE(membership().epochs().slots.contains(9000));
+  EXPECT_EQ(run("CLUSTER SETSLOT 16001 NODE " + hex('1')), kOkReply);
+  EXPECT_TRUE(membership().epochs().slots.contains(16001));
 }
 
 TEST_F(ClusterTest, SetslotSaysWhatIsWrong) {
@@ -284,11 +341,9 @@ TEST_F(ClusterTest, SetslotNodeGivesASlotAwayOnceItIsEmpty) {
             error("ERR Can't assign hashslot 3300 to a different node while I still hold keys for "
                   "this hash slot."));
   EXPECT_EQ(run("CLUSTER SETSLOT 3300 NODE " + hex('1')), kOkReply);
-  EXPECT_EQ(run("CLUSTER SETSLOT 3301 NODE " + hex('2')), kOkReply);
   run("DEL b");
-  EXPECT_EQ(run("CLUSTER SETSLOT 3300 NODE " + hex('2')), kOkReply);
-  EXPECT_EQ(cluster().current_routing().owner_of(3300)->id, node_id('2'));
-  EXPECT_FALSE(membership().epochs().slots.contains(3300));
+  run_waiting("CLUSTER SETSLOT 3300 NODE " + hex('2'));
+  EXPECT_EQ(end_move(3300, Status()), kOkReply);
 }
 
 TEST_F(ClusterTest, SlotsTellWhatTheyHoldAndCost) {
@@ -522,9 +577,9 @@ TEST_F(ClusterTest, ReadonlyIsSeenInTheListOfClients) {
 
 TEST_F(ClusterTest, WriteAcksIsSetPerConnection) {
   join_three();
-  EXPECT_EQ(run("CLIENT WRITE-ACKS"), bulk("1"));
-  set_config("cluster-write-acks", "majority");
   EXPECT_EQ(run("CLIENT WRITE-ACKS"), bulk("majority"));
+  set_config("cluster-write-acks", "1");
+  EXPECT_EQ(run("CLIENT WRITE-ACKS"), bulk("1"));
   EXPECT_EQ(run("CLIENT WRITE-ACKS all"), kOkReply);
   EXPECT_EQ(client_.write_acks, WriteAcks::kAll);
   EXPECT_EQ(run("CLIENT WRITE-ACKS"), bulk("all"));
@@ -543,11 +598,10 @@ TEST_F(ClusterTest, ResetForgetsWhatTheConnectionSaid) {
   join_as_replica();
   run("READONLY");
   run("CLIENT WRITE-ACKS all");
-  run("ASKING");
+  EXPECT_EQ(run("ASKING"), kOkReply);
   run("RESET");
   EXPECT_FALSE(client_.shared.readonly);
   EXPECT_FALSE(client_.write_acks.has_value());
-  EXPECT_EQ(client_.asking, 0);
 }
 
 TEST_F(ClusterTest, HelloTellsModeAndRole) {

@@ -89,15 +89,6 @@ TEST(ClusterViewNodes, ASuspectWithAConnectionIsConnected) {
   EXPECT_THAT(line(view, 1, nodes_context(5, {link})), HasSubstr(" 0 0 5 connected"));
 }
 
-TEST(ClusterViewNodes, OnlyTheOwnLineSaysWhatIsOnItsWay) {
-  ClusterView view = three_nodes();
-  view.epochs.migrating = {{3, node('2')}};
-  view.epochs.importing = {{300, node('2')}};
-  EXPECT_THAT(line(view, 0),
-              HasSubstr(" 0-100 102 [3->-" + hex('2') + "] [300-<-" + hex('2') + "]"));
-  EXPECT_THAT(line(view, 1), Not(HasSubstr("[")));
-}
-
 TEST(ClusterViewNodes, TheTextIsOneLinePerNode) {
   const ClusterView view = three_nodes();
   EXPECT_EQ(nodes_text(view, at(1)), line(view, 0, at(1)) + "\n" + line(view, 1, at(1)) + "\n" +

@@ -251,6 +251,16 @@ TEST_F(ReplicationCommandTest, InfoOfANodeAlone) {
   EXPECT_THAT(run("INFO server"), HasSubstr("redis_mode:standalone\r\n"));
 }
 
+TEST_F(ReplicationCommandTest, InfoNamesTheMembersAndTheHostOfTheWitness) {
+  join_as_primary();
+  EXPECT_THAT(run("INFO replication"), ::testing::Not(HasSubstr("shard_witness")));
+  Routing routing = cluster().current_routing();
+  routing.members = {2, "10.0.0.9:7009"};
+  cluster().gate().publish(std::make_shared<const Routing>(routing));
+  EXPECT_THAT(run("INFO replication"), HasSubstr("shard_members:2\r\n"));
+  EXPECT_THAT(run("INFO replication"), HasSubstr("shard_witness:10.0.0.9:7009\r\n"));
+}
+
 TEST_F(ReplicationCommandTest, InfoOfAPrimary) {
   join_as_primary();
   const std::string offset = std::to_string(write_log());
@@ -259,7 +269,7 @@ TEST_F(ReplicationCommandTest, InfoOfAPrimary) {
   EXPECT_EQ(run("INFO replication"),
             bulk("# Replication\r\nrole:master\r\nconnected_slaves:1\r\n"
                  "slave0:ip=10.0.0.3,port=7003,state=online,offset=12,lag=1\r\n"
-                 "master_failover_state:failover-in-progress\r\nshard_consistency:merge\r\n"
+                 "master_failover_state:failover-in-progress\r\nshard_consistency:strict\r\n"
                  "set_aside_entries:0\r\nset_aside_transactions:0\r\nset_aside_bytes:0\r\n"
                  "master_replid:" +
                  kLineageHex + "\r\nmaster_replid2:" + std::string(40, '0') +

@@ -181,10 +181,6 @@ TEST(ProxyPlan, ATransactionGoesAsAWhole) {
   EXPECT_EQ(plan.parts[0].replies, 4u);
   EXPECT_EQ(plan.parts[0].counts, 3u);
   EXPECT_THAT(plan.parts[0].requests, StartsWith("*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n"));
-  const ProxyPart asked = asking(plan.parts[0]);
-  EXPECT_THAT(asked.requests, StartsWith("*1\r\n$6\r\nASKING\r\n*1\r\n$5\r\nMULTI"));
-  EXPECT_EQ(asked.replies, 5u);
-  EXPECT_EQ(asked.counts, 4u);
   const ProxyPart held = with_write_acks(plan.parts[0], WriteAcks::kAll);
   EXPECT_THAT(held.requests, HasSubstr("WRITE-ACKS\r\n$3\r\nALL"));
   EXPECT_EQ(held.replies, 6u);
@@ -246,7 +242,7 @@ TEST(ProxyPlan, WhatHasKeysOrRunsInScriptsLeavesTheConnectionUnchanged) {
 TEST(ProxyPlan, ARedirectionLeadsToMembersOnly) {
   const Routing known = routing();
   EXPECT_EQ(redirected_to(known, "-MOVED 1 10.0.0.2:7002\r\n"), &known.nodes[1]);
-  EXPECT_EQ(redirected_to(known, "-ASK 1 10.0.0.1:7001\r\n"), &known.nodes[0]);
+  EXPECT_EQ(redirected_to(known, "-MOVED 1 10.0.0.1:7001\r\n"), &known.nodes[0]);
   EXPECT_EQ(redirected_to(known, "-MOVED 1 10.0.0.2:7003\r\n"), nullptr);
   EXPECT_EQ(redirected_to(known, "-TRYAGAIN 10.0.0.2:7002\r\n"), nullptr);
 }

@@ -15,12 +15,7 @@ class ReplyMatcherTest : public ::testing::Test {
  protected:
   using Kind = ProxyAnswer::Kind;
 
-  void greet_new_owner() { ASSERT_TRUE(matcher_.take_greeting(checked_).ok()); }
-  void greet_old_owner() {
-    checked_ =
-        "-ERR unknown command 'SYNTROPY-CHECKPOINT', with args beginning with: 'secret' \r\n";
-    ASSERT_TRUE(matcher_.take_greeting(checked_).ok());
-  }
+  void greet() { ASSERT_TRUE(matcher_.take_greeting(checked_).ok()); }
   static ProxyPart part(ProxyPart::Kind kind = ProxyPart::Kind::kPlain) {
     ProxyPart made;
     made.requests = "request;";
@@ -59,14 +54,14 @@ class ReplyMatcherTest : public ::testing::Test {
   const std::string aborted_ = "-EXECABORT Transaction discarded\r\n";
   const ProxyPart script_ = part(ProxyPart::Kind::kScript);
   const ProxyPart transaction_ = part(ProxyPart::Kind::kTransaction);
-  std::string checked_ = "+secret\r\n";
+  const std::string checked_ = "+secret\r\n";
   ReplyMatcher matcher_{"secret", /*shared=*/true};
   std::string sent_;
   std::vector<ProxyAnswer> answers_;
 };
 
 TEST_F(ReplyMatcherTest, AnswersWaitForTheirCheckpoint) {
-  greet_new_owner();
+  greet();
   send({part(), part()});
   EXPECT_EQ(sent_, "request;request;" + checkpoint_);
   ASSERT_TRUE(receive({":1\r\n", ":2\r\n"}));
@@ -77,54 +72,39 @@ TEST_F(ReplyMatcherTest, AnswersWaitForTheirCheckpoint) {
 }
 
 TEST_F(ReplyMatcherTest, AMissingReplyGivesNobodyAnothers) {
-  greet_new_owner();
+  greet();
   send({part(), part()});
   EXPECT_FALSE(receive({":2\r\n", checked_}));
   EXPECT_TRUE(answers_.empty());
 }
 
 TEST_F(ReplyMatcherTest, AReplyTooManyGivesNobodyAnothers) {
-  greet_old_owner();
+  greet();
   send({part(), part()});
   EXPECT_FALSE(receive({":1\r\n", ":1\r\n", ":2\r\n"}));
   EXPECT_TRUE(answers_.empty());
 }
 
 TEST_F(ReplyMatcherTest, ScriptsAndTransactionsStandBetweenCheckpoints) {
-  greet_new_owner();
+  greet();
   send({part(), script_, transaction_, part()});
   const std::string one = "request;" + checkpoint_;
   EXPECT_EQ(sent_, one + one + one + one);
 }
 
 TEST_F(ReplyMatcherTest, OnlyAMarkedErrorIsARefusal) {
-  greet_new_owner();
+  greet();
   expect_answer(script_, {moved_}, Kind::kReply, moved_);
   expect_answer(script_, {marked_}, Kind::kRefusal, moved_);
   expect_answer(part(), {moved_}, Kind::kReply, moved_);
-  expect_answer(asking(transaction_), {ok_, ok_, marked_, aborted_}, Kind::kRefusal, moved_);
+  expect_answer(with_write_acks(transaction_, WriteAcks::kAll), {ok_, ok_, marked_, aborted_, ok_},
+                Kind::kRefusal, moved_);
   expect_answer(transaction_, {ok_, std::string(kRefusalMark) + "-NOPERM no\r\n", aborted_},
                 Kind::kRefusal, aborted_);
 }
 
-TEST_F(ReplyMatcherTest, AnOldOwnerGetsAScriptInsideATransaction) {
-  greet_old_owner();
-  expect_answer(with_write_acks(script_, WriteAcks::kAll),
-                {ok_, ok_, queued_, "*1\r\n" + moved_, ok_}, Kind::kReply, moved_);
-  EXPECT_EQ(sent_, encode_request({"CLIENT", "WRITE-ACKS", "ALL"}) + encode_request({"MULTI"}) +
-                       "request;" + encode_request({"EXEC"}) +
-                       encode_request({"CLIENT", "WRITE-ACKS", "DEFAULT"}) + checkpoint_);
-  expect_answer(script_, {ok_, moved_, aborted_}, Kind::kRefusal, moved_);
-  expect_answer(script_, {ok_, queued_, moved_}, Kind::kRefusal, moved_);
-  expect_answer(part(), {moved_}, Kind::kRefusal, moved_);
-}
-
-TEST_F(ReplyMatcherTest, AScriptThatAnOldOwnerRunsOutsideATransactionIsNotBelieved) {
-  greet_old_owner();
-  expect_answer(script_, {ok_, "-OOM full\r\n", aborted_}, Kind::kNotQueued, "-OOM full\r\n");
-  expect_answer(part(ProxyPart::Kind::kBareScript), {moved_}, Kind::kReply, moved_);
-  expect_answer(script_, {"-NOPERM no\r\n", moved_, "-ERR EXEC without MULTI\r\n"}, Kind::kReply,
-                moved_);
+TEST_F(ReplyMatcherTest, AnErrorIsNoAnswerToTheGreeting) {
+  EXPECT_FALSE(matcher_.take_greeting("-ERR unknown command, with args: 'secret'\r\n").ok());
 }
 
 TEST_F(ReplyMatcherTest, ALinkOfOneClientNeedsNoCheckpoints) {

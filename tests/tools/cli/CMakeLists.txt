@@ -15,6 +15,7 @@ syntropy_test(
     tree_problems_test.cc
     ${PROJECT_SOURCE_DIR}/tests/server/cluster/trees/tree_node.cc
     backup_catalog_test.cc
+    backup_formats_test.cc
     archive_copy_test.cc
     archive_order_test.cc
     change_tracker_test.cc

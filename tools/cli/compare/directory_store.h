@@ -32,7 +32,7 @@ class DirectoryStore {
   /// The same, over a store that is open already and outlives it.
   static Result<std::unique_ptr<DirectoryStore>> over(Engine& store, const std::string& dir);
   /// To mend; kNotFound when there is no store. kInvalidArgument: it is that of a linked site, or of
-  /// a member of a strict shard.
+  /// a member of a replica set or a cluster.
   static Result<std::unique_ptr<DirectoryStore>> open_for_writing(const std::string& dir);
   ~DirectoryStore();
   DirectoryStore(const DirectoryStore&) = delete;

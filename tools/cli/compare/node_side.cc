@@ -210,7 +210,7 @@ Result<NodeVerdict> NodeSide::verify(const SlotRange& range) {
       ask({{"RECONCILE", "VERIFY", std::to_string(range.first), std::to_string(range.last)}});
   if (!replies.ok()) return replies.status();
   std::vector<RespReply>& parts = replies->front().elements;
-  if (parts.size() < 5) return unexpected("VERIFY");
+  if (parts.size() < 7) return unexpected("VERIFY");
   NodeVerdict verdict;
   verdict.rows = static_cast<uint64_t>(parts[0].integer);
   for (const RespReply& slot : parts[1].elements) {
@@ -221,13 +221,11 @@ Result<NodeVerdict> NodeSide::verify(const SlotRange& range) {
     verdict.lost.push_back(static_cast<uint64_t>(position.integer));
   }
   verdict.unnamed_leaves = static_cast<uint64_t>(parts[4].integer);
-  if (parts.size() == 5) return verdict;
   const std::vector<RespReply>& leaves = parts[5].elements;
   for (size_t i = 0; i + 1 < leaves.size(); i += 2) {
     verdict.wrong_leaves.push_back(
         {static_cast<unsigned>(leaves[i].integer), static_cast<uint64_t>(leaves[i + 1].integer)});
   }
-  if (parts.size() == 6) return verdict;
   for (RespReply& key : parts[6].elements) verdict.broken.push_back(std::move(key.text));
   return verdict;
 }
@@ -252,17 +250,6 @@ Result<std::vector<ReconcileRow>> NodeSide::fetch(const std::vector<uint64_t>& p
     asked += fetched->covered;
   }
   return rows;
-}
-
-Result<bool> NodeSide::mend(const ReconcileRow& row) {
-  const Result<std::vector<RespReply>> replies =
-      connection_.pipeline({{"RECONCILE", "MEND", row.key, row.value}});
-  if (!replies.ok()) return replies.status();
-  if (replies->size() != 1) return unexpected("MEND");
-  const RespReply& reply = replies->front();
-  if (reply.is_error("ERR no such row is missed")) return false;
-  if (reply.is_error()) return Status::unavailable(name_ + ": " + reply.text);
-  return true;
 }
 
 Result<std::vector<ReconcileRow>> NodeSide::fetch(const NodeVerdict::Leaf& leaf) {

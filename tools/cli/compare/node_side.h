@@ -26,7 +26,7 @@ struct NodeVerdict {
     unsigned level = 0;
     uint64_t index = 0;
   };
-  std::vector<Leaf> wrong_leaves;   // all; none: an older node, which doesn't tell
+  std::vector<Leaf> wrong_leaves;   // all of them
   std::vector<std::string> broken;  // row keys of long strings that lack pieces
 };
 
@@ -41,11 +41,6 @@ class NodeSide final : public ReconcileSide {
   /// Holds its rows against its trees.
   Result<NodeVerdict> verify(const SlotRange& range);
 
-  /// The rows at these positions, ascending.
-  Result<std::vector<ReconcileRow>> fetch(const std::vector<uint64_t>& positions);
-  /// Gives it a row in the place of one that is rotten or gone; false: it isn't the one that the
-  /// node misses.
-  Result<bool> mend(const ReconcileRow& row);
   /// All rows that it has in the leaf.
   Result<std::vector<ReconcileRow>> fetch(const NodeVerdict::Leaf& leaf);
   /// Gives it all rows that another node has in a wrong leaf, of which it takes those that are
@@ -67,6 +62,8 @@ class NodeSide final : public ReconcileSide {
   Result<InfoFields> info(const std::string& section);
   /// The replies; an error reply among them is an error.
   Result<std::vector<RespReply>> ask(const std::vector<RespCommand>& commands);
+  /// The rows at these positions, ascending.
+  Result<std::vector<ReconcileRow>> fetch(const std::vector<uint64_t>& positions);
   Result<Step> step(RespCommand command);
   Status unexpected(std::string_view command) const;
 

@@ -63,18 +63,8 @@ Result<ValueOutcome> ValueRepair::run(const ValueRepairPlan& plan, const Found& 
 Status ValueRepair::learn_databases() {
   for (End* const end : {&a_, &b_}) {
     Result<std::vector<uint16_t>> physical = end->values.databases();
-    if (physical.ok()) {
-      end->physical = std::move(*physical);
-      continue;
-    }
-    if (!physical.status().is(StatusCode::kInvalidArgument)) return physical.status();
-    a_.physical.clear();
-    b_.physical.clear();
-    if (!plan_.mends()) return {};
-    return Status::invalid_argument(fmt::format(
-        "{} cannot exchange whole values, so a repair row by row could lose data. Upgrade it, or "
-        "name it as redis://HOST:PORT to repair key by key. {}",
-        end->name, physical.status().message()));
+    if (!physical.ok()) return physical.status();
+    end->physical = std::move(*physical);
   }
   return {};
 }
@@ -123,10 +113,6 @@ Status ValueRepair::take_rows(RowOutcome* rows) {
     const uint16_t db = swapped == databases.end() ? owner.database : swapped->second;
     if (is_rearranged(db) || (db == kLibraryDb && !plan_.has_libraries)) continue;
     ValueQuery query{db, owner.key, std::move(difference.subkeys), 0, plan_.max_elements};
-    if (a_.physical.empty()) {
-      if (Status told = report(query, difference.kind, {}); !told.ok()) return told;
-      continue;
-    }
     suspects.push_back({std::move(query)});
     if (suspects.size() < kSuspectsAtOnce) continue;
     const Status examined = examine(std::exchange(suspects, {}), false);
@@ -218,7 +204,7 @@ Status ValueRepair::report(const ValueQuery& key, Difference::Kind kind, std::st
   if (key.db == kLibraryDb && key.key.starts_with(kLibraryPrefix))
     difference = {kind, key.key.substr(kLibraryPrefix.size()), std::string(kLibraryNote)};
   size_t& to_explain = plan_.explained_keys[static_cast<size_t>(kind)];
-  if (to_explain != 0 && !a_.physical.empty() && why.empty()) {
+  if (to_explain != 0 && why.empty()) {
     --to_explain;
     Result<KeyExplanation> explanation =
         explain_rows(a_.values, b_.values, key, plan_.explained_sides, plan_.explained_elements);

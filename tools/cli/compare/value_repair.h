@@ -61,8 +61,7 @@ class ValueRepair {
               RowComparisonHost& host);
 
   /// Tells `found` of each key that differs, and repairs it if the plan says so. The errors of the
-  /// sides; what was repaired until then stays. kInvalidArgument: a side is a node of a version that
-  /// can only be compared.
+  /// sides; what was repaired until then stays.
   Result<ValueOutcome> run(const ValueRepairPlan& plan, const Found& found);
 
  private:
@@ -70,7 +69,7 @@ class ValueRepair {
     ReconcileSide& side;
     ValueClient values;
     std::string_view name;
-    std::vector<uint16_t> physical = {};  // by database; empty: it has no value exchange
+    std::vector<uint16_t> physical = {};  // by database
   };
   /// A key that may differ.
   struct Suspect {

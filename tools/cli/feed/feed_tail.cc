@@ -279,8 +279,7 @@ Status FeedTail::report_replaced_feed() {
     if (gone.extract(shard.state.feed_id).empty())
       lines += replaced_feed_line(shard.primary.text());
   }
-  // A node that was upgraded meanwhile had told no id.
-  if (gone.empty() || gone.contains("")) return {};
+  if (gone.empty()) return {};
   const Status written = write_lines(lines);
   return written.ok() ? flush_lines() : written;
 }

@@ -52,29 +52,7 @@ Result<NodeVerdict> verify_range(NodeSide& node, const SlotRange& range, uint64_
   }
 }
 
-/// Takes from `source` what the verdict names, of one row or another; how many rows came.
-Result<uint64_t> mend_rows(NodeSide& node, NodeSide& source, const NodeVerdict& verdict) {
-  std::vector<uint64_t> positions = verdict.lost;
-  for (const std::string& row_key : verdict.rotten) {
-    // A key that has rotted itself says nothing; its row is among the lost ones.
-    const Result<RowKeyView> key = decode_row_key(row_key);
-    if (key.ok()) positions.push_back(row_position(key->slot, key->hash));
-  }
-  std::sort(positions.begin(), positions.end());
-  positions.erase(std::unique(positions.begin(), positions.end()), positions.end());
-  if (positions.empty()) return uint64_t{0};
-  const Result<std::vector<ReconcileRow>> rows = source.fetch(positions);
-  if (!rows.ok()) return rows.status();
-  uint64_t mended = 0;
-  for (const ReconcileRow& row : *rows) {
-    const Result<bool> taken = node.mend(row);
-    if (!taken.ok()) return taken.status();
-    mended += *taken;
-  }
-  return mended;
-}
-
-/// The same, where the node tells the leaves: a damaged block takes more rows than can be named.
+/// Takes the rows of the wrong leaves from `source`, and returns how many the node has accepted.
 Result<uint64_t> mend_leaves(NodeSide& node, NodeSide& source, const NodeVerdict& verdict) {
   uint64_t mended = 0;
   for (const NodeVerdict::Leaf& leaf : verdict.wrong_leaves) {
@@ -85,11 +63,6 @@ Result<uint64_t> mend_leaves(NodeSide& node, NodeSide& source, const NodeVerdict
     mended += *taken;
   }
   return mended;
-}
-
-Result<uint64_t> mend(NodeSide& node, NodeSide& source, const NodeVerdict& verdict) {
-  return verdict.wrong_leaves.empty() ? mend_rows(node, source, verdict)
-                                      : mend_leaves(node, source, verdict);
 }
 
 void print_broken_strings(const std::vector<std::string>& row_keys, size_t max_named) {
@@ -127,7 +100,7 @@ int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddre
     Result<NodeVerdict> verdict = verify_range(**node, range, patience_ms, host);
     if (!verdict.ok()) return report_failure(verdict.status());
     if (source != nullptr && !verdict->wrong_slots.empty()) {
-      const Result<uint64_t> taken = mend(**node, *source, *verdict);
+      const Result<uint64_t> taken = mend_leaves(**node, *source, *verdict);
       if (!taken.ok()) return report_failure(taken.status());
       mended += *taken;
       verdict = verify_range(**node, range, patience_ms, host);

@@ -120,7 +120,7 @@ function setAside({info, set_aside: entries}) {
     h(
       'p',
       {class: 'quiet'},
-      'Writes of a replaced primary that could not be merged. Show, replay or drop them with ',
+      'Writes that may have been acknowledged, and that the data lack. Show, replay or drop them with ',
       h('code', {}, 'syntropy set-aside'),
       '.',
     ),

@@ -63,7 +63,6 @@ function serving(cluster) {
     'store-full',
     'too-few-replicas',
     'no-quorum',
-    'not-strict',
     'clients-at-limit',
   );
   if (refusal) return ['critical', 'Not every request', `${refusal.title}.`];
@@ -195,12 +194,6 @@ export function actionList(cluster) {
   );
 }
 
-const kModes = {
-  strict: 'strict: a majority has each acknowledged write',
-  merge: 'merge: writes of a former primary are merged',
-  switching: 'its mode is changing',
-};
-
 const kStates = {
   up: ['good', 'up'],
   down: ['critical', 'down'],
@@ -262,7 +255,7 @@ function shardRows(cluster, shard, index) {
           `Shard ${shard.name}`,
           h('span', {}, `slots ${slotsText(shard.slots)}`),
         ],
-        h('span', {}, kModes[nodes.find((node) => node.consistency)?.consistency]),
+        shard.primary.witness_host && h('span', {}, `witness at ${shard.primary.witness_host}`),
         h('span', {}, `${short(shard.primary.keys)} keys`),
         h(
           'span',

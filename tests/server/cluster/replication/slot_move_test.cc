@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,12 +23,11 @@ class CountedRows final : public RowSessions {
  public:
   std::deque<uint64_t> rounds;
   size_t requests = 0;
-  std::set<RowSender::SlotOwner> judged_by;  // what comes
+  size_t purges = 0;  // that the target has taken over
 
-  std::shared_ptr<RowAnswers> answers(const RowSender& sender) override {
-    EXPECT_FALSE(sender.same_shard || sender.purged_further);
-    judged_by.insert(sender.slot_owner);
-    return std::make_shared<Answers>();
+  std::shared_ptr<RowAnswers> answers(RowSender sender) override {
+    EXPECT_EQ(sender, RowSender::kSlotOwner);
+    return std::make_shared<Answers>(&purges);
   }
   std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges&) override {
     EXPECT_EQ(flow, RowFlow::kPush);
@@ -44,22 +42,24 @@ class CountedRows final : public RowSessions {
     ADD_FAILURE() << "a move stages no copy";
     return nullptr;
   }
-  HlcStamp purged_for_sure() const override { return 0; }
   HlcStamp latest_stamp() const override { return 0; }
-  bool allows(FormatLevel) const override { return true; }
-  SlotRanges foreign() const override { return {}; }
 
  private:
   class Answers final : public RowAnswers {
    public:
-    Status freeze(std::string_view) override { return {}; }
+    explicit Answers(size_t* purges) : purges_(purges) {}
+    Status freeze() override { return {}; }
     const LogPosition& position() const override { return position_; }
     const StoreMarks& marks() const override { return marks_; }
     std::string answer(std::string_view) override { return {}; }
     uint64_t rows_read() const override { return 0; }
-    Status purge(std::string_view) override { return {}; }
+    Status purge(std::string_view purges) override {
+      *purges_ += purges.size();
+      return {};
+    }
 
    private:
+    size_t* const purges_;
     LogPosition position_;
     StoreMarks marks_;
   };
@@ -79,6 +79,7 @@ class CountedRows final : public RowSessions {
       step.done = requests_ == 0;
       if (step.done) {
         step.pushed = rows_;
+        if (rows_ != 0) step.purges = "p";
       } else {
         step.requests.emplace_back("?");
         --requests_;
@@ -234,17 +235,29 @@ TEST_F(SlotMove, EndsThoughClientsWriteAsFastAsItCopies) {
   EXPECT_TRUE(owner->is_given());
 }
 
-// Of slots that are its own a node knows what was purged; of those that it is given it is told.
-TEST_F(SlotMove, TheTargetJudgesRowsByWhoseTheSlotsAre) {
+TEST_F(SlotMove, OnlyAReunionLeavesTheTargetTheRowsThatItsOwnerLacks) {
+  for (const SlotExport::Kind kind : {SlotExport::Kind::kReunion, SlotExport::Kind::kMove}) {
+    rows.rounds = {10};
+    target.reset();
+    begin(kind);
+    run_for(1000);
+    EXPECT_EQ(owner->stage(), Stage::kGranting);
+    EXPECT_EQ(rows.purges, kind == SlotExport::Kind::kMove ? 1U : 0U);
+  }
+}
+
+TEST_F(SlotMove, RefusalForNowIsRetriedSoonAndThenLessOften) {
   begin();
-  run_for(1000);
-  EXPECT_EQ(rows.judged_by, std::set{RowSender::SlotOwner::kSender});
-  rows.judged_by.clear();
-  target.reset();
-  begin(SlotExport::Kind::kHandOver);
-  run_for(1000);
-  EXPECT_EQ(owner->stage(), Stage::kDone);
-  EXPECT_EQ(rows.judged_by, std::set{RowSender::SlotOwner::kThisShard});
+  std::vector<TimeMs> tries;
+  for (const TimeMs end = now + 3000; now < end; ++now) {
+    if (!owner->take_ready(now).connect) continue;
+    tries.push_back(now);
+    owner->connected(now);
+    owner->step(SlotMessage(SlotRefusal{7, true, "not yet"}), now);
+  }
+  ASSERT_GT(tries.size(), 3U);
+  EXPECT_LE(tries[1] - tries[0], 10U);
+  EXPECT_EQ(tries.back() - tries[tries.size() - 2], options.retry_ms);
 }
 
 TEST_F(SlotMove, GivesNothingBeforeARoundHasFoundAllThere) {

@@ -57,12 +57,11 @@ TEST(TrafficPlan, ScatteredLoadMovesInFewRanges) {
   }
 }
 
-TEST(TrafficPlan, UsesRatesUnlessAPrimaryIsNewOrAnOlderVersion) {
-  std::string observed = "40";  // by the last primary; empty: it knows no rates
+TEST(TrafficPlan, UsesRatesUnlessAPrimaryIsNew) {
+  std::string observed = "40";  // by the last primary
   const AskMember ask = [&](const ClusterMember& member, const Words& words) -> Result<Words> {
-    if (words.back() != "RECENT") return Words{member.id, "network-bytes-in", "9"};
+    EXPECT_EQ(words.back(), "RECENT");
     const std::string seconds = member.id == "2" ? observed : "900";
-    if (seconds.empty()) return Status::invalid_argument("ERR wrong number of arguments");
     return Words{member.id, "network-bytes-in", "9",    "network-bytes-per-hour",
                  "5",       "observed-seconds", seconds};
   };
@@ -70,8 +69,6 @@ TEST(TrafficPlan, UsesRatesUnlessAPrimaryIsNewOrAnOlderVersion) {
   EXPECT_EQ(gather()->at(0), 5);
   observed = "3";
   EXPECT_TRUE(gather().status().message().ends_with("try again in 27 s"));
-  observed = "";
-  EXPECT_EQ(gather()->at(0), 9);
 }
 
 }  // namespace
