@@ -41,6 +41,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   }
   if (state_ != State::kWaiting) return close("the replica has restarted its session");
   session_ = message.session;
+  if (sync_to_ != 0) sync_due_ = now;  // it could not be asked for without a session
   const LogPosition position = log_.position();
   if (!log_.writer() || position.history.empty()) return close("this node is not a primary");
   lineage_ = position.history.back().id;
@@ -278,7 +279,7 @@ void PrimarySession::send_control(TimeMs now, Ready* ready) {
     compare_due_ = now + options_.stream.retry_ms;
   }
   if (now >= sync_due_) {
-    const bool is_wanted = ack_.synced < sync_to_;
+    const bool is_wanted = session_ != 0 && ack_.synced < sync_to_;
     if (is_wanted) ready->send.push_back(PrimaryHeartbeat{session_, log_.offset(), sync_to_});
     sync_due_ = is_wanted ? now + options_.heartbeat_ms : UINT64_MAX;
   }

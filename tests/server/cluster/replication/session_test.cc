@@ -186,6 +186,16 @@ TEST_F(Session, RecordAboveTheWindowArrives) {
   expect_equal();
 }
 
+TEST_F(Session, ASyncIsAskedForOnceTheReplicaHasNamedItsSession) {
+  PrimarySession session(primary_.log(), *primary_.sessions, options_, now_);
+  session.request_sync(5);
+  EXPECT_TRUE(session.take_ready(now_).send.empty());
+  session.step(Follow{7, {}}, now_);
+  const PrimarySession::Ready ready = session.take_ready(now_);
+  ASSERT_FALSE(ready.send.empty());
+  EXPECT_EQ(std::get<PrimaryHeartbeat>(ready.send.front()).sync_to, 5U);
+}
+
 TEST_F(Session, SilenceEndsBothSides) {
   settle();
   const TimeMs since = now_;
