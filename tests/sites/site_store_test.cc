@@ -351,12 +351,13 @@ TEST_F(SiteStoreTest, ALateMarkDoesNotBringBackADeletedStream) {
 
 TEST_F(SiteStoreTest, MarksThatAreHandedOverCountOnlyBehindAllRows) {
   const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
-  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(eu_.marks_record(now)).ok());
+  ASSERT_TRUE(
+      LogApplier(*eu_.keyspace).take_over(eu_.marks_record(now), RowSender::kSlotOwner).ok());
   EXPECT_EQ(eu_.keyspace->purged_up_to(0), 0U);
   us_.set_marks(now, now);
   LogRecordBuilder last;
   add_site_rows(*us_.keyspace, SlotRanges::all(), &last);
-  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(*last.take()).ok());
+  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(*last.take(), RowSender::kSlotOwner).ok());
   EXPECT_EQ(eu_.keyspace->purged_up_to(0), now);
 }
 
