@@ -326,11 +326,7 @@ std::string Formation::mismatch(const Declaration& theirs) const {
   const DeclaredShape& own = options_.shape;
   const DeclaredShape& other = theirs.shape;
   if (other.set_name != own.set_name) {
-    const bool drops_defaults = other.is_set() && !own.is_set() && !options_.has_set_defaults;
-    return "is configured for " + group_name(other) + ", and this node for " + group_name(own) +
-           (drops_defaults ? ". Without 'replica-set', this node lacks the set's defaults, such as "
-                             "its node timeout: keep that option beside 'cluster-enabled yes'"
-                           : "");
+    return "is configured for " + group_name(other) + ", and this node for " + group_name(own);
   }
   if (other.databases != own.databases) {
     return "has " + std::to_string(other.databases) + " databases, and this node has " +

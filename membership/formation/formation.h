@@ -42,7 +42,6 @@ struct FormationOptions {
   std::vector<Seed> seeds;                  // empty: the node only answers
   std::optional<size_t> migration_barrier;  // unset: this replica never moves by itself
   TimeMs node_timeout_ms = 0;
-  bool has_set_defaults = false;  // the node has the option `replica-set`, also in a cluster
 };
 
 class Formation {

@@ -54,7 +54,6 @@ FormationOptions formation_options(const Config& config) {
   FormationOptions options;
   if (auto seeds = parse_seeds(cluster.seeds, config); seeds.ok()) options.seeds = *seeds;
   options.node_timeout_ms = cluster.node_timeout_ms;
-  options.has_set_defaults = !cluster.replica_set.empty() || machine_of(config);
   if (cluster.is_set()) {
     const auto replicas = static_cast<uint32_t>(std::max<size_t>(options.seeds.size(), 1) - 1);
     options.shape = {cluster.replica_set, 1, replicas,
