@@ -74,8 +74,9 @@ class WithOldEntry(socketserver.StreamRequestHandler):
     def handle(self):
         with Connection(self.server.onward_port) as onward:
             while command := read_command(self.rfile):
-                is_for_entry = b"GETSETASIDE" in command
-                reply = as_reply(self.server.entry) if is_for_entry else onward.call(*command)
+                canned = {b"GETSETASIDE": self.server.entry, b"LISTSETASIDE": []}.get(
+                    command[1] if command[0] == b"CLUSTER" else None)
+                reply = onward.call(*command) if canned is None else as_reply(canned)
                 self.wfile.write(encode_reply(reply))
 
 
