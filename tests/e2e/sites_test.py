@@ -532,7 +532,7 @@ class Restarts(SitesCase):
         release = os.environ.get("SYNTROPY_E2E_0EE27506")
         if not release:
             self.skipTest("needs SYNTROPY_E2E_0EE27506, the server of that release")
-        eu, us = self.site("eu").restart_as(release).create(), self.site("us").restart_as(release)
+        eu, us = self.site("eu", binary=release).create(), self.site("us", binary=release)
         node = us.nodes[0]
         us.join(eu, *scope).await_state("eu", "following")
         self.fill(us)

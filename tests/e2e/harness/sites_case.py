@@ -1,5 +1,7 @@
 """What the tests of sites share."""
 
+import functools
+
 import redis
 
 from harness.case import E2ETest, wait_until
@@ -8,8 +10,8 @@ from harness.sites import Site, await_links, await_writes
 
 
 class SitesCase(E2ETest):
-    def site(self, name, *options, **shape):
-        site = Site(self.new_server, name, *options, **shape)
+    def site(self, name, *options, binary=None, **shape):
+        site = Site(functools.partial(self.new_server, binary=binary), name, *options, **shape)
         self.addCleanup(site.disconnect)
         return site.start()
 
