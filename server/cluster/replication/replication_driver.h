@@ -240,7 +240,6 @@ class ReplicationDriver final : private CommitListener {
     uint64_t link_pulled = 0;
     std::string link_refusal;
     Term term = 0;
-    size_t members = 0;
     std::optional<uint64_t> committed;
     uint64_t full_syncs = 0;
     uint64_t partial_syncs = 0;

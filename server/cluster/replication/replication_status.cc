@@ -92,9 +92,6 @@ void ReplicationDriver::show() {
   shown_.link_followed = upstream_.followed_at;
   if (witness_log_) shown_.link_heard = shown_.link_followed = witness_log_->stored_at();
   shown_.term = leads() ? leadership_.term : promise_.term;
-  // Until a change of the members has ended, the shard needs a majority of the former ones too.
-  const ShardConfig& config = leadership_.config;
-  shown_.members = (config.is_joint() ? config.former : config.members).size();
   shown_.committed = acks_.tracker.commit_point().majority;
   shown_.full_syncs = full_syncs_;
   shown_.partial_syncs = partial_syncs_;
@@ -149,7 +146,6 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
   status.primary.idle_ms = now - std::min(now, shown_.link_heard);
   status.primary.down_ms = now - std::min(now, shown_.link_followed);
   status.term = round_of(shown_.term);
-  status.members = shown_.members;
   status.committed = std::min(shown_.committed.value_or(0), log().offset());
   status.full_syncs = shown_.full_syncs;
   status.partial_syncs = shown_.partial_syncs;

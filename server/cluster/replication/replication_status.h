@@ -46,8 +46,7 @@ struct ReplicationStatus {
   bool failing_over = false;      // CLUSTER FAILOVER is under way
   uint64_t term = 0;              // the round of the shard's term; 0: there is none
   // Of a primary.
-  uint64_t members = 0;    // of its shard, with this node; 0: it asks for a term
-  uint64_t committed = 0;  // a majority of them has the log up to here
+  uint64_t committed = 0;  // a majority of its shard has the log up to here
   // Since the start.
   uint64_t full_syncs = 0;      // as primary
   uint64_t purged_rows = 0;     // dead ones, removed for good

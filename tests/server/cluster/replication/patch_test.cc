@@ -162,7 +162,7 @@ TEST_F(Patches, AFlushedRowIsNoBase) {
   EXPECT_GT(change(primary_), kValueBytes);
 }
 
-// As after a fault of a disk. A copy doesn't remove the field, so only the check makes the rows equal.
+// As after a fault of a disk. A merge would keep the field, so the replica must discard its row.
 TEST_F(Patches, AReplicaWithAnotherRowIsMendedWhileTheRowKeepsChanging) {
   options_.check_interval_ms = 60'000;
   put_field(primary_, "long", value_);
@@ -181,7 +181,7 @@ TEST_F(Patches, AReplicaWithAnotherRowIsMendedWhileTheRowKeepsChanging) {
   expect_equal();
   EXPECT_EQ(connections_, 2);
   EXPECT_NE(replica_session_->last_error().find("(key 'hash')"), std::string::npos);
-  EXPECT_EQ(primary_session_->mended_rows(), 1U);
+  EXPECT_EQ(primary_session_->mended_rows(), 0U) << "no check was needed";
   EXPECT_LT(change(primary_), 60U);
 }
 

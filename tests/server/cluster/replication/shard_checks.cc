@@ -1,11 +1,11 @@
 // What must hold in a shard, at every moment and in the end.
 #include <algorithm>
+#include <set>
 
 #include "storage/merge/set_aside.h"
-#include "storage/row/counter.h"
+#include "storage/row/kinds.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
-#include "storage/row/merge.h"
 #include "tests/server/cluster/replication/shard_simulation.h"
 
 namespace syntropy::testing {
@@ -27,20 +27,18 @@ std::map<std::string, std::string> flushes_of(Engine& engine) {
   return records(engine, flush_records_begin(), flush_records_begin() + "\xff\xff\xff");
 }
 
-// The rows as they would be if all that is set aside were merged into them.
-std::map<std::string, std::string> rows_with_set_aside(Engine& engine) {
-  std::map<std::string, std::string> rows = rows_of(engine);
-  for (const auto& [entry_key, entry_row] : rows_of(engine)) {
-    if (!is_set_aside_row(entry_key)) continue;
-    const Result<SetAsideEntry> entry = decode_set_aside(decode_row(entry_row)->payload);
-    for (const auto& [row_key, row] : entry->rows) {
-      std::string& present = rows.try_emplace(row_key, row).first->second;
-      std::string merged;
-      merge(*decode_row(present), *decode_row(row), &merged);
-      present = std::move(merged);
+// The rows of the data, and those that are set aside.
+std::multimap<std::string, std::string> kept_rows(Engine& engine) {
+  std::multimap<std::string, std::string> kept;
+  for (const auto& [row_key, row] : rows_of(engine)) {
+    if (!is_set_aside_row(row_key)) {
+      kept.emplace(row_key, row);
+      continue;
     }
+    const Result<SetAsideEntry> entry = decode_set_aside(decode_row(row)->payload);
+    kept.insert(entry->rows.begin(), entry->rows.end());
   }
-  return rows;
+  return kept;
 }
 
 }  // namespace
@@ -130,28 +128,25 @@ void ShardSimulation::check_end() {
 
 // Every acknowledged write is there or set aside, unless a later version of its row is.
 void ShardSimulation::check_writes(Node& node) {
-  const auto rows = rows_with_set_aside(node.engine);
-  std::map<std::string, int64_t> least;
-  std::map<std::string, int64_t> most;
-  for (const Write& write : writes_) {
-    const bool required = write.majority || write.synced || !write.lost;
-    figures_.acknowledged += required;
-    if (write.increment) {
-      least[write.row_key] += required;
-      ++most[write.row_key];
-      continue;
-    }
-    if (!required || write.version.stamp <= last_flush_) continue;
-    const auto row = rows.find(write.row_key);
-    if (row == rows.end() || decode_row(row->second)->version < write.version) {
-      return fail("an acknowledged write is lost");
+  std::map<std::string, Version> newest;
+  std::set<std::pair<std::string, std::string>> counted;  // the states that a kept counter has had
+  for (auto [row_key, row] : kept_rows(node.engine)) {
+    newest[row_key] = std::max(newest[row_key], decode_row(row)->version);
+    while (is_counter(decode_row(row)->kind) && counted.emplace(row_key, row).second) {
+      const auto former = counted_from_.find({row_key, row});
+      if (former == counted_from_.end()) return fail("a counter holds a sum that no primary has had");
+      if (former->second.empty()) break;
+      row = former->second;
     }
   }
-  for (const auto& [row_key, sum] : least) {
-    const auto row = rows.find(row_key);
-    const int64_t value = row == rows.end() ? 0 : *counter_value(*decode_row(row->second));
-    if (value < sum) return fail("acknowledged increments are lost");
-    if (value > most[row_key]) return fail("increments count twice");
+  for (const Write& write : writes_) {
+    if (!write.majority && !write.synced && write.lost) continue;
+    ++figures_.acknowledged;
+    if (write.increment) {
+      if (!counted.contains({write.row_key, write.row})) return fail("an acknowledged increment is lost");
+    } else if (write.version.stamp > last_flush_ && newest[write.row_key] < write.version) {
+      return fail("an acknowledged write is lost");
+    }
   }
 }
 

@@ -491,6 +491,9 @@ void ShardSimulation::write_some(Node& node, std::vector<Write>* writes) {
     }
   }
   for (const auto& [row_key, increment] : touched) writes->push_back({row_key, {}, increment});
+  std::map<std::string, std::string> before;
+  for (const Write& write : *writes)
+    (void)node.engine.get(write.row_key, ReadTier::kDisk, &before[write.row_key]);
   const Status committed = tick.commit();
   if (!committed.ok()) return fail("a primary can't write: " + std::string(committed.message()));
   last_flush_ = std::max(last_flush_, node.keyspace->coverage().flush_stamps.at(kPlainDb));
@@ -498,6 +501,8 @@ void ShardSimulation::write_some(Node& node, std::vector<Write>* writes) {
     std::string value;
     if (!node.engine.get(write.row_key, ReadTier::kDisk, &value).ok()) return fail("a row is gone");
     write.version = decode_row(value)->version;
+    if (write.increment) counted_from_[{write.row_key, value}] = before[write.row_key];
+    write.row = std::move(value);
   }
 }
 

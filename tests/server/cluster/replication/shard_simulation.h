@@ -98,6 +98,7 @@ class ShardSimulation {
     std::string row_key;
     Version version;
     bool increment = false;
+    std::string row = {};   // as the tick has left it
     bool synced = false;    // where it was written, before that node lost power
     bool lost = false;      // that node lost it with the power
     bool majority = false;  // acknowledged by a majority of the shard
@@ -204,6 +205,8 @@ class ShardSimulation {
   uint64_t last_key_ = 0;
   HlcStamp last_flush_ = 0;  // the greatest stamp of a flush at any node
   std::deque<Write> writes_;
+  /// For each row key and row that a tick has made of a counter: the row before. Empty: there was none.
+  std::map<std::pair<std::string, std::string>, std::string> counted_from_;
   std::map<LineageId, CanonicalLog> canonical_;
   std::string violation_;
   Figures figures_;
