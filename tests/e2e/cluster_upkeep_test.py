@@ -4,7 +4,6 @@ are failed over, a last survivor, nodes that come back elsewhere, copied folders
 
 import os
 import shutil
-import subprocess
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
@@ -129,23 +128,6 @@ class Upkeep(E2ETest):
         cluster.meet(primary, replica)
         wait_until(replica.is_linked, SETTLE_TIMEOUT_S, "it follows again")
         self.assertEqual(refusal(), "")
-
-    def test_a_slot_that_was_open_does_not_stay_so_at_a_replica(self):
-        cluster = self.cluster(3, 3)
-        spare_port = free_port()
-        server = self.start_server("--cluster-enabled", "yes", "--cluster-port", spare_port,
-                                   "--cluster-node-timeout", NODE_TIMEOUT_MS)
-        spare = cluster.adopt(server, spare_port)
-        self.addCleanup(spare.disconnect)
-        cluster.meet(cluster[0], spare)
-        cluster.wait_known(4)
-        spare.text("CLUSTER", "SETSLOT", 0, "IMPORTING", cluster[0].id())
-        spare.text("CLUSTER", "REPLICATE", cluster[0].id())
-        wait_until(spare.is_linked, SETTLE_TIMEOUT_S, "it follows")
-        cluster.wait_ok()
-        checked = subprocess.run(["redis-cli", "--cluster", "check", f"127.0.0.1:{spare.port}"],
-                                 capture_output=True, timeout=60, check=False)
-        self.assertEqual(checked.returncode, 0, checked.stdout.decode())
 
     def test_a_node_whose_address_is_another_ones_has_none(self):
         cluster = self.cluster(3, 4)

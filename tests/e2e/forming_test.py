@@ -157,7 +157,7 @@ class Growing(FormingTest):
             node.server.args[:2] = members.kind
             node.server.restart()
             if node is members.nodes[0]:
-                node.server.await_log("this node lacks the set's defaults")
+                node.server.await_log("and this node for a cluster")
             members.start()
         owner = members.primary()
         added = [members.new_node("--seeds", members.seeds) for _ in range(3)]

@@ -81,13 +81,14 @@ class Resumption(E2ETest):
             return connection
 
         def repeat(step):
-            connection, unknown = connect(), 0
+            connection, unknown = None, 0
             while not stop.is_set():
                 try:
+                    connection = connection or connect()
                     count = step(connection, step.__name__)
                 except (ConnectionClosed, ConnectionError):
                     closes.append(step.__name__)
-                    connection, unknown = connect(), unknown + 1
+                    connection, unknown = None, unknown + 1
                     continue
                 if count is not None:
                     least = 1 if has_early_replies else counts[step] + 1
