@@ -10,7 +10,7 @@
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
-#include "storage/row/library_row.h"
+#include "storage/row/feeds/feed_rows.h"
 #include "storage/row/merge.h"
 #include "storage/row/part.h"
 #include "storage/row/row.h"
@@ -38,12 +38,10 @@ Result<TailBatch> decode_tail_request(std::string_view request) {
 }
 
 // Rows that a shard writes by itself, and from which an operator could restore nothing: the marks of sites, and
-// all of a feed but its definition (storage/row/feeds/feed_rows.h).
+// all of a feed but its definition.
 bool is_bookkeeping(std::string_view row_key) {
-  using namespace std::string_view_literals;
-  if (!is_library_row(row_key)) return false;
-  const std::string_view name = decode_row_key(row_key)->key.substr(kLibraryPrefix.size());
-  return is_site_row(row_key) || (name.starts_with("\0feed/"sv) && !name.starts_with("\0feed/d"sv));
+  const std::optional<FeedRow> of_feed = feed_row_of(row_key);
+  return is_site_row(row_key) || (of_feed && of_feed != FeedRow::kDefinition);
 }
 
 // Compares the checked rows of a replica with this primary's committed ones.
