@@ -33,6 +33,16 @@ ElectionOptions election_options(const MembershipOptions& options) {
   return election;
 }
 
+// Whether the other primaries are too few to declare this one dead.
+bool is_unchallenged(const SlotMap& slots, const NodeId& self) {
+  return slots.owns_slots(self) && slots.owner_count() <= 2;
+}
+
+// Whether the config, which may be empty, makes this node ask no other member for a term.
+bool has_no_other_member(const ShardConfig& config, const NodeId& self) {
+  return std::ranges::all_of(config.nodes(), [&](const NodeId& node) { return node == self; });
+}
+
 SuspectsFact fact_of(std::span<const Suspect> suspects) {
   SuspectsFact fact;
   for (const Suspect& suspect : suspects.first(std::min(suspects.size(), kMaxSuspects)))
@@ -51,8 +61,8 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
   std::set<NodeId> replicas;
   for (const ReplicaView& replica : replicas_of(self_)) replicas.insert(replica.id);
   for (const NodeId& replica : replicas) progress_.add_peer(replica);
-  // One replica alone elects nobody, and a shard with a config has leases of its own.
-  if (slots().owners() == std::vector{self_} && replicas.size() > 1 && state.shard.config.empty()) {
+  if (is_unchallenged(slots(), self_) && has_no_other_member(state.shard.config, self_) &&
+      !replicas.empty()) {
     joining_.await_replicas(std::move(replicas));
     gossip_.look_deep();
   }
@@ -261,6 +271,11 @@ void Membership::ask_witness(TimeMs now) {
 void Membership::tick(TimeMs now) {
   notice_stall(now);
   joining_.tick(now);
+  // No other node need be left to answer it, and its shard needs none.
+  if (is_listening() && !joining_.is_new() && joining_.may_serve(now) && !lost_data_.active() &&
+      is_unchallenged(slots(), self_) && has_no_other_member(group().state().config, self_)) {
+    introduce(now);
+  }
   if (gossip_.next_deadline() <= now) {
     ask_witness(now);
     gossip_.tick(now);
@@ -450,8 +465,8 @@ void Membership::notice_lapse(TimeMs now) {
     if (std::exchange(behind_, true)) return;
     ready_.routing_changed = true;
     gossip_.look_deep();
-  } else if (behind_ && slots().owns_slots(self_) && slots().owner_count() == 1) {
-    // An operator gave it all slots (TAKEOVER): nobody else has a say, or may be left to tell it.
+  } else if (behind_ && is_unchallenged(slots(), self_)) {
+    // No other node may be left to tell it, and only its members can have replaced it.
     behind_ = false;
     ready_.routing_changed = true;
   }
@@ -638,6 +653,16 @@ bool Membership::pump_ownership(TimeMs now) {
 // Whoever missed the moment in which its slots, or those of its primary, went to a replica.
 bool Membership::pump_shard(TimeMs now) {
   if (!election_due_ || joining_.listening() || !ownership_.state().slots.empty()) return false;
+  // This node was made a replica before its primary had told the id of its shard. It still has the shard of
+  // its own birth, in which it has promised nothing to anybody.
+  const NodeId told = shard_of(role_.primary);
+  if (told && told != role_.shard && !primary_of(role_.primary) &&
+      has_no_other_member(group().state().config, self_)) {
+    role_.shard = told;
+    tell_role(now);
+    shard_.review();
+    return ready_.store = ready_.routing_changed = true;
+  }
   if (role_.primary && slots().owns_slots(role_.primary)) return false;
   NodeId owner = owner_in_shard();
   // Or its primary went to another shard.

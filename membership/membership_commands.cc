@@ -362,6 +362,7 @@ Status Membership::recover(const std::vector<NodeId>& lost, TimeMs now) {
   introduce(now);
   // No replica will take its place, so it need not wait for one.
   end_loss(now);
+  is_unfit_ = false;
   tell_replication(now);
   ready_.routing_changed = true;
   shard_.group().recover();

@@ -409,7 +409,16 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
     if (move.from == membership_->self()) fence_.note_lost(move.range, *gate().routing());
   }
   if (ready.follow) joining_ = what_to_keep(ready);
-  if (ready.store || (unstored_ && at >= store_retry_at_)) {
+  // A node with an empty disk founds a shard, and may then learn that it was the primary of another one.
+  // No member of that one may follow its log, or count the log's term.
+  const bool has_foreign_log = shard_ != membership_->shard() && !membership_->primary() &&
+                               !ready.follow && !holds_keys(keyspace_);
+  if (has_foreign_log) {
+    joining_ = StateStore::Keep::kNothing;
+    replication_.empty_store();
+    refresh(at);
+  }
+  if (ready.store || has_foreign_log || (unstored_ && at >= store_retry_at_)) {
     const Status stored = store();
     const bool was_unstored = std::exchange(unstored_, !stored.ok());
     if (unstored_) store_retry_at_ = at + kStoreRetryMs;
@@ -425,6 +434,7 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   if (ready.routing_changed || ready.store || !ready.moves.empty()) routing_due_ = true;
   if (!ready.moves.empty()) wake_mover();
   if (ready.follow) change_role(*ready.follow);
+  shard_ = membership_->shard();  // a new replica may learn the id of its shard later
   if (ready.pause_writes_until != 0) pause_writes(ready.pause_writes_until, at);
   if (ready.resume_writes) resume_writes();
   for (const NodeId& node : ready.removed) {

@@ -69,7 +69,7 @@ TEST_F(LostDataTest, WhoLostItsVotesGivesNoneWhileACandidateMayHaveOne) {
 }
 
 // Nobody can elect it, as two of three voters are away.
-TEST_F(LostDataTest, PrimaryWithAnOldDiskWaitsForTheReplicaThatHasMore) {
+TEST_F(LostDataTest, PrimaryWithAnOldDiskElectsTheReplicaThatHasMore) {
   MembershipState old = cluster.stored(0);
   old.version_bound = 8;  // below what it has told since
   cluster.set_replication(0, 5000);
@@ -81,10 +81,7 @@ TEST_F(LostDataTest, PrimaryWithAnOldDiskWaitsForTheReplicaThatHasMore) {
   cluster.set_replication(0, 100);
   cluster.restart_with(0, old);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.node(0).has_lost_data(); }));
-  cluster.run_for(5000);
-  EXPECT_TRUE(cluster.node(0).has_lost_data());
-  cluster.run_for(7000);
-  EXPECT_FALSE(cluster.node(0).has_lost_data()) << "after ten node timeouts it goes on without";
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.node(0).primary() == cluster.id(3); }, 5000));
 }
 
 // The rows that others kept have such stamps, and it may be that its own clock is behind.

@@ -92,7 +92,11 @@ TEST_F(MembershipTest, OwnerThatMayHaveBeenReplacedServesAgainUnderAHigherEpoch)
   ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(3).primary(); }));
   const uint64_t won = cluster.node(3).epochs().config_epoch;
   cluster.kill(3);
+  cluster.run_for(50);
   ASSERT_FALSE(cluster.all_see_owner(0, 3)) << "or there is nothing to be shown";
+  // Its lineage has not reached the witness either.
+  for (const size_t host : {1, 2, 4, 5})
+    cluster.node(host).set_witness_mark(cluster.node(3).shard(), {0, 0, true});
   cluster.restart(0);
   const auto serves = [&](size_t i) {
     return cluster.node(i).health(cluster.now()) != ClusterHealth::kCutOff;

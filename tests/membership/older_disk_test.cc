@@ -42,7 +42,7 @@ class OneShardTest : public ::testing::Test {
     }
   }
   bool serves(size_t i) {
-    return !cluster.node(i).primary() &&
+    return cluster.node(i).group().leadership().has_majority &&
            cluster.node(i).health(cluster.now()) == ClusterHealth::kOk;
   }
 
@@ -64,10 +64,10 @@ TEST_F(OneShardTest, ReplacedPrimaryWithAnOlderDiskDoesNotServeWhileTheOthersAre
   EXPECT_EQ(cluster.node(0).primary(), cluster.id(1));
 }
 
-TEST_F(OneShardTest, LastSurvivorServesAfterItsRestart) {
+TEST_F(OneShardTest, LastSurvivorOfThreeDoesNotServe) {
   for (size_t i = 0; i < 3; ++i) cluster.kill(i);
   cluster.restart(0);
-  EXPECT_TRUE(cluster.run_until([&] { return serves(0); }, 21'000));
+  EXPECT_FALSE(cluster.run_until([&] { return serves(0); }, 21'000));
 }
 
 // The primary stood still, and now answers what the replica had asked before it lost its disk.

@@ -300,13 +300,13 @@ TEST(Detector, AMinorityStopsServingAndTheMajorityFailsIt) {
   }
 }
 
-TEST(Detector, TwoHalvesDecideNothingAndServeNothing) {
+TEST(Detector, TwoHalvesDecideNothingAndBothServe) {
   DetectorSimulation sim(options(8, 8));
   sim.run_for(3'000);
   sim.set_cut([](size_t from, size_t to) { return (from < 4) != (to < 4); });
   sim.run_for(6'000);
   EXPECT_TRUE(sim.failures().empty());
-  EXPECT_EQ(serving(sim), 0u);
+  EXPECT_EQ(serving(sim), 8u);
   sim.heal();
   sim.run_for(2'000);
   EXPECT_EQ(serving(sim), 8u);
@@ -340,14 +340,14 @@ TEST(Detector, OneBrokenLinkFailsNobody) {
   }
 }
 
-TEST(Detector, TwoPrimariesCannotDecideAndStop) {
+TEST(Detector, OneOfTwoPrimariesCannotDecideAndServesOn) {
   DetectorSimulation sim(options(4, 2));
   sim.run_for(3'000);
   sim.kill(1);
   sim.run_for(4'000);
   EXPECT_TRUE(sim.failures().empty());
   EXPECT_TRUE(sim.all_say(1, Liveness::kSuspect));
-  EXPECT_FALSE(sim.may_serve(0));
+  EXPECT_TRUE(sim.may_serve(0));
   sim.restart(1);
   sim.run_for(1'000);
   EXPECT_EQ(serving(sim), 4u);
