@@ -161,6 +161,7 @@ SlotRanges SlotCustodian::owned_by_other_shards(const SlotRanges& slots) const {
 }
 
 void SlotCustodian::trim_claim() {
+  if (group_.state().config.empty()) return;  // the first config will have what the node claims
   const SlotRanges own = ownership_.state().slots;
   const ShardSlots& slots = group_.slots();
   ownership_.assume(own.intersection(slots.served), own.intersection(slots.leaving),

@@ -29,8 +29,8 @@ struct OperationStep {
     kCopyFunctions,  // and the definitions of feeds, from `peer` to `node`
     kAwaitMembers,   // until `node` knows all ids in `words`; `peer` is the node that joins
     kAwaitServing,   // until `node` serves keys, and knows an owner of each of `slots`
-    kAwaitLead,      // until the members of its shard have elected `node`
-    kAwaitCopy,      // until `node` has all that its primary, `peer`, had when the step began
+    kAwaitLead,  // until the members of its shard have elected `node`, or a successor that it follows
+    kAwaitCopy,    // until `node` has all that its primary, `peer`, had when the step began
     kAwaitVoters,  // until the shard of `node` counts the ids in `words`, its witness, and not `peer`
   };
 

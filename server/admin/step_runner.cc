@@ -179,7 +179,9 @@ class StepRun {
   Status check_lead() {
     const Result<std::string> text = nodes_.ask_text(step_.node, {"INFO", "replication"});
     if (!text.ok()) return text.status();
-    if (parse_info(*text).contains("shard_members")) return {};
+    const InfoFields info = parse_info(*text);
+    // A new primary may hand over at once, for example because its disk is slow.
+    if (info.contains("shard_members") || field_text(info, "master_link_status") == "up") return {};
     return Status::not_found(step_.node.address() + " has not been elected.");
   }
 

@@ -2,6 +2,7 @@
 """Slots that go to another shard: by CLUSTER MIGRATESLOTS under load, with either side killed at any
 moment, and by the commands with which an operator places slots by hand."""
 
+import binascii
 import os
 import random
 import signal
@@ -22,19 +23,22 @@ def error(reply):
     return reply[1].decode() if reply[0] == "-" else ""
 
 
-def slot_keys(cluster, count):
-    """Keys with their slots, as a node says."""
-    node = cluster[0]
-    return {f"key:{i}": int(node.text("CLUSTER", "KEYSLOT", f"key:{i}")) for i in range(count)}
+def slot_keys(count):
+    """Keys with their slots."""
+    return {f"key:{i}": binascii.crc_hqx(b"key:%d" % i, 0) % SLOTS for i in range(count)}
 
 
 class SlotMoves(CompareCase):
     def setUp(self):
         super().setUp()
         self.cluster = Cluster(self, 6).create(3)
-        self.slots = slot_keys(self.cluster, KEYS)
-        for key in self.slots:
-            self.write(key, "0")
+        self.slots = slot_keys(KEYS)
+        for index, primary in enumerate(self.cluster.nodes[:3]):
+            own = range(index * SLOTS // 3, (index + 1) * SLOTS // 3)
+            with primary.connect() as connection:
+                replies = connection.pipeline([("SET", key, "0") for key, slot in self.slots.items()
+                                               if slot in own])
+            self.assertEqual(set(replies), {("+", b"OK")})
 
     def owners(self):
         """The nodes that say of a slot that it is theirs, by slot."""
