@@ -75,9 +75,11 @@ void ReplicationDriver::show() {
   shown_.replicas.clear();
   for (const auto& [stream, replica] : replicas_) {
     const PrimarySession& session = *replica.session;
+    // A replica acknowledges only what it has synced, also if nobody has asked for a sync.
+    const uint64_t synced = std::max(session.synced(), session.acknowledged());
     shown_.replicas.push_back({replica.node, session.state(), session.acknowledged(),
                                session.following(), session.last_heard(), session.proof().at,
-                               replica.has_caught_up(), session.synced(),
+                               replica.has_caught_up(), synced,
                                witnesses_.is_lagging(replica.node)});
   }
   shown_.link = ReplicaSession::State::kIdle;

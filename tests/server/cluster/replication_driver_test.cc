@@ -75,6 +75,8 @@ TEST_F(ReplicationDriverTest, ReplicaAcknowledgesWhatIsOnItsDisk) {
   EXPECT_TRUE(replica_.has_row("k")) << "it is there, and not yet for sure";
   replica_.work().release_syncs();
   EXPECT_TRUE(primary_.held_by(1, 200));
+  EXPECT_EQ(primary_.driver().status(network_.now()).replicas.at(0).synced,
+            primary_.store().log().offset());
 }
 
 TEST_F(ReplicationDriverTest, ReplicaWhoseSyncFailsAcknowledgesNothing) {
