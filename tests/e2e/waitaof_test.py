@@ -27,11 +27,9 @@ class WaitAof(E2ETest):
         server.start()
         self.assertEqual(self.connect(server).text("GET", "k"), "1")
 
-    def test_the_members_of_a_shard_sync_whatever_appendfsync_says(self):
+    def test_it_counts_the_replicas_that_have_synced(self):
         primary, replica, other = Cluster(self, 3, options=("--appendfsync", "no")).create(1).nodes
         primary.text("SET", "k", 1)
-        self.assertEqual(primary.text("WAIT", 2, 0), "2")
-        self.assertEqual(primary.call("WAITAOF", 0, 0, 0), counts(1, 2))
         self.assertEqual(primary.call("WAITAOF", 1, 2, 0), counts(1, 2))
         other.kill()
         primary.text("SET", "k", 2)

@@ -148,9 +148,9 @@ class InACluster(WaitingCase):
         listener = self.listener(self.replica.server, "KA")
         cache = self.tracker(self.replica.server)
         cache.pipeline([["READONLY"], ["LLEN", "b"]])
-        for command, events in (("RPUSH b" + " x" * 50, "rpush"), ("LPOP b 50", "lrem del"),
-                                ("ZADD b 1 m", "zadd"), ("EXPIRE b 99", "expire"),
-                                ("DEL b", "del"), ("INCR b", "incrby")):
+        for command, events in (("RPUSH b" + " x" * 50, "rpush"), ("LPOP b 49", "lrem"),
+                                ("LPOP b", "del"), ("ZADD b 1 m", "zadd"),
+                                ("EXPIRE b 99", "expire"), ("DEL b", "del"), ("INCR b", "incrby")):
             self.owner.call(*command.split())
             self.assert_events(listener, events)
         self.assertEqual(plain(cache.read()), ["invalidate", ["b"]])
