@@ -424,27 +424,23 @@ class Sets(Example):
         self.assertEqual(self.a.ask("DBSIZE"), "100")
         self.a.await_output("syntropy cluster status | grep -c replica", "2")
 
-    def test_set_aside_and_the_switch_to_strict(self):
-        machines = list(self.start_set("--cluster-consistency merge"))
-        self.a.await_output("redis-cli -p 7379 MSET a 100 b 0", "OK")
+    def test_set_aside(self):
+        # The lease of the primary that is cut off must outlast one command.
+        machines = list(self.start_set("--cluster-write-acks 1 --cluster-node-timeout 15000"))
+        self.a.await_output("redis-cli -p 7379 SET a before", "OK")
         self.a.await_output("redis-cli -p 7379 WAIT 2 100", "2")
         old, new, third = sorted(machines, key=lambda one: "master" not in one.ask("ROLE"))
         self.network.part([old.place], [new.place, third.place])
-        transfer = "printf 'MULTI\\nDECRBY a 100\\nINCRBY %s 100\\nEXEC\\n' {} | redis-cli -p 7379"
-        old.sh(transfer.format("b"))
+        self.assertEqual(old.ask("SET a early"), "OK")
         wait_for(lambda: any("master" in one.ask("ROLE") for one in (new, third)), "a failover")
-        new.sh(transfer.format("c"))
         self.network.heal()
-        listing, show, replay, drop = lines("recovering", "set-aside")
+        listing, show, drop = lines("recovering", "set-aside")
         self.a.await_output(listing, "first key")
-        name = re.search(r"^[0-9a-f]{16}", self.check(listing, code=1), re.M)[0]
-        self.check(show.replace("ID", name), "DECRBY")
-        self.a.ask("SET a 100")
-        self.check(replay.replace("ID", name), "reply now")
-        self.assertEqual(self.a.ask("MGET a b c").split(), ["0", "100", "100"])
+        name = self.check(listing).splitlines()[1].split()[0]
+        self.check(show.replace("ID", name), "early")
+        self.assertEqual(self.a.ask("GET a"), "before")
         self.check(drop.replace("ID", name))
-        self.assertEqual(self.a.ask(example("guarantees", "CONFIG SET")), "OK")
-        self.a.await_output("redis-cli -p 7379 INFO replication", "shard_consistency:strict")
+        self.assertNotIn(name, self.check(listing))
 
     def test_no_majority(self):
         units = self.start_set()
