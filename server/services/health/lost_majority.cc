@@ -123,7 +123,8 @@ bool has_sound_majority(const ShardConfig& config, const std::map<std::string, S
 // The longest log wins. If a salvage has left a store without any log, the number of keys decides.
 void sort_by_completeness(std::vector<Survivor>* survivors) {
   const bool compares_logs = std::ranges::all_of(*survivors, [](const Survivor& survivor) {
-    return !survivor.has_data() || survivor.log.value_or(LogMark()) != LogMark();
+    return !survivor.has_data() ||
+           (survivor.log && (survivor.log->is_whole || survivor.log->offset != 0));
   });
   std::ranges::stable_sort(*survivors, std::greater(), [compares_logs](const Survivor& survivor) {
     return std::tuple(survivor.has_data(), compares_logs ? 0 : survivor.keys, survivor.log,

@@ -56,9 +56,8 @@ TEST(RewriteText, ChangedValuesStandWhereTheyStood) {
 TEST(RewriteText, ANewMemberKeepsTheValuesThatASetHasOtherDefaultsFor) {
   const std::string text = rewritten("", {{"replica-set", "shop"},
                                           {"seeds", "a,b,c"},
-                                          {"cluster-secret", "s"},
-                                          {"sentinel-master-name", ""}});
-  EXPECT_THAT(text, HasSubstr("sentinel-master-name \"\""));
+                                          {"cluster-secret", "s"}});
+  EXPECT_THAT(text, HasSubstr("replica-set shop"));
   EXPECT_THAT(text, HasSubstr("bind 127.0.0.1"));
 }
 

@@ -13,7 +13,8 @@ namespace {
 
 LeaderMark mark_in(Term term, const LineageId& previous = {}, uint64_t start = 0) {
   SeededRandom random(term);
-  return {term, make_lineage(LineageId::random(random), term, 0, 0), start, previous, start};
+  return {term, make_lineage(LineageId::random(random), term, /*is_reset=*/false), start, previous,
+          start};
 }
 
 // One client, its member and a primary. A request is one byte, which is its reply as well. Each
