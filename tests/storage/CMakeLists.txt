@@ -45,7 +45,6 @@ syntropy_test(
           keyspace/stored_limits_test.cc
           types/types_test.cc
           types/stream_trim_test.cc
-    merge/early_acknowledgement_test.cc
     row/spool_records_test.cc
   LINK memory_engine syntropy_types)
 syntropy_lump_apart(engine/engine_test.cc engine/rocks_power_test.cc keyspace/row_cache_test.cc

@@ -15,6 +15,7 @@
 #include "storage/upkeep/derived_records.h"
 #include "storage/upkeep/part_sweeper.h"
 #include "tests/storage/merge/merging_node.h"
+#include "tests/support/linked_in_memory.h"
 
 namespace syntropy {
 namespace {
@@ -226,6 +227,11 @@ class PartsOfTwo : public ::testing::Test {
       tick.put(0, "k", RowKind::kString, std::string(kLength, letter), 0);
     });
   }
+  // Only sites keep tombstones of elements.
+  void link() {
+    testing::link_in_memory(a_.keyspace());
+    testing::link_in_memory(b_.keyspace());
+  }
   static Change heads_of(Change change) {
     std::erase_if(change.rows, [](const auto& row) { return has_subkey(row.first); });
     return change;
@@ -270,7 +276,8 @@ TEST_F(PartsOfTwo, EachElementIsDrawnAboutAsOftenAsAnyOther) {
   for (const auto& [name, times] : drawn) EXPECT_NEAR(times, 400, 90) << name;
 }
 
-TEST_F(PartsOfTwo, AHashThatEachSideHasHalfEmptiedIsNoKey) {
+TEST_F(PartsOfTwo, AHashThatEachSiteHasHalfEmptiedIsNoKey) {
+  link();
   b_.merge(fill(a_, 0, 20));
   later(a_, [](Tick& tick) { drop_fields(tick, 0, 10); });
   later(b_, [](Tick& tick) { drop_fields(tick, 10, 20); });
@@ -329,10 +336,12 @@ TEST_F(PartsOfTwo, ANodeThatHasNotHeardOfTheSpreadingPurgesNoPart) {
 }
 
 TEST_F(PartsOfTwo, ADeletedElementStaysUntilAllHaveHeardOfTheSpreading) {
+  link();
   fill(a_, 0, 3);
   b_.merge(later(a_, [](Tick& tick) { drop_fields(tick, 0, 1); }));
   const HlcStamp proved = a_.keyspace().latest_stamp();
   fill(a_, 3, 10);
+  testing::link_in_memory(a_.keyspace(), proved);
   EXPECT_TRUE(scan_purgeable(a_.keyspace(), 0, kSlotCount - 1, proved, {}, 100)->rows.empty());
   b_.merge({a_.rows(), {}});
   EXPECT_TRUE(a_.rows() == b_.rows());

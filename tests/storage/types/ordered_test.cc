@@ -15,6 +15,7 @@
 #include "storage/types/row_order.h"
 #include "storage/types/sorted_set.h"
 #include "tests/storage/merge/merging_node.h"
+#include "tests/support/linked_in_memory.h"
 
 namespace syntropy::testing::ordered {
 namespace {
@@ -454,6 +455,11 @@ class TwoSides : public ::testing::TestWithParam<size_t> {
     const auto dead = scan_purgeable(a_.keyspace(), 0, kSlotCount - 1, watermark, {}, UINT64_MAX);
     ASSERT_TRUE(LogApplier(a_.keyspace()).purge(watermark, dead->rows).ok());
   }
+  // Only sites keep tombstones of elements.
+  void link(HlcStamp watermark = 0) {
+    link_in_memory(a_.keyspace(), watermark);
+    link_in_memory(b_.keyspace(), watermark);
+  }
   void heal() {
     const Change of_a{a_.rows(), {}};
     a_.merge({b_.rows(), {}});
@@ -469,6 +475,7 @@ class TwoSides : public ::testing::TestWithParam<size_t> {
 INSTANTIATE_TEST_SUITE_P(Spread, TwoSides, ::testing::Values(0, 3, 100));
 
 TEST_P(TwoSides, AListHasAllPushesByTimeAndNothingThatWasPopped) {
+  link();
   for (const char* value : {"x", "1", "y"}) push(a_, value);
   heal();
   later(a_, [](Tick& tick) { List(tick, 0, "k").pop(1, false); });
@@ -531,11 +538,13 @@ TEST_P(TwoSides, ATombstoneWhosePurgeWasMissedKillsNoNewCounter) {
 }
 
 TEST_P(TwoSides, ADeadPartStaysUntilAllKnowOfTheSpreading) {
+  link();
   for (const char* value : {"x", "y"}) push(b_, value);
   later(b_, [](Tick& tick) { List(tick, 0, "k").pop(1, false); });
   heal();
   const HlcStamp proved = a_.keyspace().freeze({}).clock;
   for (int i = 0; i < 40; ++i) push(a_, "z");
+  link(proved);
   purge(proved);
   heal();
 }
