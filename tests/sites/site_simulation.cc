@@ -86,6 +86,13 @@ void SiteSimulation::create_feeds() {
     if (!node->site().is_member() || !sim.log().writer()) continue;
     const Status created = sim.write(kSpoolGeneration, create_simulated_feeds);
     if (!created.ok()) world_.fail("the feeds can't be made: " + std::string(created.message()));
+    // The trouble doesn't wait for this, so a failover may come before the commit.
+    sim.work().when_synced([this, &writer = *node](const Status& synced) {
+      if (!synced.ok()) return;
+      writer.store().home().await_copies([this, id = writer.site().id](const Status& held) {
+        if (held.ok()) ++shards_with_feeds_[id];
+      });
+    });
   }
 }
 
@@ -99,8 +106,11 @@ void SiteSimulation::check_feeds() {
       writers.push_back(node);
       streams.push_back(read_feed(node->sim().keyspace(), 0, kWholeFeed));
     }
-    // A store that was replaced, or a shard that has ended, has taken its stream along.
-    if (writers.size() != site->shards || !site->is_member()) continue;
+    if (!site->is_member()) continue;
+    if (writers.size() < shards_with_feeds_[site->id])
+      world_.fail(site->name + " has lost feeds whose creation was acknowledged");
+    // The site has joined later, or a shard has discarded the creation before its commit.
+    if (writers.size() != site->shards) continue;
     FeedCopy copy;
     for (const FeedItem& entry : in_order_of_tail(streams)) {
       copy.apply(entry);

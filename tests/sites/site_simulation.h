@@ -48,6 +48,7 @@ class SiteSimulation {
   SiteClients clients_{world_, figures_};
   SiteTroubles troubles_{world_, operator_, clients_, figures_};
   const bool has_feeds_ = world_.options().seed % 4 == 3;
+  std::map<SiteId, size_t> shards_with_feeds_;  // that have committed their creation
   uint64_t sent_rows_ = 0;
   TimeMs sent_at_ = 0;                    // when that has last changed
   std::map<size_t, std::string> traced_;  // by node
