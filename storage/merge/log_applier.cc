@@ -462,7 +462,8 @@ Status LogApplier::raise_watermark(HlcStamp watermark) {
   LogChange change;
   change.kind = LogChange::Kind::kNone;
   return commit(std::move(change), [&](Tick& tick) {
-    RowPurger(tick).raise_purge_watermark(watermark);
+    // A node that has this watermark from the log knows which keys were purged, and a check must not blur that.
+    if (watermark > keyspace_.purged_up_to()) RowPurger(tick).raise_purge_watermark(watermark);
     return Status();
   });
 }

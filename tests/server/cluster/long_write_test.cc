@@ -186,6 +186,8 @@ TEST_F(LongWriteTest, NothingIsPurgedOnAProofFromBeforeItsLastRows) {
   finish(primary());
   spool(/*removes=*/true);
   const HlcStamp version = primary().keyspace().latest_stamp();
+  const std::string deleted = keys_in(slots_, 2).back();  // something to purge
+  ASSERT_TRUE(put(primary(), deleted).ok() && erase(primary(), deleted).ok());
   run(10'000);
   EXPECT_LT(primary().keyspace().purged_up_to(), version);
   const HlcStamp proved = primary().keyspace().freeze({}).clock;

@@ -18,15 +18,20 @@ class SetAsideTest : public QuorumScene {
  protected:
   using Keys = std::set<std::string>;
 
-  /// Node 0 answers a write of `key_` early while it is cut off, and is killed.
+  /// A link that heals delivers what was sent into it, so node 0 stays cut off until it is replaced.
+  void replace_node_0() {
+    node(0).kill();
+    ASSERT_NE(await_leader(), nullptr);
+    heal(0);
+  }
+  /// Node 0 answers a write of `key_` early while it is cut off. It is killed, and replaced.
   void lose_early_reply() {
     ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
     ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
     run(4 * KnownCommit::kStoreIntervalMs);
     cut_off(0);
     ASSERT_EQ(set_nx(node(0), key_, WriteAcks::kOne), Reply::kAbsent);
-    node(0).kill();
-    heal(0);
+    replace_node_0();
   }
   void take_over(size_t index) {
     run(3 * settings_.node_timeout);
@@ -69,8 +74,8 @@ TEST_F(SetAsideTest, WhatATakeoverLeavesOutIsSetAside) {
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   node(0).kill();
   node(1).kill();  // before it hears that the write is committed
-  heal(2);
   take_over(2);
+  heal(2);
   rejoin(1);
   expect_only_set_aside({key_});
   EXPECT_EQ(node(2).keyspace().set_aside().rollbacks, 0U);
@@ -93,14 +98,8 @@ TEST_F(SetAsideTest, AReplicaThatOwesRowsLeadsAfterATakeover) {
 TEST_F(SetAsideTest, AnEntryThatOnlyAReplacedPrimaryHasIsPassedOn) {
   form(1, 5);
   lose_early_reply();
-  SimNode* heir = nullptr;
-  const auto finds_heir = [&] {
-    for (const auto& one : nodes_) {
-      if (one->up() && one.get() != heir && admits(*one)) return (heir = one.get()) != nullptr;
-    }
-    return false;
-  };
-  ASSERT_TRUE(run_until(finds_heir, kFailoverMs));
+  SimNode* heir = await_leader();
+  ASSERT_NE(heir, nullptr);
   SimNode& first_heir = *heir;
   node(0).start();
   ASSERT_TRUE(
@@ -109,8 +108,9 @@ TEST_F(SetAsideTest, AnEntryThatOnlyAReplacedPrimaryHasIsPassedOn) {
   ASSERT_TRUE(run_until([&] { return !has_row(node(0), key_); }, kFailoverMs));
   node(0).kill();
   first_heir.kill();
+  heir = await_leader();
+  ASSERT_NE(heir, nullptr);
   heal(first_heir.index());
-  ASSERT_TRUE(run_until(finds_heir, kFailoverMs));
   ASSERT_TRUE(heir->set_aside().empty());
   rejoin(first_heir.index());
   expect_only_set_aside({key_});
@@ -166,8 +166,7 @@ TEST_F(SetAsideTest, AFeedRepeatsNoValueWhenASalvagedMemberSetsARowAside) {
   run(4 * KnownCommit::kStoreIntervalMs);
   cut_off(0);
   count(node(0));
-  node(0).kill();
-  heal(0);
+  replace_node_0();
   node(0).lose_rows(1001, 1002, nullptr, /*own_too=*/false);
   SimNode* const heir = await_heir(1, 2);
   ASSERT_NE(heir, nullptr);

@@ -82,7 +82,13 @@ TEST_F(StagedCopy, ShardGoesOnIfItsPrimaryIsLostWhileBothReplicasCompare) {
   // On slow links the copies overlap, and they have begun to store when the primary goes.
   for (const size_t replica : {1, 2})
     network_.set_link(node(0).host(), node(replica).host(), 40, 40);
+  // The replica that begins first stands still until the other one has begun.
+  const auto compares = [&](size_t index) { return link_of(index) == LinkState::kSyncing; };
+  ASSERT_TRUE(run_until([&] { return compares(1) || compares(2); }, kFailoverMs));
+  SimNode& first = node(compares(1) ? 1 : 2);
+  first.stop();
   ASSERT_TRUE(run_until(both_compare, kFailoverMs));
+  first.resume();
   run(20);
   ASSERT_TRUE(both_compare());
   cut_off(0);

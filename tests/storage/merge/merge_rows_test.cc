@@ -104,7 +104,7 @@ class MergeRun {
     const auto db = static_cast<uint16_t>(random_.below(kDatabases));
     const std::string key = "key" + std::to_string(random_.below(6));
     const uint64_t soon = tick.now_ms() + 1 + random_.below(400);
-    if (random_.one_in(2)) return change_collection(tick, db, key, soon);
+    if (random_.one_in(2)) return change_collection(tick, db, key);
     switch (random_.below(9)) {
       case 0:
       case 1:
@@ -119,7 +119,7 @@ class MergeRun {
         return;
       case 4:
       case 5:
-        if (is_a_collection(tick, db, key)) return change_collection(tick, db, key, soon);
+        if (is_a_collection(tick, db, key)) return change_collection(tick, db, key);
         ASSERT_TRUE(tick.increment(db, key, static_cast<int64_t>(random_.below(7)) - 3).ok());
         return;
       case 6:
@@ -140,7 +140,7 @@ class MergeRun {
     return row && is_collection(row->kind);
   }
 
-  void change_collection(Tick& tick, uint16_t db, const std::string& key, uint64_t soon) {
+  void change_collection(Tick& tick, uint16_t db, const std::string& key) {
     const std::optional<RowView> row = tick.get(db, key);
     const RowKind kind = row ? row->kind : random_.one_in(2) ? RowKind::kHash : RowKind::kSet;
     if (!is_collection(kind)) {
@@ -150,11 +150,11 @@ class MergeRun {
     ElementChange change;
     const std::string name(1, static_cast<char>('a' + random_.below(5)));
     const std::string value = std::to_string(random_.below(9));
-    const What kinds[] = {What::kPut, What::kAdd, What::kRemove, What::kExpire, What::kCount};
+    // A dead element leaves a trace only at a linked site, and tests/sites has the model of that.
+    const What kinds[] = {What::kPut, What::kAdd, What::kCount};
     change.name = name;
-    change.what = kinds[random_.below(kind == RowKind::kHash ? 5 : 3)];
+    change.what = kinds[random_.below(kind == RowKind::kHash ? 3 : 2)];
     if (kind == RowKind::kHash) change.value = value;
-    if (kind == RowKind::kHash && random_.one_in(4)) change.expires_at_ms = soon;
     change.delta = static_cast<int64_t>(random_.below(7)) - 3;
     tick.change_elements(db, key, kind, {&change, 1});
   }

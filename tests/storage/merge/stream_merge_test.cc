@@ -4,10 +4,10 @@
 #include <set>
 
 #include "storage/merge/row_purger.h"
-#include "storage/row/sites/site_list.h"
 #include "storage/types/streams/stream.h"
 #include "storage/types/streams/stream_import.h"
 #include "tests/storage/merge/merging_node.h"
+#include "tests/support/linked_in_memory.h"
 #include "tests/support/soak.h"
 
 namespace syntropy::testing {
@@ -20,13 +20,13 @@ using ::testing::IsEmpty;
 class StreamSide : public MergingNode {
  public:
   explicit StreamSide(WriterId writer, bool is_linked = true) : MergingNode(writer, {}, is_linked) {
-    if (is_linked) note_link();
+    if (is_linked) link_in_memory(keyspace(), 0);
   }
 
   /// A standalone store becomes a site, and keeps its rows.
   void link() {
     join_cluster();
-    note_link();
+    link_in_memory(keyspace(), 0);
   }
 
   void with_tick(const std::function<void(Tick&)>& body) {
@@ -74,17 +74,6 @@ class StreamSide : public MergingNode {
       });
     });
     return values;
-  }
-
- private:
-  // In memory only, so that the sides have no rows but those of the stream.
-  void note_link() {
-    SiteState& site = keyspace().shared().site;
-    const SiteList list{.self = 1,
-                        .sites = {{.id = 1, .name = "site", .standing = SiteStanding::kActive}}};
-    const SiteMarks marks{SlotStamps(SiteMarks::kLoaded), SlotStamps()};
-    site.note_row(site_list_row_key(), row(RowKind::kString, {1, 1}, encode_site_list(list)));
-    site.note_row(site_marks_row_key(), row(RowKind::kString, {1, 1}, encode_site_marks(marks)));
   }
 };
 
@@ -188,6 +177,18 @@ TEST_F(StreamMerge, AnAcknowledgementWinsOverANewerDelivery) {
   heal();
   EXPECT_THAT(b.pending(), IsEmpty());
   EXPECT_THAT(b.read(), IsEmpty());
+}
+
+TEST_F(StreamMerge, AlsoIfItComesBeforeThePositionOfItsGroup) {
+  a.add(1, "one");
+  heal();
+  a.read();
+  b.merge(a.run([](Tick& tick) {
+    const std::vector<EntryId> ids{{1, 0}};
+    Stream(tick, 0, "s").acknowledge("g", ids);
+  }));
+  EXPECT_THAT(b.read(), ElementsAre("one")) << "the group's position has not come yet";
+  EXPECT_THAT(b.pending(), IsEmpty());
 }
 
 TEST_F(StreamMerge, UnlessTheGroupWasSetBack) {
