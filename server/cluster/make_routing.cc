@@ -121,7 +121,8 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
     fill_owner(*routing, run.range, index);
     if (index != Routing::kNobody && !routing->nodes[index].failed) served += run.range.count();
   }
-  routing->covered = !options.full_coverage || served == kSlotCount;
+  // As in Redis, a cluster in which no slot is served is down, whatever the option says.
+  routing->covered = options.full_coverage ? served == kSlotCount : served != 0;
   routing->given = membership.custodian().withheld();
   routing->held = held;
   routing->quorum = std::move(quorum);

@@ -20,6 +20,7 @@ syntropy_test(
   SOURCES
     cluster_node_test.cc
     faulty_disk_test.cc
+    late_feed_test.cc
     long_write_test.cc
     staged_copy_test.cc
     long_write_in_a_set_test.cc

@@ -49,7 +49,7 @@ class ClusterScene : public ::testing::Test {
       ASSERT_TRUE(node(0).membership().meet(node(i).host(), SimNode::kBusPort, node(0).now()).ok());
     }
     node(0).cluster().obey_membership();
-    ASSERT_TRUE(run_until([&] { return all_have_met(); }, 30'000));
+    ASSERT_TRUE(run_until([&] { return count == 1 || all_have_met(); }, 30'000));
     for (size_t i = 0; i < count; ++i) {
       const SlotRange share{static_cast<uint16_t>(kSlotCount * i / primaries),
                             static_cast<uint16_t>(kSlotCount * (i + 1) / primaries - 1)};
@@ -60,7 +60,13 @@ class ClusterScene : public ::testing::Test {
       ASSERT_TRUE(done.ok()) << done.message();
       node(i).cluster().obey_membership();
     }
-    ASSERT_TRUE(run_until([&] { return at_rest() && all_are_members(); }, 30'000));
+    const auto is_formed = [&] {
+      const auto knows_owners = [](const auto& one) {
+        return one->membership().slots().complete();
+      };
+      return std::ranges::all_of(nodes_, knows_owners) && at_rest() && all_are_members();
+    };
+    ASSERT_TRUE(run_until(is_formed, 30'000));
     ASSERT_TRUE(run_until([&] { return primaries == 1 || all_have_witnesses(); }, 30'000));
   }
 

@@ -18,7 +18,7 @@ TEST_F(ForgottenNodeTest, ElectedNodeIntroducesItselfToThoseThatHaveRemovedIt) {
   form(3, 4);
   cut_off(0);
   forget(0, 3);
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  ASSERT_TRUE(run_until([&] { return admits(node(3)); }, kFailoverMs));
   ASSERT_TRUE(put(node(3), key_).ok());
   cut_off(3);
   run(3 * settings_.node_timeout);

@@ -34,13 +34,21 @@ TEST_F(LeaderTest, PrimaryThatOnlyOtherShardsReachStepsAside) {
   EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
 }
 
-TEST_F(LeaderTest, PrimaryThatOnlyOneReplicaReachesStepsAside) {
+// At some moments, pings through the replica happen to restore the primary's lease. At others it steps aside.
+class LeaderAtMomentTest : public LeaderTest, public ::testing::WithParamInterface<TimeMs> {};
+INSTANTIATE_TEST_SUITE_P(Moments, LeaderAtMomentTest, ::testing::Values(0, 170, 330, 510));
+
+TEST_P(LeaderAtMomentTest, ShardServesThoughOnlyOneReplicaReachesItsPrimary) {
   form_shards(3);
+  run(GetParam());
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   for (const size_t index : {1, 2, 4, 5, 6, 7, 8}) cut(0, index);
-  const auto has_heir = [&] { return admits(node(3)) || admits(node(6)); };
-  ASSERT_TRUE(run_until(has_heir, 5 * settings_.node_timeout));
-  EXPECT_EQ(set_nx(admits(node(3)) ? node(3) : node(6), key_), Reply::kPresent);
+  run(4 * settings_.node_timeout);
+  const TimeMs asked_at = network_.now();
+  testing::SimNode* const leader = await_leader();
+  ASSERT_NE(leader, nullptr);
+  EXPECT_LE(network_.now() - asked_at, settings_.node_timeout);
+  EXPECT_EQ(set_nx(*leader, key_), Reply::kPresent);
 }
 
 TEST_F(LeaderTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPrimary) {

@@ -277,9 +277,11 @@ TEST_F(MajorityTest, ReplicaThatRejoinsBeforeItsPrimaryHasForgottenItCountsAgain
   cut(1, 2);
   forget(1, 3);
   meet(1, 3);
-  ASSERT_TRUE(run_until([&] { return !node(3).is_member(); }, kFailoverMs));
+  run(3000);
   heal(1);
-  EXPECT_TRUE(run_until([&] { return all_are_members(); }, kFailoverMs));
+  run(10'000);
+  EXPECT_TRUE(all_have_met() && all_are_members());
+  EXPECT_EQ(members(0), 2u);
 }
 
 TEST_F(MajorityTest, TakeoverWithoutAMajorityResetsTheMembers) {

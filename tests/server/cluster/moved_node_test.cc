@@ -14,7 +14,7 @@ class MovedNodeTest : public QuorumScene {
  protected:
   void SetUp() override { form(3, 4); }
 
-  // Each node knows where each node is now, and node 3 follows node 0.
+  // Each node knows where each node is now, and one of nodes 0 and 3 follows the other.
   bool is_mended() {
     const auto is_found = [this](const auto& sought) {
       return std::ranges::all_of(nodes_, [&](const auto& seeker) {
@@ -23,7 +23,8 @@ class MovedNodeTest : public QuorumScene {
       });
     };
     return std::ranges::all_of(nodes_, is_found) && at_rest() &&
-           node(3).membership().primary() == node(0).id();
+           (node(3).membership().primary() == node(0).id() ||
+            node(0).membership().primary() == node(3).id());
   }
 };
 

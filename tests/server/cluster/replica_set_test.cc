@@ -596,7 +596,8 @@ class Readiness : public SeededNodes {
   ShardStanding standing(size_t index) { return *node(index).cluster().standing(); }
   bool is_ready(size_t index) {
     const auto standing = node(index).cluster().standing();
-    return standing != nullptr && standing->is_ready();
+    const bool has_place = node(index).membership().primary() || owns_slots(index);
+    return has_place && standing != nullptr && standing->is_ready();
   }
   bool await_ready(size_t index) {
     return run_until([&] { return is_ready(index); }, kFailoverMs);
