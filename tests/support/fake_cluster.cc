@@ -67,6 +67,10 @@ FakeCluster::FakeCluster(const std::vector<FakeMember>& members) {
     state.ownership.current_epoch = std::max(state.ownership.current_epoch, member.epoch);
     if (member.id != state.id) state.others.push_back(record_of(member));
   }
+  if (const FakeMember& self = members.front(); !self.primary) {
+    state.shard = {.shard = self.shard ? self.shard : self.id, .promised = kTerm, .recovering = false};
+    state.shard.config = {.stamp = {kTerm, 0}, .members = {self.id}, .lease_ms = 333, .slots = {self.slots}};
+  }
   MembershipOptions options;
   options.detector.node_timeout = 1000;
   membership_ = std::make_unique<Membership>(options, state, random_, now());
@@ -79,6 +83,17 @@ FakeCluster::FakeCluster(const std::vector<FakeMember>& members) {
 }
 
 FakeCluster::~FakeCluster() = default;
+
+void FakeCluster::lead_shard() {
+  const MemberList members = membership_->members();
+  for (const MemberRecordPtr& member : members)
+    membership_->step(member->id, GossipMessage(GossipAgree()), "127.0.0.1", now());
+  OwnReplication own;
+  own.complete = true;
+  membership_->set_replication(own, now());
+  membership_->set_progress({}, now());
+  obey_membership();
+}
 
 Routing FakeCluster::current_routing() const {
   Routing routing;

@@ -63,6 +63,8 @@ class FakeCluster final : public Cluster {
   explicit FakeCluster(const std::vector<FakeMember>& members);
   ~FakeCluster() override;
 
+  /// This primary ends its start, and leads a shard of one. Only then can its slots change.
+  void lead_shard();
   /// To be changed and published by a test.
   Routing current_routing() const;
 

@@ -335,6 +335,7 @@ TEST_F(LoneSlotMoverTest, ForgottenOwnerThatReturnsConcedesItsSlots) {
   node(1).cluster().obey_membership();
   run(3000);
   node(0).start();
+  ASSERT_TRUE(node(0).trees().make_ready().ok());  // a server does that in the background
   meet(1, 0);
   const auto has_conceded = [&] {
     EXPECT_FALSE(node(0).serves(100));

@@ -211,6 +211,7 @@ TEST_F(ClusterTest, HelpListsTheSubcommands) {
 
 TEST_F(ClusterTest, AddslotsClaimsWhatIsFree) {
   join_alone();
+  cluster().lead_shard();
   EXPECT_EQ(run("CLUSTER ADDSLOTS 16383 0 5"), kOkReply);
   EXPECT_EQ(membership().epochs().slots, (SlotRanges{{0, 0}, {5, 5}, {16383, 16383}}));
   EXPECT_EQ(run("CLUSTER ADDSLOTS 6 5"), error("ERR Slot 5 is already busy"));
@@ -223,6 +224,7 @@ TEST_F(ClusterTest, AddslotsClaimsWhatIsFree) {
 
 TEST_F(ClusterTest, AddslotsrangeClaimsRanges) {
   join_alone();
+  cluster().lead_shard();
   EXPECT_EQ(run("CLUSTER ADDSLOTSRANGE 10 20 30 30"), kOkReply);
   EXPECT_EQ(membership().epochs().slots, (SlotRanges{{10, 20}, {30, 30}}));
   EXPECT_EQ(run("CLUSTER ADDSLOTSRANGE 20 25"), error("ERR Slot 20 is already busy"));
@@ -245,6 +247,7 @@ TEST_F(ClusterTest, AReplicaClaimsNothing) {
 
 TEST_F(ClusterTest, DelslotsTakesSlotsBack) {
   join_three();
+  cluster().lead_shard();
   EXPECT_EQ(run("CLUSTER DELSLOTS 16001"), error("ERR Slot 16001 is already unassigned"));
   EXPECT_EQ(run("CLUSTER DELSLOTS 1 1"), error("ERR Slot 1 specified multiple times"));
   EXPECT_EQ(run("CLUSTER DELSLOTS 1 9000"), kOkReply);
@@ -259,6 +262,7 @@ TEST_F(ClusterTest, DelslotsTakesSlotsBack) {
 
 TEST_F(ClusterTest, FlushslotsNeedsAnEmptyDatabase) {
   join_three();
+  cluster().lead_shard();
   run("SET key value");
   EXPECT_EQ(run("CLUSTER FLUSHSLOTS"),
             error("ERR DB must be empty to perform CLUSTER FLUSHSLOTS."));
@@ -300,6 +304,7 @@ TEST_F(ClusterTest, SetslotStableDropsTheOrder) {
 
 TEST_F(ClusterTest, NoCommandTakesASlotFromAShardThatServesIt) {
   join_three();
+  cluster().lead_shard();
   run_waiting("CLUSTER SETSLOT 9000 NODE " + hex('1'));
   EXPECT_THAT(pass_node_timeout(), StartsWith("-ERR hash slot 9000 is not on its way here."));
   run("CLUSTER DELSLOTS 9000");

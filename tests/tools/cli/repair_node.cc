@@ -77,7 +77,6 @@ RepairNode::RepairNode(ManualClock& clock, WriterId writer, bool replicated, uin
   if (replicated) {
     SeededRandom random(writer);
     EXPECT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
-    keyspace_->all_heard(UINT64_MAX);
   }
   RowTreesOptions trees;
   trees.background = false;

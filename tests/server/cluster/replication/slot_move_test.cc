@@ -23,6 +23,7 @@ class CountedRows final : public RowSessions {
  public:
   std::deque<uint64_t> rounds;
   size_t requests = 0;
+  std::string next_purges;  // of the next round
   size_t purges = 0;  // that the target has taken over
 
   std::shared_ptr<RowAnswers> answers(RowSender sender) override {
@@ -36,7 +37,7 @@ class CountedRows final : public RowSessions {
       rows = rounds.front();
       rounds.pop_front();
     }
-    return std::make_shared<Questions>(rows, requests);
+    return std::make_shared<Questions>(rows, requests, std::exchange(next_purges, {}));
   }
   std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan&) override {
     ADD_FAILURE() << "a move stages no copy";
@@ -65,7 +66,8 @@ class CountedRows final : public RowSessions {
   };
   class Questions final : public RowQuestions {
    public:
-    Questions(uint64_t rows, size_t requests) : rows_(rows), requests_(requests) {}
+    Questions(uint64_t rows, size_t requests, std::string purges)
+        : rows_(rows), requests_(requests), purges_(std::move(purges)) {}
     Result<RowStep> begin(const StoreMarks&, const LogPoint&) override { return next(); }
     Result<RowStep> go_on(const std::vector<std::string>& replies, const LogPoint&) override {
       EXPECT_EQ(replies.size(), 1u);
@@ -79,7 +81,7 @@ class CountedRows final : public RowSessions {
       step.done = requests_ == 0;
       if (step.done) {
         step.pushed = rows_;
-        if (rows_ != 0) step.purges = "p";
+        step.purges = purges_;
       } else {
         step.requests.emplace_back("?");
         --requests_;
@@ -89,6 +91,7 @@ class CountedRows final : public RowSessions {
 
     const uint64_t rows_;
     size_t requests_;
+    const std::string purges_;
   };
 };
 
@@ -237,7 +240,7 @@ TEST_F(SlotMove, EndsThoughClientsWriteAsFastAsItCopies) {
 
 TEST_F(SlotMove, OnlyAReunionLeavesTheTargetTheRowsThatItsOwnerLacks) {
   for (const SlotExport::Kind kind : {SlotExport::Kind::kReunion, SlotExport::Kind::kMove}) {
-    rows.rounds = {10};
+    rows.next_purges = "p";
     target.reset();
     begin(kind);
     run_for(1000);
@@ -304,7 +307,7 @@ TEST_F(SlotMove, BeginsAgainFromTheOfferWhenTheConnectionEnds) {
   owner->disconnected(now);
   EXPECT_EQ(owner->stage(), Stage::kConnecting);
   events.clear();
-  run_for(options.retry_ms + 1000);
+  run_for(options.retry_ms);
   EXPECT_EQ(events, (std::vector<std::string>{"secure", "pause", "secure", "give"}))
       << "the new connection's target has settled nothing";
 }
