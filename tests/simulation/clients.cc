@@ -70,7 +70,6 @@ void Clients::begin() {
   if (mix.patches) repeat(30 * factor, [this] { reshaping_.request(); });
   if (mix.patches) repeat(60 * factor, [this] { documents_.request(); });
   if (mix.feeds) repeat(60 * factor, [this] { feeds_.request(); });
-  if (mix.feeds) feeds_.begin_reading();
   if (mix.was_standalone) repeat(80 * factor, [this] { inherited_.request(); });
   if (mix.flushes) repeat(kFlushMs, [this] { flush(); });
 }

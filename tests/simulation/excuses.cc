@@ -49,6 +49,9 @@ std::string_view sentence_for(Excuse excuse) {
     case Excuse::kCatchingUp:
       return "A member that has lost writes, or was removed and added again, counts only when it "
              "has caught up.";
+    case Excuse::kTornLog:
+      return "So does a member that lost power in the midst of a write, if the end of its log then "
+             "looks damaged.";
     case Excuse::kBehindWitness:
       return "A witness makes a majority only with a data node that has all acknowledged writes.";
     case Excuse::kFaultAtPrimary:
@@ -214,7 +217,7 @@ bool Excuses::allow_early_loss(size_t node, TimeMs written_at, bool is_set_aside
 // --- progress ------------------------------------------------------------------------------------
 
 bool Excuses::can_lead(const WatchedShard& shard, NodeBits group, TimeMs since) const {
-  const NodeBits counting = group & ~shard.catching_up_times.since(since);
+  const NodeBits counting = group & ~shard.recovering_since(since);
   if (shard.had_majority(counting & ~shard.members.witnesses, since)) return true;
   const NodeBits behind = shard.behind_witness_times.since(since);
   return shard.had_majority(counting, since) &&
@@ -255,7 +258,7 @@ std::expected<NodeBits, Excuse> Excuses::find_majority(uint16_t slot, TimeMs sin
     });
   };
   const auto counting = [since](const WatchedShard& shard, NodeBits group) {
-    return group & ~shard.catching_up_times.since(since);
+    return group & ~shard.recovering_since(since);
   };
 
   if (!keep_if_all_owners([since](const WatchedShard& shard, NodeBits group) {
@@ -274,9 +277,13 @@ std::expected<NodeBits, Excuse> Excuses::find_majority(uint16_t slot, TimeMs sin
       }))
     return std::unexpected(Excuse::kUnknownAddress);
   if (!keep_if_all_owners([&](const WatchedShard& shard, NodeBits group) {
-        return shard.had_majority(counting(shard, group), since);
+        return shard.had_majority(group & ~shard.catching_up_times.since(since), since);
       }))
     return std::unexpected(Excuse::kCatchingUp);
+  if (!keep_if_all_owners([&](const WatchedShard& shard, NodeBits group) {
+        return shard.had_majority(counting(shard, group), since);
+      }))
+    return std::unexpected(Excuse::kTornLog);
   if (!keep_if_all_owners(
           [&](const WatchedShard& shard, NodeBits group) { return can_lead(shard, group, since); }))
     return std::unexpected(Excuse::kBehindWitness);

@@ -47,6 +47,7 @@ enum class Excuse : uint8_t {
   kSlotMoves,
   kUnknownAddress,
   kCatchingUp,
+  kTornLog,
   kBehindWitness,
   kFaultAtPrimary,
   kNoRoom,

@@ -39,6 +39,11 @@ std::vector<Ledger::Gap> Ledger::find_gaps(
     const auto observe = [&](const std::string& value, TimeMs seen_at) {
       if (possible.contains(value) || possible.contains(std::nullopt)) return;
       Gap& gap = gaps.emplace_back(Gap{key, last, seen_at, possible.contains("")});
+      // After a TAKEOVER, two primaries may have gone on side by side.
+      gap.may_be_absent |= last != nullptr && std::ranges::any_of(numbers, [&](Number number) {
+        const Write& later = writes_[number];
+        return later.at >= last->at && later.lineage == last->lineage && later.left == "";
+      });
       gap.what = describe_gap(gap, value);
     };
     for (const Number number : numbers) {

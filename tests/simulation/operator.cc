@@ -60,7 +60,7 @@ bool Operator::needs_recovery(const WatchedShard& shard) {
   const bool is_in_reach = std::ranges::any_of(world_.health().sound_groups(world_.now()),
                                                [left](NodeBits group) { return group == left; });
   if (shard.leader != nullptr || !is_in_reach) return false;
-  if (!members.do_all_exist() && !members.has_majority(shard.intact())) return true;
+  if (!members.do_all_exist() && !members.has_majority(shard.intact() & ~shard.torn)) return true;
   const NodeBits keepers = members.data_nodes() & shard.intact();
   const bool has_lost_one = keepers != members.data_nodes() || !members.do_all_exist();
   return members.witnesses != 0 && has_lost_one && (keepers & ~shard.behind_witness) == 0;

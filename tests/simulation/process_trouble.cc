@@ -113,6 +113,7 @@ void ProcessTrouble::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs mo
     world_.past().lost_power.note(bit_of(node->index()), world_.now());
     links_.go_dark(*node);
     if (node->up()) node->lose_power();
+    if (node->disk().engine().survey().damaged_tail) world_.shards().tear_log(*node);
     start_in(world_.downtime_ms(most_ms), *node);
   }
 }

@@ -18,7 +18,7 @@ Write write_at(World& world, SimNode& node, const std::string& key) {
   return {.key = key,
           .node = node.index(),
           .shard = node.membership().shard(),
-          .lineage = node.log().position().lineage(),
+          .lineage = node.log().position().history.back().id,
           .at = world.now()};
 }
 

@@ -34,6 +34,11 @@ void ShardWatch::lose_writes(const SimNode& node) {
   for (auto& [id, shard] : shards_) shard.lost |= (shard.nodes | shard.members.nodes()) & bit;
 }
 
+void ShardWatch::tear_log(const SimNode& node) {
+  const NodeBits bit = bit_of(node.index());
+  for (auto& [id, shard] : shards_) shard.torn |= (shard.nodes | shard.members.nodes()) & bit;
+}
+
 void ShardWatch::forget(const SimNode& node) {
   const NodeBits bit = bit_of(node.index());
   for (auto& [id, shard] : shards_) shard.forgotten |= (shard.nodes | shard.members.nodes()) & bit;
@@ -66,6 +71,7 @@ void ShardWatch::look() {
     note_caught_up(shard);
     note_tenure(id, shard);
     shard.catching_up_times.note(shard.lost | shard.forgotten, world_.now());
+    shard.torn_times.note(shard.torn, world_.now());
     shard.behind_witness_times.note(shard.behind_witness, world_.now());
   }
 }
@@ -140,6 +146,7 @@ void ShardWatch::note_caught_up(WatchedShard& shard) {
   }
   shard.lost &= involved & ~caught_up;
   shard.forgotten &= involved & ~caught_up;
+  shard.torn &= involved & ~caught_up;
   shard.is_whole = shard.leader != nullptr && caught_up == involved &&
                    shard.leader->membership().group().leadership().has_all;
 }

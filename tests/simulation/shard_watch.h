@@ -64,24 +64,30 @@ struct WatchedShard {
     TimeMs until = 0;
   };
 
-  NodeBits nodes = 0;           // that are in the shard, members or not; hosts of witnesses are not
-  ShardConfig config;           // the newest one
-  WatchedMembers members;       // of `config`
-  Term term = 0;                // the highest that a node has promised
-  SimNode* leader = nullptr;    // runs, and a majority follows it; null: none does
-  bool is_whole = false;        // all nodes are members, have caught up, and follow `leader`
-  SlotRanges claimed;           // by any of `nodes`, rightly or not
-  NodeBits lost = 0;            // have lost writes with their disks, and have not caught up
-  NodeBits forgotten = 0;       // were forgotten, and have not caught up
+  NodeBits nodes = 0;         // that are in the shard, members or not; hosts of witnesses are not
+  ShardConfig config;         // the newest one
+  WatchedMembers members;     // of `config`
+  Term term = 0;              // the highest that a node has promised
+  SimNode* leader = nullptr;  // runs, and a majority follows it; null: none does
+  bool is_whole = false;      // all nodes are members, have caught up, and follow `leader`
+  SlotRanges claimed;         // by any of `nodes`, rightly or not
+  NodeBits lost = 0;          // have lost writes with their disks, and have not caught up
+  NodeBits forgotten = 0;     // were forgotten, and have not caught up
+  NodeBits torn = 0;  // a power cut has left a log that looks damaged, and they have not caught up
   NodeBits behind_witness = 0;  // data nodes that lack a part of the log that a witness has seen
 
   NodeTimes catching_up_times;  // of `lost` and `forgotten`
+  NodeTimes torn_times;
   NodeTimes behind_witness_times;
   std::vector<View> views;
   std::vector<Tenure> tenures;  // the present one is the last
 
   /// The members that have their disks, and that nobody has forgotten.
   NodeBits intact() const { return members.nodes() & ~(lost | forgotten); }
+  /// The nodes that had yet to catch up, for any reason, at that time or later.
+  NodeBits recovering_since(TimeMs time) const {
+    return catching_up_times.since(time) | torn_times.since(time);
+  }
   /// Whether the slot was this shard's at some moment from `from` to `until`.
   bool had_slot(uint16_t slot, TimeMs from, TimeMs until = UINT64_MAX) const;
   bool had_slots_since(TimeMs time) const;
@@ -98,6 +104,8 @@ class ShardWatch {
   void look();
   /// The node is down, and its disk has lost writes. So have the witnesses that it hosts.
   void lose_writes(const SimNode& node);
+  /// The node is down, has lost nothing, and can't tell the torn end of its log from damage.
+  void tear_log(const SimNode& node);
   /// Another node has forgotten this one.
   void forget(const SimNode& node);
 

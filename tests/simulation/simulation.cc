@@ -177,7 +177,10 @@ void Simulation::create_cluster() {
     (void)first.membership().meet(node->host(), SimNode::kBusPort, world_.now());
   }
   first.cluster().obey_membership();
-  if (!world_.run_until([this] { return all_know_each_other(); }, kSetUpMs)) {
+  world_.run_for(kNoticeMs);
+  // A node publishes its role only when it has somebody to tell.
+  const bool is_alone = world_.nodes().size() == 1;
+  if (!world_.run_until([&] { return is_alone || all_know_each_other(); }, kSetUpMs)) {
     return world_.fail("the nodes don't meet");
   }
   for (size_t i = 0; i < world_.nodes().size(); ++i) {
@@ -210,6 +213,7 @@ void Simulation::set_up() {
   }
   if (world_.mix().feeds && !world_.over()) {
     clients_.feeds().create();
+    clients_.feeds().begin_reading();
     if (!world_.run_until([this] { return unrest().empty(); }, kSetUpMs))
       world_.fail("the feeds don't come to rest: " + unrest());
   }
