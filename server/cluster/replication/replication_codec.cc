@@ -143,6 +143,7 @@ uint8_t put(std::string* out, const ReplyAck& message) {
 
 uint8_t put(std::string* out, const SlotOffer& message) {
   out->push_back(static_cast<char>(message.purpose));
+  put_fixed64_le(out, message.flushed);
   message.slots.encode(out);
   return kSlotOffer;
 }
@@ -315,7 +316,7 @@ bool read(ByteReader* in, SlotOffer* message) {
   uint8_t purpose = 0;
   if (!in->read_u8(&purpose) || purpose >= kPurposes) return false;
   message->purpose = static_cast<SlotOffer::Purpose>(purpose);
-  return read_ranges(in, &message->slots);
+  return in->read_fixed64_le(&message->flushed) && read_ranges(in, &message->slots);
 }
 bool read(ByteReader* in, SlotAccept* message) { return in->read_fixed64_le(&message->floor); }
 bool read(ByteReader* in, SlotRefusal* message) {

@@ -17,7 +17,7 @@
 //
 // and of those between owners of slots (server/cluster/replication/slot_message.h), beside 35, 36, 55, 56:
 //
-//   64 SlotOffer     session purpose:u8 ranges
+//   64 SlotOffer     session purpose:u8 flushed:u64 ranges
 //   65 SlotAccept    session floor:u64
 //   66 SlotRefusal   session later:u8 reason:rest
 //   67 SlotConfirm   session round:varint 68 SlotReady     session round:varint
