@@ -5,6 +5,7 @@
 
 #include "server/cluster/moves/slot_mover.h"
 #include "server/system/logger.h"
+#include "storage/merge/purge_scan.h"
 
 namespace syntropy {
 
@@ -46,17 +47,21 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
     leftovers_.look_now();
     return refuse("the target has keys of the slots, which it must set aside first", true);
   }
-  if (!leftovers_.make_way(slots) || arriving().intersects(slots)) {
+  if (!leftovers_.make_way(slots) || arriving().intersects(slots) ||
+      (offer.flushed != 0 && events_.may_be_read(slots))) {
     return refuse("the target is busy with rows of the slots", true);
   }
   if (const Status expected = membership.expect_slots(slots, import.from, now); !expected.ok()) {
     return refuse("at the target: " + std::string(expected.message()), true);
   }
   if (!events_.persist()) return refuse("the target can't store its state", true);
-  HlcStamp floor = is_reunion ? keyspace_.latest_stamp() : 0;
-  const RowCoverage coverage = keyspace_.coverage();
-  for (const HlcStamp flushed : coverage.flush_stamps) floor = std::max(floor, flushed);
-  import.session.accept(floor);
+  import.slots = slots;
+  import.floor = std::max(newest_flush(), is_reunion ? keyspace_.latest_stamp() : 0);
+  if (offer.flushed == 0) {
+    import.session.accept(import.floor);
+  } else {
+    clear_flushed(import.pipe.id(), import.serial, offer.flushed, slots, {});
+  }
   SlotMigration migration;
   migration.slots = slots;
   migration.source = import.from;
@@ -64,6 +69,30 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   migration.state = "importing";
   import.number = add(std::move(migration));
   logger().info("receiving slots {} from {}", slots.text(), events_.name(import.from));
+}
+
+// Removes the rows that SlotOffer::flushed names, some at a time, and then accepts the offer.
+void SlotMover::clear_flushed(StreamId stream, uint64_t serial, HlcStamp flushed, SlotRanges rest, std::string from) {
+  work_.change([=, this, max_rows = options_.rows_per_step]() mutable {
+    const SlotRange range = rest.ranges().front();
+    const Result<PurgeScan> scan = scan_rows(keyspace_, range.first, range.last, flushed, from, max_rows);
+    const Status done = scan.ok() && !scan->rows.empty() ? applier_.remove(scan->rows) : scan.status();
+    from = scan.ok() ? scan->next : std::string();
+    if (from.empty()) rest.remove(range);
+    transport_.post([=, this] {
+      const auto at = imports_.find(stream);
+      if (at == imports_.end() || at->second.serial != serial) return;
+      if (!done.ok()) {
+        at->second.session.refuse("at the target: " + std::string(done.message()), true);
+      } else if (rest.empty()) {
+        at->second.session.accept(at->second.floor);
+      } else {
+        return clear_flushed(stream, serial, flushed, rest, from);
+      }
+      pump(transport_.now());
+      events_.pumped();
+    });
+  });
 }
 
 // False: the session is over.
@@ -82,10 +111,11 @@ bool SlotMover::pump_import(Import& import, TimeMs now) {
     if (ready->answer) {
       work_.change([this, stream, serial = import.serial, work = std::move(*ready->answer)] {
         const Result<std::string> reply = answer_work(work);
-        transport_.post([this, stream, serial, reply] {
+        transport_.post([this, stream, serial, reply, flushed = newest_flush()] {
           const auto at = imports_.find(stream);
           if (at == imports_.end() || at->second.serial != serial) return;
-          if (!at->second.session.answered(reply, transport_.now()).ok()) {
+          const bool was_flushed = flushed > at->second.floor;  // see invariant 5
+          if (was_flushed || !at->second.session.answered(reply, transport_.now()).ok()) {
             at->second.pipe.close();
             end_import(stream);
           }

@@ -120,8 +120,12 @@ void SlotExport::on(const SlotAccept& message, TimeMs now) {
   stage_ = Stage::kRestamping;
   // A reunion passes all rows, because it also removes the dead ones.
   const HlcStamp floor = is_reunion_ ? std::max(message.floor, rows_.latest_stamp()) : message.floor;
-  if (floor == 0) return restamped(Status(), now);
-  restamp_ = floor;
+  if (floor != 0) {
+    restamp_ = floor;
+    return;
+  }
+  stage_ = Stage::kCopying;
+  begin_round(now);
 }
 
 void SlotExport::on(const SlotRefusal& message, TimeMs now) {
@@ -144,8 +148,8 @@ void SlotExport::on(const SlotReady& message, TimeMs now) {
 }
 
 void SlotExport::restamped(const Status& done, TimeMs now) {
-  restamping_ = false;
-  if (stage_ != Stage::kRestamping) return;
+  // Work from before the last offer may have had a lower floor.
+  if (std::exchange(restamping_, std::nullopt) != restamp_ || stage_ != Stage::kRestamping) return;
   if (done.is(StatusCode::kInvalidArgument)) return fail(std::string(done.message()));
   if (!done.ok()) return break_off(std::string(done.message()), now);
   restamp_.reset();
@@ -201,7 +205,7 @@ void SlotExport::begin_round(TimeMs at) {
 }
 
 void SlotExport::asked(const Result<RowStep>& step, TimeMs now) {
-  asking_ = false;
+  if (std::exchange(asking_, 0) != round_) return;
   if (!asker_ || (stage_ != Stage::kCopying && stage_ != Stage::kFinishing)) return;
   if (!step.ok()) {
     if (!step.status().is(StatusCode::kUnavailable)) {
@@ -319,15 +323,15 @@ SlotExport::Ready SlotExport::take_ready(TimeMs now) {
   if (linked_) {
     send_control(now, &ready);
     if (restamp_ && !restamping_) {
-      restamping_ = true;
+      restamping_ = restamp_;
       ready.restamp = restamp_;
     }
     if (stage_ == Stage::kCopying && asker_ && asker_->done() && asker_->all_asked()) {
       begin_round(now);
     }
     if (asker_) {
-      if (asker_->has_work() && !asking_ && now >= std::max(ask_at_, round_at_)) {
-        asking_ = true;
+      if (asker_->has_work() && asking_ == 0 && now >= std::max(ask_at_, round_at_)) {
+        asking_ = round_;
         asked_at_ = now;
         ready.ask = asker_->take_work({});
       }
@@ -354,7 +358,7 @@ TimeMs SlotExport::next_deadline() const {
   if (stage_ != Stage::kGranting) next = std::min(next, last_heard_ + options_.silence_ms);
   if (!asker_) return next;
   next = std::min(next, asker_->next_deadline());
-  if (asker_->has_work() && !asking_) next = std::min(next, std::max(ask_at_, round_at_));
+  if (asker_->has_work() && asking_ == 0) next = std::min(next, std::max(ask_at_, round_at_));
   return next;
 }
 

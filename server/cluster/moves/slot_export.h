@@ -95,6 +95,8 @@ class SlotExport {
   /// Writes aren't paused for this any more: all of the node are about to be. What is given away
   /// already stays so.
   void interrupted(TimeMs now);
+  /// The rows that were sent are no good any more: the move begins again with an offer.
+  void begin_again(std::string why, TimeMs now) { break_off(std::move(why), now); }
   /// The target has claimed them.
   void taken();
   /// What was given stays here, for no node is left that could take it.
@@ -154,10 +156,10 @@ class SlotExport {
 
   TimeMs control_at_ = 0;  // when what the stage says is said (again)
   std::optional<HlcStamp> restamp_;
-  bool restamping_ = false;
+  std::optional<HlcStamp> restamping_;  // the floor of the work that is under way
 
   std::optional<ComparisonAsker> asker_;
-  bool asking_ = false;  // the store is at it
+  uint64_t asking_ = 0;  // the round for which the store is at work; 0: none
   TimeMs round_at_ = 0;  // not before
   TimeMs ask_at_ = 0;    // the same, of the next work
   TimeMs asked_at_ = 0;  // when the last began

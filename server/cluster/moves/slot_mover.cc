@@ -95,6 +95,13 @@ void SlotMover::set_options(const Options& options) {
   leftovers_.set_options(leftover_options(options));
 }
 
+HlcStamp SlotMover::newest_flush() const {
+  const RowCoverage coverage = keyspace_.coverage();
+  HlcStamp newest = 0;
+  for (const HlcStamp stamp : coverage.flush_stamps) newest = std::max(newest, stamp);
+  return newest;
+}
+
 // --- what is told of moves -----------------------------------------------------------------------
 
 size_t SlotMover::add(SlotMigration migration) {
@@ -159,7 +166,7 @@ SlotRanges SlotMover::leaving() const {
 
 SlotRanges SlotMover::arriving() const {
   SlotRanges slots;
-  for (const auto& [stream, import] : imports_) slots.add(import.session.slots());
+  for (const auto& [stream, import] : imports_) slots.add(import.slots);
   return slots;
 }
 
@@ -275,6 +282,7 @@ void SlotMover::open(size_t number, const NodeId& shard, SlotRanges slots, SlotE
   next.number = number;
   next.serial = ++serial_;
   next.shard = shard;
+  if (kind == SlotExport::Kind::kMove) next.flushed = newest_flush();
   next.session =
       std::make_unique<SlotExport>(rows_, std::move(slots), kind, session, options_.exports, now);
 }
@@ -357,6 +365,7 @@ void SlotMover::pump_export(Export& moving, TimeMs now) {
       if (moving.pipe.id() == 0) session.disconnected(now);
     }
     for (SlotMessage& message : ready.send) {
+      if (auto* const offer = std::get_if<SlotOffer>(&message)) offer->flushed = moving.flushed;
       auto* const grant = std::get_if<SlotGrant>(&message);
       if (grant != nullptr && !membership().custodian().is_settled()) continue;  // it comes again
       if (grant != nullptr) grant->epoch = membership().epochs().config_epoch;
@@ -396,10 +405,10 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
       const bool rows_go = step.ok() && step->pushed != 0 && !step->requests.empty();
       const Status synced = rows_go ? keyspace_.engine().sync() : Status();
       if (!synced.ok()) step = synced;
-      transport_.post([this, serial, step, rows_go] {
-        if (!rows_go) return asked(serial, step);
-        events_.commit([this, serial, step](const Status& safe) {
-          asked(serial, safe.ok() ? step : Result<RowStep>(safe));
+      transport_.post([this, serial, step, rows_go, flushed = newest_flush()] {
+        if (!rows_go) return asked(serial, step, flushed);
+        events_.commit([this, serial, step, flushed](const Status& safe) {
+          asked(serial, safe.ok() ? step : Result<RowStep>(safe), flushed);
         });
       });
     });
@@ -420,9 +429,12 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
   });
 }
 
-void SlotMover::asked(uint64_t serial, const Result<RowStep>& step) {
+void SlotMover::asked(uint64_t serial, const Result<RowStep>& step, HlcStamp flushed) {
   Export* const asking = find_export(serial);
   if (asking == nullptr) return;
+  // In a reunion the target has keys that the flushes of the source were never about.
+  if (!asking->session->is_reunion() && !asking->session->ended() && std::exchange(asking->flushed, flushed) != flushed)
+    asking->session->begin_again("the source was flushed", transport_.now());
   asking->session->asked(step, transport_.now());
   pump(transport_.now());
   events_.pumped();

@@ -21,6 +21,9 @@
 //   3. Rows are committed and on disk here before the target gets them. Should this shard lose them and the move
 //      come to nothing, the target would keep rows that were never written.
 //   4. A shard confirms and grants only what its committed config says.
+//   5. A flush on either side makes the move begin again. The source's would leave live copies at the target,
+//      and the target's would kill the rows that come. Only once requests are held and the last round has
+//      begun, a flush of the target counts as if the slots had arrived.
 //
 // Thread safety: the loop's, but for what SlotMoves says otherwise.
 #pragma once
@@ -132,6 +135,7 @@ class SlotMover final : public SlotMoves {
     NodeId shard;  // the target's, whose primary gets them
     std::unique_ptr<SlotExport> session;
     StreamPipe pipe;
+    HlcStamp flushed = 0;     // SlotOffer::flushed
     bool completing = false;  // the others of the shard are asked
     bool storing = false;     // given, and not durably yet
   };
@@ -144,6 +148,8 @@ class SlotMover final : public SlotMoves {
     const NodeId from;
     SlotImport session;
     StreamPipe pipe;
+    SlotRanges slots;          // from when they are expected
+    HlcStamp floor = 0;        // SlotAccept::floor
     bool must_secure = false;  // as soon as the committed config expects the slots
   };
   struct Order {
@@ -153,6 +159,8 @@ class SlotMover final : public SlotMoves {
   };
 
   Membership& membership() const { return events_.membership(); }
+  /// Of any database; 0: there was none. Waits for the keyspace's lock.
+  HlcStamp newest_flush() const;
   uint64_t wall_s() const { return clock_.wall_ms() / 1000; }
   void pump(TimeMs now);
   void notify_soon();
@@ -164,7 +172,7 @@ class SlotMover final : public SlotMoves {
   void look_at_claims();
   void pump_export(Export& moving, TimeMs now);
   void act(Export& moving, const SlotExport::Ready& ready);
-  void asked(uint64_t serial, const Result<RowStep>& step);
+  void asked(uint64_t serial, const Result<RowStep>& step, HlcStamp flushed);
   void give(Export& moving, TimeMs now);
   void await_feed_readers(uint64_t serial, const Status& all);
   void complete(uint64_t serial, const Status& all);
@@ -172,6 +180,7 @@ class SlotMover final : public SlotMoves {
   bool pump_import(Import& import, TimeMs now);
   void secure(Import& import);
   void judge(Import& import, const SlotOffer& offer, TimeMs now);
+  void clear_flushed(StreamId stream, uint64_t serial, HlcStamp flushed, SlotRanges rest, std::string from);
   bool serves(const SlotRanges& slots, TimeMs now) const;
   void restamp(uint64_t serial, HlcStamp floor, SlotRanges rest, std::string from);
   void restamped(uint64_t serial, const Status& done);

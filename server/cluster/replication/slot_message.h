@@ -40,6 +40,9 @@ struct SlotOffer {
   ReplicationSessionId session = 0;
   Purpose purpose = Purpose::kMove;
   SlotRanges slots;
+  /// The owner's newest flush. The target removes its rows of the slots up to this version, because they may be
+  /// copies of flushed rows.
+  HlcStamp flushed = 0;
 };
 
 struct SlotAccept {

@@ -283,6 +283,25 @@ TEST_F(SlotMoverTest, RowsOfACanceledMoveLeaveTheTargetAndStayWithTheirOwner) {
   EXPECT_TRUE(owns(0));
 }
 
+TEST_F(SlotMoverTest, RowsThatTheSourceFlushesDuringAMoveDoNotComeBack) {
+  fill();
+  move();
+  ASSERT_TRUE(run_until([&] { return has_row(node(1), keys_.front()); }, kLongMs));
+  ASSERT_TRUE(node(0).write(node(0).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
+  ASSERT_TRUE(put(node(0), keys_.back()).ok());
+  ASSERT_TRUE(run_until([&] { return owns(1); }, kLongMs));
+  EXPECT_EQ(node(1).keyspace().key_count(0), 1U);
+}
+
+TEST_F(SlotMoverTest, MoveEndsWithAllRowsThoughTheTargetIsFlushedMeanwhile) {
+  fill();
+  move();
+  ASSERT_TRUE(run_until([&] { return has_row(node(1), keys_.front()); }, kLongMs));
+  ASSERT_TRUE(node(1).write(node(1).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
+  ASSERT_TRUE(run_until([&] { return owns(1); }, 2000));
+  EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size());
+}
+
 // No replica has a second copy of a row.
 class LoneSlotMoverTest : public SlotMoverTest {
  protected:
