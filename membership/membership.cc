@@ -553,6 +553,12 @@ void Membership::on_own_change(const MemberChange& change, TimeMs now) {
   const NodeId before = role_.primary;
   const uint64_t stored_incarnation = own_.incarnation();
   recall();
+  // A node with an empty disk has founded a shard. Its term there must end now, though the group may not run
+  // until the node has stopped listening.
+  if (role_.shard != group().known().id) {
+    shard_.group().set_known({role_.shard, role_.primary});
+    shard_.review();
+  }
   // Both are stored before they are told.
   if (own_.incarnation() > stored_incarnation || change.after->max_version > own_.version_bound()) {
     shard_.lose_data();
