@@ -26,7 +26,9 @@ ShardSlots SlotCustodian::claimed() const {
     if (shard && slots.served.contains(slot)) slots.split.push_back({shard, {{slot, slot}}});
   }
   for (const auto& [slot, source] : own.left_importing) {
-    if (!own.slots.contains(slot)) slots.orphaned.add(SlotRange{slot, slot});
+    // Without a node, the entry stands for all slots. The first look for strays drops those without rows.
+    const SlotRanges open = source ? SlotRanges{{slot, slot}} : SlotRanges::all();
+    slots.orphaned.add(open.difference(own.slots));
   }
   return slots;
 }

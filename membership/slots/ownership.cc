@@ -11,7 +11,7 @@ namespace {
 
 using Moving = std::vector<std::pair<uint16_t, NodeId>>;
 
-constexpr uint8_t kStateFormat = 2;
+constexpr uint8_t kStateFormat = 3;  // the bytes of format 2, written by version 2 or later
 constexpr uint8_t kStateBeforeMoves = 1;
 
 void put_moving(std::string* out, const Moving& moving) {
@@ -64,7 +64,7 @@ Result<OwnershipState> decode_ownership_state(std::string_view bytes) {
   OwnershipState state;
   ByteReader reader(bytes);
   uint8_t format = 0;
-  if (!reader.read_u8(&format) || (format != kStateFormat && format != kStateBeforeMoves)) {
+  if (!reader.read_u8(&format) || format < kStateBeforeMoves || format > kStateFormat) {
     return Status::corruption("slot ownership: format " + std::to_string(format) + " is not known");
   }
   reader.read_varint64(&state.current_epoch);
@@ -89,6 +89,9 @@ Result<OwnershipState> decode_ownership_state(std::string_view bytes) {
     state.given = std::move(*given);
     state.spare = std::move(*spare);
   }
+  // A primary of version 1 could lose a slot without a move, and hand its keys over later. So it may have the
+  // only copy of keys in any slot of another node. An entry without a node says that (SlotCustodian::claimed()).
+  if (format != kStateFormat && !state.slots.empty()) state.left_importing = {{0, NodeId()}};
   const bool sound =
       state.slots.contains(state.given) && !state.slots.intersects(state.spare) && reader.at_end();
   return sound ? Result<OwnershipState>(std::move(state)) : ill_formed;

@@ -39,7 +39,7 @@ TEST(Ownership, StateComesBackFromItsBytes) {
   }
   EXPECT_FALSE(decode_ownership_state(bytes + '\0').ok());
   std::string other_format = bytes;
-  other_format[0] = 3;
+  other_format[0] = 4;
   EXPECT_FALSE(decode_ownership_state(other_format).ok());
   // What was stored before slots could be given away.
   OwnershipState before = state;
@@ -49,7 +49,10 @@ TEST(Ownership, StateComesBackFromItsBytes) {
   std::string old = encode(before);
   old[0] = 1;
   old.resize(old.size() - NodeId::kBytes - 2 * SlotRanges().encoded_size());
+  before.left_importing = {{0, NodeId()}};  // a primary of version 1 may have keys of any slot
   EXPECT_EQ(*decode_ownership_state(old), before);
+  other_format[0] = 2;
+  EXPECT_EQ(decode_ownership_state(other_format)->left_importing, before.left_importing);
   // Slots that aren't its own can't be given, nor rows of its own be spare.
   state.given = {{300, 300}};
   EXPECT_FALSE(decode_ownership_state(encode(state)).ok());
@@ -71,7 +74,7 @@ TEST(Ownership, StateFromHostileBytesIsRefusedOrEncodesToTheSameBytes) {
       bytes[random.below(bytes.size())] = static_cast<char>(random.next());
     }
     const Result<OwnershipState> back = decode_ownership_state(bytes);
-    if (!back.ok()) continue;
+    if (!back.ok() || bytes[0] != good[0]) continue;
     ++decoded;
     ASSERT_EQ(encode(*back), bytes);
   }

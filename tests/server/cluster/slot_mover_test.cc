@@ -365,6 +365,23 @@ TEST_F(LoneSlotMoverTest, ForgottenOwnerThatReturnsConcedesItsSlots) {
   EXPECT_TRUE(node(1).serves(100));
 }
 
+TEST_F(LoneSlotMoverTest, KeysThatVersion1HadNotHandedOverAreSetAside) {
+  const std::string key = keys_in(slots_, 1).front();
+  SimNode& former = node(1);
+  ASSERT_TRUE(put(former, key).ok());
+  stop_as_version_1(former, [](OwnershipState& own) {
+    std::string bytes = encode(own);
+    bytes[0] = 2;  // the format of version 1.1
+    own = *decode_ownership_state(bytes);
+  });
+  former.start();
+  ASSERT_TRUE(former.trees().make_ready().ok());
+  ASSERT_TRUE(run_until([&] { return !has_row(former, key); }, kLongMs));
+  EXPECT_TRUE(former.keys_set_aside().contains(key));
+  EXPECT_TRUE(
+      run_until([&] { return former.membership().group().slots().orphaned.empty(); }, kLongMs));
+}
+
 // Version 1 served a key at the source if that had it, and else at the target.
 TEST_F(LoneSlotMoverTest, SlotThatVersion1LeftOpenKeepsAllItsKeys) {
   const uint16_t slot = slot_of("b");
