@@ -49,7 +49,9 @@ class ClusterScene : public ::testing::Test {
       ASSERT_TRUE(node(0).membership().meet(node(i).host(), SimNode::kBusPort, node(0).now()).ok());
     }
     node(0).cluster().obey_membership();
-    ASSERT_TRUE(run_until([&] { return count == 1 || all_have_met(); }, 30'000));
+    // A node that has met no other publishes nothing.
+    ASSERT_TRUE(
+        run_until([&] { return count == 1 ? node(0).log().writer() : all_have_met(); }, 30'000));
     for (size_t i = 0; i < count; ++i) {
       const SlotRange share{static_cast<uint16_t>(kSlotCount * i / primaries),
                             static_cast<uint16_t>(kSlotCount * (i + 1) / primaries - 1)};

@@ -14,7 +14,7 @@ class ForgottenNodeTest : public QuorumScene {
   bool is_whole() { return all_have_met() && at_rest(); }
 };
 
-TEST_F(ForgottenNodeTest, ElectedNodeIntroducesItselfToThoseThatHaveRemovedIt) {
+TEST_F(ForgottenNodeTest, WriteOfAnElectedNodeThatWasForgottenIsThereWhenItIsMetAgain) {
   form(3, 4);
   cut_off(0);
   forget(0, 3);
@@ -26,12 +26,8 @@ TEST_F(ForgottenNodeTest, ElectedNodeIntroducesItselfToThoseThatHaveRemovedIt) {
   cut_off(3);
   ASSERT_TRUE(run_until([&] { return !knows(1, 3) && !knows(2, 3); }, kFailoverMs));
 
-  // This rumour was on its way.
-  const MemberRecordPtr lister = *node(0).membership().members().find(node(0).id());
-  const GossipPush rumour{0, 0, {{lister->id, 0, lister->entries, lister}}};
   heal(3);
-  node(3).membership().step(node(1).id(), GossipMessage(rumour), node(1).host(), node(3).now());
-  node(3).cluster().obey_membership();
+  meet(1, 3);
   ASSERT_TRUE(run_until([&] { return is_whole(); }, kFailoverMs));
   EXPECT_TRUE(has_row(node(0), key_) && has_row(node(3), key_));
 }

@@ -107,6 +107,8 @@ class HandMadeShards : public FormingScene {
   // Nodes 3 and 6 are the replicas of node 0.
   void cut_off_replicas(TimeMs ms) {
     settings_.formation.migration_barrier = 1;
+    // A replica that is promoted in the shard to which it has moved stays there.
+    for (const size_t index : {4, 5, 7, 8}) settings_.places[index].priority = 0;
     form(3, 9);
     before_ = shards_by_node();
     cut_off(3);
