@@ -224,7 +224,14 @@ TEST_F(StreamMerge, ADeletionOnItsWayTakesWhatTheMergeHasWritten) {
   b.clock().advance_ms(2000);
   b.merge({before, {}});
   heal();
-  EXPECT_EQ(b.keyspace().key_count(0), 0U);
+  EXPECT_THAT(b.read(), IsEmpty());
+  EXPECT_THAT(b.pending(), ElementsAre("read")) << "the deleting site has not seen it";
+  for (const auto& [key, value] : b.rows()) {
+    if (!has_subkey(key) ||
+        StreamName(name_of(*decode_row_key(key))).section != StreamSection::kLate)
+      continue;
+    EXPECT_EQ(decode_row(value)->kind, RowKind::kTombstone);
+  }
 }
 
 TEST(StreamInOneRow, TheSameRowChangesNothingAndAWriteSpreadsIt) {
