@@ -1,7 +1,7 @@
 // NodeSource: a primary as the source of its own backups. The changes come from its journal.
 //
 // A commit goes into the archive once a majority of the members has it, so the next primary has all that is
-// archived. In `merge` mode a primary may write alone, so there a commit waits for five seconds at most.
+// archived.
 //
 // The members answer each announcement with whether they see the archive in their own folders. The verdict on
 // these answers goes to the ArchiveBoard.

@@ -112,7 +112,7 @@ TEST_F(LogShipperTest, PeerDoesNotGetItsOwnElementsBack) {
   EXPECT_EQ(names_in(rows[0]), std::set<std::string>{"ours"});
 }
 
-// In a merging shard, a replaced primary may link once more before it learns of its successor.
+// A replaced primary may have sent rows that its successor lacks, as after a recovery.
 TEST_F(LogShipperTest, PrimaryGetsWhatAnotherPrimaryOfItsSiteHasSent) {
   LinkedStore successor(clock_, 7);
   ASSERT_TRUE(successor.merge(us_.rows()).ok());
