@@ -13,9 +13,12 @@ namespace {
 // Whether a merge may have put the group ahead of the stream's ids. The group came from another node
 // before the entries that it has read there. Or it has outlived a deletion, after which the ids begin
 // anew. Otherwise a client has put it ahead, and it skips the entries between, as in Redis.
-bool comes_from_elsewhere(const StreamGroup& group, TickStore& store, uint16_t db,
-                          std::string_view key) {
+// `ids_since` is StreamMeta::base, and 0 for a stream without its meta element.
+bool comes_from_elsewhere(const StreamGroup& group, HlcStamp ids_since, TickStore& store,
+                          uint16_t db, std::string_view key) {
   if (group.reader != store.shared().versions.writer()) return true;
+  // A site's deletion raises no floor. It removes the meta element, which a later XADD may have made anew.
+  if (ids_since == 0 || ids_since > group.base) return true;
   const Parts parts(store, {store.locate(db, key).db, key, RowKind::kStream});
   return group.base <= parts.summary().floor.stamp;
 }
@@ -120,7 +123,8 @@ void Stream::stage_entries(std::span<const NewEntry> entries) {
   if (store.shared().site.is_linked()) {
     for (const auto& [name, state] : groups()) {
       for (const NewEntry& entry : entries) {
-        if (state.has_passed(entry.id) && comes_from_elsewhere(state, store, db_, key_))
+        if (state.has_passed(entry.id) &&
+            comes_from_elsewhere(state, meta().base, store, db_, key_))
           staged_.push_back({entry_name(StreamSection::kLate, name, {entry.id, tag}), ""});
       }
     }
