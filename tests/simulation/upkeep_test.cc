@@ -65,7 +65,7 @@ class Fleet {
     for (const auto& node : nodes_) {
       if (!node->up()) continue;
       const Membership& view = node->membership();
-      if (!view.slots().complete()) return false;
+      if (!view.slots().complete() || !node->is_member()) return false;
       if (!view.primary() && !node->serves(view.slots().slots_of(node->id()).ranges()[0].first)) {
         return false;
       }
