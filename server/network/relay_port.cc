@@ -11,6 +11,7 @@
 #include "server/network/relay_notes.h"
 #include "server/system/logger.h"
 #include "storage/base/clock.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 namespace {
@@ -23,6 +24,14 @@ constexpr size_t kClientsPerBatch = 16;
 RelayOutcome outcome_of(const Resumption::Plan& plan) {
   if (!plan.replies.empty()) return RelayOutcome::kAnswered;
   return plan.requests.empty() ? RelayOutcome::kMoved : RelayOutcome::kRepeated;
+}
+
+// The mark of the lineage that this node writes now. Nullopt: it has none yet. The last mark may be from the
+// shard of one in which the node was born, whose terms say nothing about those of the set.
+std::optional<LeaderMark> present_mark(const ServerContext& server) {
+  const std::optional<LeaderMark> mark = server.cluster->relay_links()->marker().last();
+  const History history = server.keyspace.replication_log()->position().history;
+  return mark && !history.empty() && mark->lineage == history.back().id ? mark : std::nullopt;
 }
 
 // The outcome, and its words for the log.
@@ -320,9 +329,8 @@ void RelayPort::watch_suspended() {
 
 void RelayPort::review_suspended() {
   const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
-  const std::optional<LeaderMark> next = routing->leads_set()
-                                             ? server_.cluster->relay_links()->marker().last()
-                                             : mark_of(routing->relay_link);
+  const std::optional<LeaderMark> next =
+      routing->leads_set() ? present_mark(server_) : mark_of(routing->relay_link);
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   std::map<std::string_view, size_t> closed;  // by reason
   std::erase_if(suspended_, [&](const Suspended& one) {

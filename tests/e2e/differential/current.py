@@ -1,7 +1,6 @@
 """Random steps for a current Redis: those of the other generators, and the newer commands."""
 
 import itertools
-import math
 import random
 
 from differential import rules
@@ -59,21 +58,6 @@ def without_newer_fields(reply):
                   in zip(items, named, [False, *named]) if not is_name and not is_value]
 
 
-def have_same_numbers(left, right, tolerance):
-    """Redis' digits of a score are not always the fewest, and Redis 8 gives coordinates fewer."""
-    if left == right or left[0] != right[0] or None in (left[1], right[1]):
-        return left == right
-    if isinstance(left[1], list):
-        return len(left[1]) == len(right[1]) and all(
-            have_same_numbers(*pair, tolerance) for pair in zip(left[1], right[1]))
-    try:
-        is_long = max(len(left[1]), len(right[1])) > 16
-        return is_long and math.isclose(float(left[1]), float(right[1]), rel_tol=0,
-                                        abs_tol=tolerance)
-    except ValueError:
-        return False
-
-
 def as_dense(sketch):
     """A HyperLogLog's registers. Its cached count and encoding may differ (docs/commands.md)."""
     if sketch[:5] != b"HYLL\x01":
@@ -113,8 +97,7 @@ def compare_with_current(args, left, right):
         left, right = (("$", text and as_dense(text)) for _, text in (left, right))
     if name == b"XREADGROUP" and b"CLAIM" in args:
         left, right = with_ties_by_id(left), with_ties_by_id(right)
-    if name.startswith((b"Z", b"BZ", b"GEO")) and \
-            have_same_numbers(left, right, 1e-16 if name.startswith(b"GEO") else 0):
+    if name.startswith(b"GEO") and rules.have_same_numbers(left, right, 1e-16):
         return None
     return rules.compare(args, left, right)
 

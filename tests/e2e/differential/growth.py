@@ -6,7 +6,7 @@ renamed, copied and moved. The words are those of ordered.py.
 
 import random
 
-from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
+from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command, without_count_of_reads
 from harness.resp import to_bytes
 
 SIZE_TEMPLATES = """
@@ -43,7 +43,7 @@ def growth_steps(seed, count, between=()):
     for number in range(count):
         template = draw.choice(draw.choices([SIZE_TEMPLATES, KEY_TEMPLATES, others], [3, 2, 4])[0])
         for _ in range(draw.choice([1, 1, 1, 4])):
-            command = any_command(draw, [template], number)
+            command = without_count_of_reads(any_command(draw, [template], number))
             if template.startswith("SORT"):
                 steps.append(BEFORE_SORT)
             steps.append(("cmd", 0, [to_bytes(word) for word in command]))

@@ -7,6 +7,8 @@ OBJECT ENCODING is compared for values as they were set: how Redis holds one tha
 place depends on how it came about, and nothing but memory follows from it.
 """
 
+import math
+
 from harness.streams import steady
 
 TOLERANCE_S = 15  # between the two servers' turns; a loaded machine has taken 5 s
@@ -44,6 +46,8 @@ def compare(args, left, right):
         return "errors differ"
     if (left[1] is None) != (right[1] is None):
         return "one is null"
+    if name.startswith((b"Z", b"BZ")) and have_same_numbers(left, right, 0):
+        return None
     if name in UNIT_PER_SECOND:
         return _compare_times(UNIT_PER_SECOND[name], int(left[1]), int(right[1]))
     if name in UNORDERED:
@@ -68,6 +72,21 @@ def compare(args, left, right):
     if pair == (b"COMMAND", b"INFO"):
         return None if unordered(left) == unordered(right) else "other command description"
     return "replies differ"
+
+
+def have_same_numbers(left, right, tolerance):
+    """Redis' digits of a score are not always the fewest, and Redis 8 gives coordinates fewer."""
+    if left == right or left[0] != right[0] or None in (left[1], right[1]):
+        return left == right
+    if isinstance(left[1], list):
+        return len(left[1]) == len(right[1]) and all(
+            have_same_numbers(*pair, tolerance) for pair in zip(left[1], right[1]))
+    try:
+        is_long = max(len(left[1]), len(right[1])) > 16
+        return is_long and math.isclose(float(left[1]), float(right[1]), rel_tol=0,
+                                        abs_tol=tolerance)
+    except ValueError:
+        return False
 
 
 def pairs(items):
