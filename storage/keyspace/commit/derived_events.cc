@@ -201,16 +201,23 @@ class Deriver {
     std::stable_partition(elements.begin(), elements.end(), stays);  // removals come last
     for (const WrittenElement& element : elements) {
       const RowView before = row_of(element.before);
+      // The next write of a row drops its expired fields, which clients have lost before.
+      if (!stays(element) && is_expired_field(before)) continue;
       const bool is_seen = !element.is_part ? element.owner == first.kind
                                             : stays(element) || was_alive(element, before, first);
       if (is_seen) compare_elements(element.owner, element.name, before, row_of(element.after));
     }
   }
 
+  // A tick that follows the log has no time of its own, but the replica's clients go by the date.
+  bool is_expired_field(const RowView& element) const {
+    return element.expired(store_.expiry().now_ms()) ||
+           (store_.rows().follows_log() && element.expired(store_.shared().clock.wall_ms()));
+  }
+
   // Whether the removal of a part takes an element from clients. Most parts that are removed have been
   // dead, or go with their head.
   bool was_alive(const WrittenElement& part, const RowView& before, const RowView& head) const {
-    if (before.expired(store_.expiry().now_ms())) return false;
     if (is_spread(head)) return part.owner == head.kind && before.version > floor_of(head);
     // A long write has written its head in an earlier commit.
     const SharedState& shared = store_.shared();

@@ -254,7 +254,11 @@ class InPlaceModel {
     ReplicationLog* const log = fast_->keyspace().replication_log();
     const uint64_t offset = log != nullptr ? log->offset() : 0;
     std::optional<WholeRows> whole;
-    if (log != nullptr && ++ticks_ % 3 == 0) whole.emplace(*log);
+    std::optional<WholeRows> plain_whole;  // it also makes removed parts leave tombstones
+    if (log != nullptr && ++ticks_ % 3 == 0) {
+      whole.emplace(*log);
+      plain_whole.emplace(*plain_->keyspace().replication_log());
+    }
     EXPECT_TRUE(run_on(*fast_) == run_on(*plain_));
     chained_ticks_ += disk_.chained_bytes() != 0 ? 1 : 0;
     if (log != nullptr) replicate(*log->read(offset, SIZE_MAX), whole.has_value());
