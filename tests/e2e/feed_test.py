@@ -731,7 +731,6 @@ class OnSeveralNodes(FeedCase):
 class Sites(SitesCase):
     def test_a_feed_is_local_and_has_the_writes_of_other_sites(self):
         eu, us = self.pair()
-        self.await_rules(eu, us)
         here, there = client_of(eu.port), client_of(us.port)
         wait_until(lambda: "OK" in str(eu.call(*CREATE)), 30, "the feed is made")
         here.incr("k")

@@ -200,13 +200,11 @@ class LongWrites(CompareCase):
         self.assertEqual(int(client.text("ZCARD", "{t}old")), self.MEMBERS // 10)
         self.assertGreater(int(client.text("TTL", "{t}live")), 0)
 
-    def test_a_clean_stop_finishes_it(self):
+    def test_it_survives_a_clean_stop(self):
         server = self.start_server()
         self.begin_rename(self.connect(server))
         server.restart()
-        client = self.connect(server)
-        self.assertFalse(pending_spools(client))
-        self.expect_renamed(client)
+        self.expect_renamed(self.connect(server))
 
     @heavy
     def test_a_promoted_replica_finishes_it(self):

@@ -6,7 +6,7 @@ import os
 import random
 import unittest
 
-from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
+from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command, without_count_of_reads
 from differential_test import NO_REFERENCE, reference_server
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
@@ -40,12 +40,6 @@ def reads_pending_entries(command):
         return False
     keys_and_ids = command[command.index("STREAMS") + 1:]
     return any(given != ">" for given in keys_and_ids[len(keys_and_ids) // 2:])
-
-
-def without_count_of_reads(command):
-    """Redis 7.4 lets a group have read more entries than were added, and then shows a negative lag."""
-    return [0 if before == "ENTRIESREAD" and str(word).isdigit() else word
-            for before, word in zip([None, *command], command)]
 
 
 def events_so_far(connection, listener):

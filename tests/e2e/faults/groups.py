@@ -12,11 +12,12 @@ import subprocess
 from anomalies.client import plain
 from faults.writers import PREFIX, TAG
 from harness.cli import CLI
+from harness.cluster import SETTLE_TIMEOUT_S
 from harness.partitions import BUS_PORT, PORT, PRIMARIES, PlacedNode
 from harness.placed_pairs import PlacedPairs
 from harness.placed_set import WITH_OWN_DNS, NamedServer, PlacedSet
 from harness.resp import Connection, ConnectionClosed, is_error
-from harness.server import ServerFailure
+from harness.server import ServerFailure, wait_until
 from harness.workload import slot_of
 
 PROBE_PORT_OFFSET = 80  # from the port for clients
@@ -152,6 +153,9 @@ class SyntropyGroup:
 
     # --- what etcd has no part in
 
+    def spread_primaries(self):
+        """Undoes failovers that have gathered primaries on one host. Here each node has its own."""
+
     def hand_over(self, primary, successor):
         if self.is_cluster:
             return ask(successor, "CLUSTER", "FAILOVER")
@@ -186,3 +190,15 @@ class PairsGroup(SyntropyGroup, PlacedPairs):
         super().__init__(binary)
         for node in self.nodes:
             node.server.args += ["--probe-port", str(node.port + PROBE_PORT_OFFSET)]
+        self.first_primaries = []
+
+    def form(self):
+        super().form()
+        self.first_primaries = list(filter(self.is_primary, self.nodes))
+
+    def spread_primaries(self):
+        for node in self.first_primaries:
+            if not self.is_primary(node):
+                ask(node, "CLUSTER", "FAILOVER")
+                wait_until(node.is_primary, SETTLE_TIMEOUT_S, f"{node.server.name} leads again")
+                self.wait_at_rest()

@@ -151,6 +151,8 @@ class Scene:
 
     def end(self):
         self.heal()
+        if self.is_syntropy:
+            self.group.spread_primaries()
         self.await_writes()
         self.writers.stop()
         stored = eventually(lambda: self.group.stored(self.find_primary()), "the keys are read")
