@@ -113,6 +113,7 @@ TEST(DiskReserve, TheBallastGoesLastAndLeavesEnoughForAStart) {
 TEST(DiskReserve, OnlyWritesThatAddDataAreRefused) {
   Routing routing;
   NodeState node{.routing = &routing, .is_disk_full = true};
+  node.has_lease = true;
   Request write{.flags = kWrite, .writes = true, .may_write = true, .needs_room = true};
   const auto refusal = [&] { return admit(write, own_client(), node).refusal; };
   EXPECT_EQ(refusal(), RefusalCode::kDiskFull);
