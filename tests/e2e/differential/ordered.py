@@ -121,6 +121,6 @@ def any_command(draw, templates=TEMPLATES, step=0):
 
 
 def without_count_of_reads(command):
-    """Redis 7.4 lets a group have read more entries than were added, and then shows a negative lag."""
+    """Redis 7.4 lets a group have read more entries than were added, and shows a negative lag."""
     return [0 if before == "ENTRIESREAD" and str(word).isdigit() else word
             for before, word in zip([None, *command], command)]
