@@ -15,6 +15,9 @@ bool may_have_members(const NodeId& shard, const MemberList& members) {
   });
 }
 
+// Has the routing made anew, which withheld() goes into. A hint about no slot does only that.
+void note_other_view(Ownership& ownership) { ownership.hint({}, NodeId(), 0); }
+
 }  // namespace
 
 ShardSlots SlotCustodian::claimed() const {
@@ -43,8 +46,12 @@ bool SlotCustodian::is_settled() const {
 }
 
 SlotRanges SlotCustodian::withheld() const {
-  SlotRanges slots = group_.slots().split_slots().intersection(ownership_.state().slots);
-  slots.add(ownership_.state().given);
+  const OwnershipState& own = ownership_.state();
+  SlotRanges slots = group_.slots().split_slots();
+  // The first routing is made before the first config.
+  for (const auto& [slot, target] : own.left_migrating) slots.add(SlotRange{slot, slot});
+  slots = slots.intersection(own.slots);
+  slots.add(own.given);
   return slots;
 }
 
@@ -127,6 +134,7 @@ Status SlotCustodian::take(const SlotRanges& slots, const NodeId& giver) {
 Status SlotCustodian::end_split(const SlotRanges& slots) {
   return change([&](ShardSlots& next) {
     next.end_split(slots);
+    note_other_view(ownership_);
     return Status();
   });
 }
@@ -211,6 +219,7 @@ bool SlotCustodian::align(const MemberList& members, bool is_cut_off, TimeMs now
                         next.leaving_to ? next.leaving_to : committed->leaving_to);
   gained_ = gained_.intersection(next.served).difference(served);
   if (next == group_.slots()) return has_claimed;
+  if (next.split != group_.slots().split) note_other_view(ownership_);
   group_.change_slots(std::move(next));
   return true;
 }

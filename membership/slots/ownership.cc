@@ -240,7 +240,7 @@ void Ownership::forget_open_slots() {
   if (state_.left_migrating.empty() && state_.left_importing.empty()) return;
   state_.left_migrating.clear();
   state_.left_importing.clear();
-  ready_.persist = true;
+  ready_.persist = ready_.view_changed = true;
 }
 
 Status Ownership::may_take_epoch() const {

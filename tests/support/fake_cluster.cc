@@ -7,6 +7,8 @@
 namespace syntropy::testing {
 namespace {
 
+constexpr uint64_t kLeaseMs = 333;
+
 MemberRecordPtr record_of(const FakeMember& member) {
   auto record = std::make_shared<MemberRecord>();
   record->id = member.id;
@@ -69,7 +71,7 @@ FakeCluster::FakeCluster(const std::vector<FakeMember>& members) {
   }
   if (const FakeMember& self = members.front(); !self.primary) {
     state.shard = {.shard = self.shard ? self.shard : self.id, .promised = kTerm, .recovering = false};
-    state.shard.config = {.stamp = {kTerm, 0}, .members = {self.id}, .lease_ms = 333, .slots = {self.slots}};
+    state.shard.config = {.stamp = {kTerm, 0}, .members = {self.id}, .lease_ms = kLeaseMs, .slots = {self.slots}};
   }
   MembershipOptions options;
   options.detector.node_timeout = 1000;
@@ -85,6 +87,7 @@ FakeCluster::FakeCluster(const std::vector<FakeMember>& members) {
 FakeCluster::~FakeCluster() = default;
 
 void FakeCluster::lead_shard() {
+  now_ms += kLeaseMs + 1;  // a node may have granted a lease before its start
   const MemberList members = membership_->members();
   for (const MemberRecordPtr& member : members)
     membership_->step(member->id, GossipMessage(GossipAgree()), "127.0.0.1", now());
@@ -122,6 +125,7 @@ void FakeCluster::obey_membership() {
 }
 
 void FakeCluster::await(const Copies& copies, uint64_t, std::function<void(const Status&)> done) {
+  if (gate().has_committed(copies.acks, copies.term, copies.offset)) return done(Status());
   awaited.push_back(copies.acks);
   awaits.push_back(std::move(done));
 }

@@ -109,6 +109,8 @@ Result<NodeStatus> read_node_status(const InfoFields& fields, std::string_view s
   status.write_stalled = info.flag("storage_write_stalled");
   status.sync_policy = sync_policy;
   read_durability(info, &status);
+  if (!fields.contains("problems"))
+    return Status::invalid_argument("the node doesn't list its problems: upgrade it");
   status.listed = read_problems(fields);
   return status;
 }

@@ -3,7 +3,29 @@
 #include <algorithm>
 #include <utility>
 
+#include "merkle/reconcile_message.h"
+#include "storage/row/kinds.h"
+
 namespace syntropy {
+namespace {
+
+// Counts the pushed rows of which nothing is newer than `floor`.
+uint64_t count_rows_up_to(const std::vector<std::string>& requests, HlcStamp floor) {
+  uint64_t count = 0;
+  for (const std::string& bytes : requests) {
+    const Result<ReconcileRequest> request = decode_request(bytes);
+    const auto* const push = request.ok() ? std::get_if<PushRequest>(&request->what) : nullptr;
+    if (push == nullptr) continue;
+    count += static_cast<uint64_t>(std::ranges::count_if(push->rows, [floor](const ReconcileRow& row) {
+      const Result<RowView> view = decode_row(row.value);
+      const Result<HlcStamp> newest = view.ok() ? newest_stamp_of(*view) : view.status();
+      return newest.ok() && *newest <= floor;
+    }));
+  }
+  return count;
+}
+
+}  // namespace
 
 SlotExport::SlotExport(RowSessions& rows, SlotRanges slots, Kind kind, ReplicationSessionId session,
                        const SlotExportOptions& options, TimeMs now)
@@ -117,6 +139,7 @@ void SlotExport::step(const PrimaryMessage& message, TimeMs now) {
 void SlotExport::on(const SlotAccept& message, TimeMs now) {
   if (stage_ != Stage::kOffering) return;
   progress_at_ = now;
+  floor_ = message.floor;
   stage_ = Stage::kRestamping;
   // A reunion passes all rows, because it also removes the dead ones.
   const HlcStamp floor = is_reunion_ ? std::max(message.floor, rows_.latest_stamp()) : message.floor;
@@ -197,7 +220,7 @@ void SlotExport::interrupted(TimeMs now) {
 
 void SlotExport::begin_round(TimeMs at) {
   ++round_;
-  step_rows_ = 0;
+  step_rows_ = stale_rows_ = 0;
   if (settled_ && !spool_pause_) spool_pause_ = rows_.pause_spools();
   round_at_ = round_began_ = at;
   asker_.emplace(round_, ComparisonAsker::Purpose::kMove, rows_.questions(RowFlow::kPush, slots_),
@@ -224,6 +247,8 @@ void SlotExport::asked(const Result<RowStep>& step, TimeMs now) {
   ask_at_ = now + rate.pause_after(bytes, step->pushed - step_rows_, now - asked_at_);
   rows_moved_ += step->pushed - step_rows_;
   step_rows_ = step->pushed;
+  // All live rows are above the floor by now. The target drops older ones as flushed, in every round.
+  if (stage_ == Stage::kFinishing && floor_ != 0) stale_rows_ += count_rows_up_to(step->requests, floor_);
   progress_at_ = now;
   if (is_reunion_) {
     RowStep without_purges = *step;
@@ -239,7 +264,7 @@ void SlotExport::end_round(TimeMs now) {
   bulk_moved_ = true;
   if (stage_ == Stage::kFinishing) {
     // The round that moved rows doesn't tell what has become of them.
-    if (step_rows_ != 0) return begin_round(now);
+    if (step_rows_ > stale_rows_) return begin_round(now);
     stage_ = Stage::kConfirming;
     control_at_ = now;
     return;

@@ -168,6 +168,8 @@ class SlotExport {
   uint64_t last_rows_ = UINT64_MAX;  // moved in the round before
   uint64_t step_rows_ = 0;           // moved in this round, as counted so far
   uint64_t rows_moved_ = 0;
+  HlcStamp floor_ = 0;       // SlotAccept::floor
+  uint64_t stale_rows_ = 0;  // among step_rows_, while finishing: dead ones that the target may drop
 
   bool bulk_moved_ = false;  // from here on it is a race with those who write
   bool settled_ = false;     // most of the rows are safe at the target

@@ -146,8 +146,10 @@ TEST_F(SlotCustodianTest, OpenSlotsOfVersion1GoIntoTheFirstConfig) {
   EXPECT_EQ(custodian_->withheld().text(), "5");
   EXPECT_EQ(group_.slots().orphaned.text(), "105");
   EXPECT_TRUE(own().left_migrating.empty() && own().left_importing.empty());
+  ownership_->take_ready();
   members_.erase(node(2));
   settle();
+  EXPECT_TRUE(ownership_->take_ready().view_changed);
   EXPECT_TRUE(custodian_->withheld().empty()) << "nobody is left who has the other keys";
 }
 

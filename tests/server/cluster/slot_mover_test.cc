@@ -302,6 +302,19 @@ TEST_F(SlotMoverTest, MoveEndsWithAllRowsThoughTheTargetIsFlushedMeanwhile) {
   EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size());
 }
 
+TEST_F(SlotMoverTest, TombstonesFromBeforeTheTargetsFlushDoNotHoldAMoveUp) {
+  fill();
+  ASSERT_TRUE(erase(node(0), keys_.front()).ok());
+  run(5);
+  ASSERT_TRUE(node(1).write(node(1).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
+  move();
+  ASSERT_TRUE(run_until([&] { return is_given(); }, 500));
+  ASSERT_TRUE(has_row(node(0), keys_.front()))
+      << "the tombstone was purged too early for this test";
+  ASSERT_TRUE(run_until([&] { return owns(1); }, kLongMs));
+  EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size() - 1);
+}
+
 // No replica has a second copy of a row.
 class LoneSlotMoverTest : public SlotMoverTest {
  protected:

@@ -23,7 +23,7 @@ constexpr char kInfo[] =
     "aof_last_sync_time_ms:1700000001000\r\n"
     "# Storage\r\nstorage_status:ok\r\nclock_refused_stamps:0\r\n"
     "# Stats\r\ninstantaneous_ops_per_sec:12345\r\ninstantaneous_input_kbps:7.25\r\n"
-    "# Replication\r\nrole:master\r\n"
+    "# Replication\r\nrole:master\r\n# Problems\r\nproblems:0\r\n"
     "# Keyspace\r\ndb0:keys=1234567,expires=12,avg_ttl=0\r\ndb12:keys=5,expires=0,avg_ttl=0\r\n"
     "db2:keys=1,expires=1,avg_ttl=0\r\n";
 
@@ -66,45 +66,35 @@ TEST(NodeStatusTest, HealthyNodeHasNothingToReport) {
   EXPECT_THAT(status_text(status, "h:1"), HasSubstr("h:1: healthy\n"));
 }
 
-TEST(NodeStatusTest, NodeWithoutAListIsNotPlainlyHealthy) {
-  const NodeStatus status = status_with({}, {});
-  EXPECT_THAT(status.warnings(), ElementsAre(HasSubstr("doesn't list its problems")));
-  EXPECT_THAT(status_text(status, "h:1"), HasSubstr("h:1: healthy, with warnings\n"));
-}
-
-TEST(NodeStatusTest, EachFailureIsAProblem) {
-  EXPECT_THAT(status_with("storage_status", "degraded").problems(),
-              ElementsAre(HasSubstr("writes are refused")));
-  EXPECT_THAT(status_with("aof_last_write_status", "err").problems(),
-              ElementsAre(HasSubstr("could not sync")));
-  EXPECT_THAT(status_with("rdb_last_bgsave_status", "err").problems(),
-              ElementsAre(HasSubstr("could not make its last snapshot")));
-  EXPECT_THAT(status_with("loading", "1").problems(), ElementsAre(HasSubstr("refuses clients")));
-}
-
-TEST(NodeStatusTest, DegradedNodeSaysWhyAndIsUnhealthy) {
+TEST(NodeStatusTest, NodeWithoutAListIsNotTakenForHealthy) {
   InfoFields fields = parse_info(kInfo);
-  fields["storage_status"] = "degraded";
-  fields["storage_error"] = "No space left on device";
-  const Result<NodeStatus> status = read_node_status(fields, "always");
-  ASSERT_TRUE(status.ok());
-  const std::string text = status_text(*status, "h:1");
+  fields.erase("problems");
+  EXPECT_EQ(read_node_status(fields, "no").status().code(), StatusCode::kInvalidArgument);
+}
+
+NodeStatus status_with_problem(const std::string& level) {
+  InfoFields fields = parse_info(kInfo);
+  fields["problems"] = "1";
+  fields["problem0"] = "level=" + level + ",kind=disk-failed,node=,since_ms=1";
+  fields["problem0_title"] = "This node has a failed disk: No space left on device";
+  fields["problem0_advice"] = "Mend it.";
+  return *read_node_status(fields, "always");
+}
+
+TEST(NodeStatusTest, NodeWithACriticalProblemSaysWhyAndIsUnhealthy) {
+  const NodeStatus status = status_with_problem("critical");
+  const std::string text = status_text(status, "h:1");
   EXPECT_THAT(text, HasSubstr("h:1: UNHEALTHY\n"));
   EXPECT_THAT(text, HasSubstr("PROBLEM  This node has a failed disk"));
   EXPECT_THAT(text, HasSubstr("No space left on device"));
-  EXPECT_EQ(status_json(*status, "h:1")["healthy"], false);
+  EXPECT_EQ(status_json(status, "h:1")["healthy"], false);
 }
 
 TEST(NodeStatusTest, WhatSomebodyShouldLookAtIsAWarningOnly) {
-  for (const auto& [field, value] : {std::pair{"clock_refused_stamps", "3"},
-                                     {"storage_write_stalled", "1"},
-                                     {"storage_rocksdb_recoveries", "1"},
-                                     {"storage_rocksdb_unsynced_tail_dropped_at_start", "1"},
-                                     {"connected_clients", "9500"}}) {
-    const NodeStatus status = status_with(field, value);
-    EXPECT_EQ(status.warnings().size(), 2u) << field;  // and that the node has no list
-    EXPECT_THAT(status.problems(), IsEmpty()) << field;
-  }
+  const NodeStatus status = status_with_problem("warning");
+  EXPECT_THAT(status.warnings(), ElementsAre(HasSubstr("failed disk")));
+  EXPECT_THAT(status.problems(), IsEmpty());
+  EXPECT_THAT(status_text(status, "h:1"), HasSubstr("h:1: healthy, with warnings\n"));
 }
 
 TEST(NodeStatusTest, ScreenShowsWhatMatters) {

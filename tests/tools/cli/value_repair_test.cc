@@ -155,14 +155,14 @@ TEST_P(ValueRepairTest, KeysGoToTheDatabaseThatClientsSee) {
   expect_equal();
 }
 
-TEST_P(ValueRepairTest, OnlyAReplicatedStorePassesDeletionsOn) {
+TEST_P(ValueRepairTest, OnlyAReplicatedStorePassesDeletedKeysOn) {
   a_.set("k", "v");
   for (const char* field : {"1", "2", "3", "4", "5", "6"}) a_.hset("h", field);
   repair(kPushPlan);
   a_.erase("k");
   a_.hdel("h", "3");
   EXPECT_EQ(repair(kBothPlan).repair.erased_at_b, GetParam() ? 1u : 0u);
-  EXPECT_EQ(fields(b_, "h"), GetParam() ? "1 2 4 5 6 " : "1 2 3 4 5 6 ");
+  EXPECT_EQ(fields(b_, "h"), "1 2 3 4 5 6 ") << "only a site keeps the deletion of an element";
   expect_equal();
 }
 
