@@ -215,8 +215,9 @@ class RunningNodeOfACluster(SalvageCase):
         send_all(self.cluster[0], (("SET", f"k{number}", f"value of {number} {'x' * 100}")
                                    for number in range(KEYS)))
         wait_until(lambda: self.cluster.nodes[1].keys() == KEYS, SETTLE_TIMEOUT_S, "the replica has all keys")
-        self.node.kill()
-        self.node.start()  # what was in its log is in a table file then
+        # Its rows are in a table file then. It also saves its trees, without which it can't mend.
+        self.node.server.shut_down()
+        self.node.start()
         await_compactions(self.node.server)
         self.node.kill()
         self.damaged = damage_largest_table(self.node.server)
@@ -250,7 +251,7 @@ class RunningNodeOfACluster(SalvageCase):
     def test_both(self):
         """Each has what the other one has lost."""
         self.begin(0)
-        self.other.kill()
+        self.other.server.shut_down()
         self.other.start()
         await_compactions(self.other.server)
         self.other.kill()
