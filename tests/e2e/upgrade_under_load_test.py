@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""The steps of docs/upgrades.md: a replica set, a cluster and two sites of version 1.1 are upgraded,
-while clients change small and large values. SYNTROPY_E2E_RELEASE_1_1 names the server of that
-version; without it these tests are skipped."""
+"""The steps of docs/upgrades.md: a replica set, a cluster and two sites of version 1.1 are
+upgraded, while clients change small and large values. SYNTROPY_E2E_RELEASE_1_1 names the server of
+that version; without it these tests are skipped."""
 
 import contextlib
 import itertools
