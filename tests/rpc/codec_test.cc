@@ -113,8 +113,9 @@ class Maker {
         ElectionMessage(MfStart{attempt()}),
         ElectionMessage(MfPaused{attempt(), maybe_lineage(), number()}),
         ElectionMessage(MfCancel{attempt()}),
-        ShardMessage(ShardCall{node(), 1 + count(1000), config(), epoch(), flag()}),
-        ShardMessage(ShardAnswer{node(), count(1000), config(), epoch(), flag()}),
+        ShardMessage(
+            ShardCall{node(), 1 + count(1000), config(), epoch(), flag(), 0, false, {}, 0, flag()}),
+        ShardMessage(ShardAnswer{node(), count(1000), config(), epoch(), flag(), 0, {}, flag()}),
         ProgressNote{progress(), progress()},
     };
   }
@@ -124,7 +125,7 @@ class Maker {
   }
   ShardConfig config() {
     if (flag()) return {};
-    ShardConfig config{{1 + count(1000), number()}, {node(), node(), node()}};
+    ShardConfig config{{1 + count(1000), number()}, {node(), node(), node()}, {}, 1 + count(1000)};
     if (flag()) config.former = {node()};
     std::ranges::sort(config.members);
     return config;

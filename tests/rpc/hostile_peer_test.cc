@@ -112,7 +112,7 @@ TYPED_TEST(HostilePeerTest, GuessedProofGetsARefusalAndNothingElse) {
   options.key = key_of("a secret");
   const NodePtr node = this->start(1, options);
   const auto peer = this->raw(node);
-  peer->send(framed(1, std::string("\x01\x01\x01\x00", 4) + std::string(32, 'n')));
+  peer->send(framed(1, std::string("\x0a\x0a\x01\x00", 4) + std::string(32, 'n')));
   ASSERT_EQ(peer->receive(50).size(), 50u);
   peer->send(framed(3, std::string(80, 'g')) + framed(kType, "and a message"));
   EXPECT_TRUE(peer->wait_closed());

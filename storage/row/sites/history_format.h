@@ -1,5 +1,4 @@
-// The bytes of a ValueHistory (history.h): RowView::history of a kString or a kTombstone. Rows that have one need
-// FormatLevel::kHistories.
+// The bytes of a ValueHistory (history.h): RowView::history of a kString or a kTombstone.
 //
 //   history := flags:u16 n:varint writer*n settled:u64? cleared? replaced? held? expiry?
 //   expiry  := version? at_ms:u64? since:u64? (lapse_at:u64 lapse_expiry:version)?
