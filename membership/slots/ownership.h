@@ -57,15 +57,16 @@ struct OwnershipState {
   NodeId given_to;               // a shard
   SlotRanges spare;              // none of `slots`
   /// What CLUSTER SETSLOT of version 1 has left open, until the shard's config has it. Ascending by slot,
-  /// with the node at the other end.
+  /// with the node at the other end. An entry of `left_importing` without a node stands for all slots.
   std::vector<std::pair<uint16_t, NodeId>> left_migrating;
   std::vector<std::pair<uint16_t, NodeId>> left_importing;
   bool operator==(const OwnershipState&) const = default;
 };
 
-/// state := format:u8=2 current:varint config:varint last_vote:varint voted_for:id voted_over:id
+/// state := format:u8=3 current:varint config:varint last_vote:varint voted_for:id voted_over:id
 ///          ranges moving moving ranges id ranges;  moving := count:varint (slot:u16 id)*
 ///          (slots, left_migrating, left_importing, given, given_to, spare). Format 1 ends before `given`.
+///          Version 1 of Syntropy wrote the formats 1 and 2.
 std::string encode(const OwnershipState& state);
 /// kCorruption when the bytes are not what encode() writes.
 Result<OwnershipState> decode_ownership_state(std::string_view bytes);

@@ -266,7 +266,7 @@ void ParkedClients::start_replica_wait(const ConnectionPtr& connection) {
   const Client::ReplicaWait wait = *std::exchange(connection->session.client().replica_wait, {});
   if (wait.for_syncs) return start_sync_wait(connection, wait);
   if (wait.for_slots) {
-    return wait.for_slots([this, weak = std::weak_ptr<Connection>(connection)](auto reply) {
+    return wait.for_slots([this, weak = std::weak_ptr<Connection>(connection)](const auto& reply) {
       parts_.loop.post([this, weak, reply] { end_replica_wait(weak, /*has_enough=*/true, reply); });
     });
   }
