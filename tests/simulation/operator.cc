@@ -121,8 +121,9 @@ void Operator::employ(SimNode& node) {
   if (membership.primary() || !membership.epochs().slots.empty()) return;
   meet(node);
   const auto& shards = world_.shards().all();
+  // A shard of one may give its slots away and end between two looks, so its last config still has them.
   const auto has_slots = [](const auto& shard) {
-    return !shard.second.config.slots.served.empty();
+    return shard.second.nodes != 0 && !shard.second.config.slots.served.empty();
   };
   auto home = shards.find(homes_[node.index()]);
   if (home == shards.end() || !has_slots(*home)) home = std::ranges::find_if(shards, has_slots);
