@@ -173,6 +173,7 @@ def failover_after_a_long_write(scene, end, count=300_000):
 def long_script(scene):
     # The replicas need longer than this for the script, on a quick machine too.
     ask(scene.primary, "CONFIG", "SET", "cluster-write-acks-timeout", NODE_TIMEOUT_MS)
+    ask(scene.primary, "CONFIG", "SET", "request-budget", "1gb")
     with scene.timed():
         ask(scene.primary, "EVAL", ADD_ELEMENTS, 1, SOURCE, SCRIPT_ELEMENTS)
     scene.expect(lambda: all(read_own_copy(member, "SCARD", SOURCE) == SCRIPT_ELEMENTS
@@ -256,7 +257,10 @@ def disk_hangs(scene, hang, role):
     scene.expect(lambda: "disk-hung" in get(victim, "/readyz")[1], "/readyz says disk-hung")
     successor = scene.find_primary(scene.others(victim))
     scene.expect_ready(successor)
-    scene.expect_status(successor, 1, "disk")
+    # With the default of appendfsync, a replica's reply to INFO waits for its sync too.
+    is_mute = role == "replica" and victim.server.appendfsync is None
+    scene.expect_status(successor, 1, f"{victim.server.host}:{victim.port} can't be asked"
+                        if is_mute else "disk")
 
 
 def slow_primary(scene):
@@ -368,7 +372,8 @@ def full_disks(scene):
                  "all values are read")
     with scene.timed():
         scene.check(ask(successor, "DEL", *keys) == len(keys), "DEL misses keys")
-    eventually(lambda: ask(successor, "SET", LATER, "x" * VALUE_BYTES), "there is room")
+    # A primary at its reserve hands over to a replica that has room sooner.
+    eventually(lambda: ask(scene.find_primary(), "SET", LATER, "x" * VALUE_BYTES), "there is room")
     for filler in fillers:
         os.remove(filler)  # so that no disk is low at the end
 
