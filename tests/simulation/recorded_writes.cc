@@ -15,10 +15,12 @@ namespace syntropy::testing {
 namespace {
 
 Write write_at(World& world, SimNode& node, const std::string& key) {
+  // A request that has waited may find its node emptied, as a replica of another shard.
+  const History history = node.log().position().history;
   return {.key = key,
           .node = node.index(),
           .shard = node.membership().shard(),
-          .lineage = node.log().position().history.back().id,
+          .lineage = history.empty() ? LineageId() : history.back().id,
           .at = world.now()};
 }
 
