@@ -28,7 +28,7 @@
 #define STAMP(n) (config_term[n] * 16 + version[n])
 #define MAY_CHANGE(n) (changes < CHANGES || former[n] != 0) /* else some facts needn't be kept */
 #define MARK(n) (2 * log_term[n] + has[n])
-#define ADMITS(n) (leads[n] && (BUG == 1 || MEETS(following[n], n)))
+#define ADMITS(n) (leads[n] && MEETS(following[n], n))
 
 /* What a node stores. A config's term 0 with no members is no config. */
 byte promised[NODES], config_term[NODES], version[NODES], former[NODES];

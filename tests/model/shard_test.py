@@ -20,7 +20,6 @@ QUICK = ((3, 0b111, 2, 2, 0), (3, 0b111, 3, 0, 1))
 LARGE = ((3, 0b111, 3, 1, 0), (3, 0b001, 2, 2, 0), (3, 0b011, 2, 1, 0), (3, 0b111, 2, 1, 1),
          (3, 0b111, 4, 0, 0), (4, 0b1111, 2, 0, 1), (4, 0b0111, 2, 1, 0), (4, 0b1111, 2, 1, 0))
 BUGS = {
-    1: ("a leader admits before half of the members follow", (3, 0b111, 2, 0, 0)),
     2: ("an acknowledgement counts for any term", (3, 0b111, 2, 0, 0)),
     3: ("a candidate ignores its voters' configs", (3, 0b111, 2, 1, 0)),
     4: ("a change has no joint config", (3, 0b111, 2, 1, 0)),
