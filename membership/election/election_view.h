@@ -39,7 +39,6 @@ struct OwnReplication {
   LineageId lineage;  // of the last byte
   uint64_t offset = 0;
   bool complete = false;     // has finished a first sync
-  uint64_t data_age_ms = 0;  // since the last word from the primary; UINT64_MAX: there was none
   LineageId next_lineage{};  // of the next byte: a primary that hasn't written yet has begun it
   HlcStamp clock = 0;        // of its store
   uint64_t term = 0;         // LogMark::term

@@ -322,7 +322,7 @@ void ClusterNode::on_alarm(TimeMs now) {
   if (replication_.next_deadline() <= now) replication_.tick(now);
   if (mover_.next_deadline() <= now) mover_.tick(now);
   if (standing_.is_due(now) &&
-      standing_.review(*membership_, replication_.own(now), relay_.can_relay(), node_timeout_ms(), now)) {
+      standing_.review(*membership_, replication_.own(), relay_.can_relay(), node_timeout_ms(), now)) {
     // A stream has no TCP timeout: it would resume long after the cut has ended.
     replication_.drop(membership_->primary());
   }
@@ -347,7 +347,7 @@ void ClusterNode::refresh(TimeMs now) {
         lost_ms);
     membership_->lose_time(lost_ms, now);
   }
-  OwnReplication own = replication_.own(now);
+  OwnReplication own = replication_.own();
   own.complete = own.complete && joining_ == StateStore::Keep::kLog;
   const DiskActivity disk = work_.disk_activity();  // a sync that hangs never becomes the last one
   own.sync_ms = disk.waiting_ms >= node_timeout_ms() ? disk.waiting_ms : disk.last_sync_ms;

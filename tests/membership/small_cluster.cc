@@ -24,7 +24,7 @@ SmallCluster::SmallCluster(size_t nodes, uint64_t seed)
     Node& node = nodes_[i];
     node.id = NodeId::random(random_);
     node.store = i + 1;
-    node.replication = {lineage, 100, true, 0};
+    node.replication = {lineage, 100, true};
     MembershipState state;
     state.id = node.id;
     state.store = node.store;
@@ -170,7 +170,7 @@ void SmallCluster::restart_with(size_t i, const MembershipState& state) { begin(
 void SmallCluster::restart_empty(size_t i) {
   Node& node = nodes_[i];
   node.store += 1000;
-  node.replication = {LineageId::random(random_), 0, true, 0};
+  node.replication = {LineageId::random(random_), 0, true};
   MembershipState state;
   state.id = node.id;
   state.store = node.store;

@@ -85,7 +85,7 @@ MembershipCluster::MembershipCluster(const ClusterSpec& spec)
     const MemberRecord& own = **view.find(states[i].id);
     const auto role = decode_fact<RoleFact>(own.value(EntryKey::kRole));
     node.lineage = lineage_of(role->shard);
-    node.membership->set_replication({node.lineage, 1000, true, 0}, 0);
+    node.membership->set_replication({node.lineage, 1000, true}, 0);
     drain(i);
   }
 }

@@ -183,7 +183,7 @@ class ReplicationDriver final : private CommitListener {
   // --- questions ---------------------------------------------------------------------------------
 
   /// What this node's copy is worth.
-  OwnReplication own(TimeMs now) const;
+  OwnReplication own() const;
   /// Any thread. Addresses and failing_over are the caller's to fill in; `primary_id` says whose
   /// link it is.
   ReplicationStatus status(TimeMs now) const;

@@ -53,7 +53,7 @@ std::vector<NodeId> ReplicationDriver::lacking(uint64_t offset) const {
   return nodes;
 }
 
-OwnReplication ReplicationDriver::own(TimeMs now) const {
+OwnReplication ReplicationDriver::own() const {
   const LogPosition position = log().position();
   OwnReplication own;
   own.lineage = position.lineage();
@@ -63,10 +63,6 @@ OwnReplication ReplicationDriver::own(TimeMs now) const {
   own.term = term_of(position);
   own.owes = position.owed.has_value();
   own.clock = keyspace_.latest_stamp();
-  if (upstream_.session) {
-    const TimeMs heard = upstream_.session->last_heard();
-    own.data_age_ms = heard == 0 ? UINT64_MAX : now - std::min(now, heard);
-  }
   return own;
 }
 

@@ -24,7 +24,7 @@ class CandidateTest : public ::testing::Test {
     view_.lineages = {{node(1), lineage(1)}};
     gossip(11, 90);
     gossip(13, 80);
-    view_.own = {lineage(1), 100, true, 0};
+    view_.own = {lineage(1), 100, true};
     ownership_.set_primary(node(1));
     for (uint32_t i = 1; i <= 5; ++i) {
       const auto first = static_cast<uint16_t>(100 * i);

@@ -40,7 +40,6 @@ struct ElectionSimulation::SimNode final : ElectionView {
   NodeId primary;
   LineageId lineage;
   uint64_t offset = 0;
-  TimeMs heard_primary_at = 0;
   bool paused = false;
   bool manual = false;       // a default manual failover was begun here, ...
   uint64_t manual_life = 0;  // ... in this life of its primary
@@ -74,7 +73,7 @@ struct ElectionSimulation::SimNode final : ElectionView {
     return replicas;
   }
   OwnReplication own_replication() const override {
-    return {lineage, offset, true, clock->now_ms() - heard_primary_at};
+    return {lineage, offset, true};
   }
   LineageId lineage_of(const NodeId& node) const override {
     const auto at = records.find(node);
@@ -163,7 +162,6 @@ void ElectionSimulation::start(SimNode& node) {
   node.primary = node.stored_primary = node.disk_primary;
   node.paused = false;
   node.manual = false;
-  node.heard_primary_at = now();
   node.disk_busy_until = now();
   node.random = std::make_unique<SeededRandom>(random_.next());
   node.election.reset();
@@ -320,7 +318,6 @@ void ElectionSimulation::check_manual_win(const SimNode& winner, const SimNode& 
 void ElectionSimulation::become_replica(SimNode& node, const NodeId& primary) {
   node.primary = primary;
   node.paused = false;
-  node.heard_primary_at = now();
   node.ownership->set_primary(primary);
 }
 
@@ -424,7 +421,6 @@ void ElectionSimulation::replicate(SimNode& node) {
   }
   const size_t primary = index_of(node.primary);
   if (!reaches(primary, node.index) || nodes_[primary]->primary) return;
-  node.heard_primary_at = now();
   // Behind now and then.
   if (!options_.faults || random_.one_in(3)) return;
   node.lineage = nodes_[primary]->lineage;

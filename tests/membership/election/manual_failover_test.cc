@@ -23,7 +23,7 @@ struct Node {
     view.self = node(number);
     view.primaries = {{node(11), node(1)}};
     view.lineages = {{node(1), lineage(1)}};
-    view.own = {lineage(1), 50, true, 0};
+    view.own = {lineage(1), 50, true};
     if (number == 11) ownership.set_primary(node(1));
     for (uint32_t i = 1; i <= 3; ++i) {
       const SlotsFact fact{i,

@@ -221,12 +221,10 @@ TEST_F(ReplicationDriverTest, ReplicaIsGoodAsLongAsItWasHeardLately) {
 TEST_F(ReplicationDriverTest, CopyIsWorthNothingBeforeItHasArrived) {
   replica_.follow(primary_.peer());
   run(100);
-  EXPECT_FALSE(replica_.driver().own(network_.now()).complete);
-  EXPECT_EQ(replica_.driver().own(network_.now()).data_age_ms, UINT64_MAX);
+  EXPECT_FALSE(replica_.driver().own().complete);
   lead();
   join(replica_);
-  EXPECT_TRUE(replica_.driver().own(network_.now()).complete);
-  EXPECT_LT(replica_.driver().own(network_.now()).data_age_ms, 100u);
+  EXPECT_TRUE(replica_.driver().own().complete);
 }
 
 TEST_F(ReplicationDriverTest, AllOfTheNodesHaveToFollow) {
