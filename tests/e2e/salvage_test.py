@@ -106,7 +106,7 @@ class NodeAlone(SalvageCase):
         self.assertIn(f"{keys:,} keys", report)
 
     def test_gets_back_what_a_copy_of_it_has(self):
-        """While it runs: a block of its rows is damaged."""
+        """While it runs: several blocks of its rows are damaged, and no read has met most of them."""
         server = self.start_server()
         self.fill(self.connect(server).call, map(key, range(KEYS)), "value" + "x" * 100)
         self.fill(self.connect(server).call, (f"k{number}" for number in range(KEYS)), "value")
@@ -115,7 +115,8 @@ class NodeAlone(SalvageCase):
         server.kill()
         copy = self.new_server()
         shutil.copytree(server.directory, copy.directory, dirs_exist_ok=True)
-        damaged = damage_largest_table(server)
+        for part in range(2, 8):
+            damaged = damage_largest_table(server, part)
         server.start()
         copy.start()
         self.assertEqual(self.connect(server).call("KEYS", "*")[0], "-")

@@ -67,8 +67,8 @@ Status name_wrong_rows(const FrozenRows& rows, Findings* found) {
   return {};
 }
 
-// Upkeep must be paused.
-Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
+// Fails at a damaged block that no read has met before.
+Result<Findings> compare_around_known_damage(RowTrees& trees, const SlotRange& range) {
   const ReadAroundDamage around;
   const Result<RowTrees::FrozenLeaves> frozen = trees.freeze_leaves(range);
   if (!frozen.ok()) return frozen.status();
@@ -105,6 +105,23 @@ Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
   const Status named = name_wrong_rows(frozen->rows, &found);
   if (!named.ok()) return named;
   return found;
+}
+
+uint64_t count_damaged_places(const Engine& engine) {
+  uint64_t places = 0;
+  for (const DamagedFile& file : engine.damaged_files()) places += file.places;
+  return places;
+}
+
+// Upkeep must be paused.
+Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
+  const Engine& engine = trees.keyspace().engine();
+  while (true) {
+    const uint64_t places = count_damaged_places(engine);
+    Result<Findings> found = compare_around_known_damage(trees, range);
+    // A read learns of a damaged block by failing at it. The next pass goes around that block.
+    if (found.ok() || count_damaged_places(engine) <= places) return found;
+  }
 }
 
 // Merges the primary's rows outside the log, because this node's log may not have come that far.
