@@ -1,4 +1,4 @@
-// What the id of a lineage (storage/log/lineage.h) says about its start.
+// What the id of a lineage (storage/engine/lineage.h) says about its start.
 //
 //   id := random:6 "strict" term:u64      (little-endian)
 //       | random:6 "resets" term:u64

@@ -21,8 +21,8 @@
 #include "server/backup/journal_files.h"
 #include "server/commands/server/row_recorder.h"
 #include "server/execution/context.h"
+#include "storage/engine/lineage.h"
 #include "storage/keyspace/commit/commit_listener.h"
-#include "storage/log/lineage.h"
 
 namespace syntropy {
 

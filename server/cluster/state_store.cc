@@ -8,7 +8,7 @@
 #include "membership/shard/hosted_witnesses.h"
 #include "server/cluster/replication/tail/known_commit.h"
 #include "storage/base/last_stamp.h"
-#include "storage/engine/logged/log_format.h"
+#include "storage/engine/wal/log_format.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_keys.h"

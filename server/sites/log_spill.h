@@ -22,7 +22,7 @@
 
 #include "server/sites/link_context.h"
 #include "server/sites/log_shipper.h"
-#include "storage/engine/logged/segment_files.h"
+#include "storage/engine/wal/segment_files.h"
 
 namespace syntropy {
 

@@ -1,4 +1,4 @@
-// LineageId: the name of a stretch of a replication log (storage/log/lineage.h). Here, because
+// LineageId: the name of a stretch of a replication log (storage/engine/lineage.h). Here, because
 // membership speaks of lineages as well.
 //
 // Thread safety: a value.

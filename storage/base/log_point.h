@@ -1,4 +1,4 @@
-// LogPoint: a place in a replication log (storage/log/lineage.h).
+// LogPoint: a place in a replication log (storage/engine/lineage.h).
 //
 //   point := lineage:20 offset:varint
 //

@@ -3,6 +3,7 @@ syntropy_library(
   SOURCES descriptor_pool.cc
           durability.cc
           engine.cc
+          lineage.cc
           memory_divider.cc
           private_files.cc
           logged/chain_writer.cc
@@ -12,14 +13,14 @@ syntropy_library(
           logged/dirty_set.cc
           logged/dirty_table.cc
           logged/dirty_value.cc
-          logged/log_format.cc
+          wal/log_format.cc
           logged/log_replay.cc
           logged/logged_engine.cc
-          logged/patch_chain.cc
+          wal/patch_chain.cc
           logged/purge_guard.cc
           logged/segment_keys.cc
-          logged/value_patch.cc
-          logged/write_ahead_log.cc
+          wal/value_patch.cc
+          wal/write_ahead_log.cc
           logged/write_back.cc
           rocks/background_threads.cc
           rocks/deferred_deletion.cc

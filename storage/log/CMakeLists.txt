@@ -1,6 +1,6 @@
 syntropy_library(
   syntropy_log
-  SOURCES backup_item.cc lineage.cc
+  SOURCES backup_item.cc
           backup_patched_row.cc
           log_record.cc
           replication_log.cc

@@ -3,7 +3,7 @@
 #include <cassert>
 #include <vector>
 
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 #include "storage/row/changes/element_patch.h"
 
 namespace syntropy {

@@ -13,7 +13,7 @@
 //
 // A patch stands for the row that it makes of its *base*: of the row that the writer had before. `base`
 // names that row (patch_base.h). Only a node that has the base can read a patch. Item 07 has ranges of a
-// string, a piece or a HyperLogLog (storage/engine/logged/value_patch.h). Item 08 has elements of a
+// string, a piece or a HyperLogLog (storage/engine/wal/value_patch.h). Item 08 has elements of a
 // collection (storage/row/changes/element_patch.h). A linked site writes item 09 in place of 08: its links can
 // make a delta of that patch (storage/row/sites/collection_delta.h). `whole_hash` is never 0.
 //

@@ -51,7 +51,7 @@
 
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 #include "storage/log/log_record.h"
 #include "storage/log/slot_offsets.h"
 

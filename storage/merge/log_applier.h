@@ -33,8 +33,8 @@
 #include <vector>
 
 #include "storage/base/status.h"
+#include "storage/engine/lineage.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/log/lineage.h"
 #include "storage/log/log_record.h"
 #include "storage/merge/purge_scan.h"
 

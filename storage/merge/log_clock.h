@@ -4,8 +4,8 @@
 #pragma once
 
 #include "storage/base/hlc.h"
+#include "storage/engine/lineage.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/log/lineage.h"
 #include "storage/log/replication_log.h"
 
 namespace syntropy {

@@ -6,7 +6,7 @@
 
 #include "storage/base/hlc.h"
 #include "storage/base/last_stamp.h"
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/tick_scan.h"

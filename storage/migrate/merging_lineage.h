@@ -1,4 +1,4 @@
-// What the id of a lineage (storage/log/lineage.h) says if a shard of version 1.x began it in merge mode.
+// What the id of a lineage (storage/engine/lineage.h) says if a shard of version 1.x began it in merge mode.
 // Such a lineage has no term, and stays in a stored history until later ones have displaced it.
 //
 //   id := random:6 "merges" stamp:u64      a promoted replica: the greatest stamp that it had received

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "storage/base/format_level.h"
+#include "storage/engine/lineage.h"
 #include "storage/engine/rocks/migrate/old_format.h"
-#include "storage/log/lineage.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 #include "storage/log/log_record.h"
 #include "storage/row/spool_records.h"
 #include "tests/fuzz/check.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "storage/engine/logged/log_replay.h"
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 #include "tests/fuzz/check.h"
 #include "tests/support/apply_patch.h"
 #include "tests/support/memory_segments.h"

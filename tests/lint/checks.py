@@ -16,7 +16,7 @@ MAX_SOURCES_IN_A_FOLDER = 40
 
 # From the lowest to the highest: a layer includes itself and those before it. A folder that is not
 # named here belongs to the layer of its parent.
-STORAGE_LAYERS = ("base", "json", "row", "engine", "engine/logged", "engine/rocks", "log",
+STORAGE_LAYERS = ("base", "json", "row", "engine", "engine/wal", "engine/logged", "engine/rocks", "log",
                   "migrate", "keyspace", "merge", "upkeep", "types", "feed")
 MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "", "formation", "machines")
 SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",

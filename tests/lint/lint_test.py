@@ -64,7 +64,7 @@ class Rules(unittest.TestCase):
         for path, header in (
                 ("storage/base/a.cc", "storage/row/row.h"),
                 ("storage/row/a.cc", "storage/engine/engine.h"),
-                ("storage/engine/a.cc", "storage/log/lineage.h"),
+                ("storage/engine/a.cc", "storage/log/log_record.h"),
                 ("storage/log/a.cc", "storage/keyspace/tick.h"),
                 ("storage/keyspace/a.cc", "server/execution/context.h"),
                 ("storage/keyspace/large/a.cc", "storage/merge/log_applier.h"),

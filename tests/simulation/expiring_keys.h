@@ -18,7 +18,7 @@
 #include <string>
 
 #include "storage/base/random.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 #include "storage/row/version.h"
 #include "tests/simulation/request_path.h"
 

@@ -26,7 +26,7 @@
 
 #include "membership/base/node_id.h"
 #include "storage/base/slot_ranges.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 #include "tests/simulation/sim_node.h"
 
 namespace syntropy::testing {

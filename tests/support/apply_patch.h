@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 
 namespace syntropy::testing {
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 
 namespace syntropy::testing {
 

@@ -14,7 +14,7 @@
 #include <string>
 
 #include "storage/base/random.h"
-#include "storage/engine/logged/segment_files.h"
+#include "storage/engine/wal/segment_files.h"
 
 namespace syntropy::testing {
 

@@ -1,7 +1,7 @@
 // FollowPlan: what a replica and its primary have to do before the replica's log is the primary's.
 //
 // Where the replica's log leaves the primary's, the replica has a *tail*: it was primary itself, or followed
-// one that was not the winner. So it has if it owes rows (storage/log/lineage.h) to a point that the primary's
+// one that was not the winner. So it has if it owes rows (storage/engine/lineage.h) to a point that the primary's
 // log lacks. It discards the tail first (tail/tail_verdict.h), and then copies the rows that differ.
 //
 // Thread safety: pure functions.
@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 
 namespace syntropy {
 

@@ -31,7 +31,7 @@
 
 #include "membership/shard/leadership.h"
 #include "storage/base/slot_ranges.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 #include "storage/row/version.h"
 
 namespace syntropy {

@@ -25,13 +25,13 @@
 //
 //   ranges   := as in storage/base/slot_ranges.h
 //   session  := u64, not 0 (but for Refused)    position := offset:varint point history
-//   history  := as in storage/log/lineage.h         optional := 00 | 01 offset:varint
+//   history  := as in storage/engine/lineage.h         optional := 00 | 01 offset:varint
 //   point    := 00 | 01 lineage:20 offset:varint
 //   piece    := offset:varint last:u8 bytes:rest
 //   marks    := clock:u64 purged:u64 foreign:ranges n:varint spool:u64*n flushes:rest
 // Integers little-endian; a u8 that answers a question is 0 or 1. Rows, comparisons and
 // the history are in their own formats (storage/log/log_record.h, server/cluster/replication/comparison.h,
-// storage/log/lineage.h), which are checked where they are used.
+// storage/engine/lineage.h), which are checked where they are used.
 // Check: PrimaryHeartbeat of session 1 with log_end 300 is type 53, 01 00 00 00 00 00 00 00 AC 02 00.
 //
 // Thread safety: pure functions.

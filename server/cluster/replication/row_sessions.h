@@ -19,7 +19,7 @@
 #include "server/cluster/replication/message.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 #include "storage/merge/log_applier.h"
 
 namespace syntropy {

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "membership/shard/lineage_mark.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 
 namespace syntropy {
 

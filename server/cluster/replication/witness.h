@@ -11,7 +11,7 @@
 // primary synced two leases ago, as when its disk hangs or its link is cut. It is in sync again when it holds
 // all that the primary has synced, or is less than one lease behind.
 //
-//   mark := serial:u64 offset:u64 history                          (little-endian; storage/log/lineage.h)
+//   mark := serial:u64 offset:u64 history                          (little-endian; storage/engine/lineage.h)
 //   ack  := serial:u64 offset:u64 lineage:20 life:u64 term:u64 recovering:u8
 //
 // Both may be lost, and the primary repeats its mark.

@@ -24,7 +24,7 @@
 
 #include "membership/shard/lineage_mark.h"
 #include "server/cluster/routing.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 
 namespace syntropy {
 

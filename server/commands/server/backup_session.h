@@ -25,10 +25,10 @@
 #include "server/execution/command.h"
 #include "server/execution/context.h"
 #include "storage/base/slot_ranges.h"
+#include "storage/engine/lineage.h"
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/backup_item.h"
-#include "storage/log/lineage.h"
 
 namespace syntropy {
 

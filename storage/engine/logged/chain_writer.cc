@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "storage/base/prefetch.h"
-#include "storage/engine/logged/patch_chain.h"
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/patch_chain.h"
+#include "storage/engine/wal/value_patch.h"
 
 namespace syntropy {
 

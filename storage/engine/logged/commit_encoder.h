@@ -12,7 +12,7 @@
 #include <span>
 
 #include "storage/engine/logged/dirty_set.h"
-#include "storage/engine/logged/log_format.h"
+#include "storage/engine/wal/log_format.h"
 
 namespace syntropy {
 

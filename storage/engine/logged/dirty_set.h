@@ -31,7 +31,7 @@
 #include "storage/engine/engine.h"
 #include "storage/engine/logged/dirty_table.h"
 #include "storage/engine/logged/dirty_value.h"
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 
 namespace syntropy {
 

@@ -9,7 +9,7 @@
 #include "storage/base/coding.h"
 #include "storage/base/compare_short.h"
 #include "storage/base/prefetch.h"
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {

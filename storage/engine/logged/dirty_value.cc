@@ -2,7 +2,7 @@
 
 #include <cassert>
 
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 
 namespace syntropy {
 

@@ -25,8 +25,8 @@
 
 #include "storage/base/status.h"
 #include "storage/engine/logged/dirty_table.h"
-#include "storage/engine/logged/log_format.h"
-#include "storage/engine/logged/segment_files.h"
+#include "storage/engine/wal/log_format.h"
+#include "storage/engine/wal/segment_files.h"
 
 namespace syntropy {
 

@@ -46,9 +46,9 @@
 #include "storage/engine/logged/dirty_set.h"
 #include "storage/engine/logged/log_replay.h"
 #include "storage/engine/logged/purge_guard.h"
-#include "storage/engine/logged/write_ahead_log.h"
 #include "storage/engine/logged/write_back.h"
 #include "storage/engine/logged/write_pacer.h"
+#include "storage/engine/wal/write_ahead_log.h"
 
 namespace syntropy {
 

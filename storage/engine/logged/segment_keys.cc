@@ -7,7 +7,7 @@
 
 #include "storage/base/prefetch.h"
 #include "storage/engine/logged/dirty_value.h"
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 
 namespace syntropy {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "storage/base/row_block.h"
 #include "storage/engine/logged/dirty_table.h"
-#include "storage/engine/logged/log_format.h"
+#include "storage/engine/wal/log_format.h"
 
 namespace syntropy {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "storage/base/prefetch.h"
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 
 namespace syntropy {
 

@@ -20,8 +20,8 @@
 
 #include "storage/engine/engine.h"
 #include "storage/engine/logged/dirty_table.h"
-#include "storage/engine/logged/log_format.h"
 #include "storage/engine/logged/purge_guard.h"
+#include "storage/engine/wal/log_format.h"
 
 namespace syntropy {
 

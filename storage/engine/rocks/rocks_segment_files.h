@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "storage/engine/logged/segment_files.h"
+#include "storage/engine/wal/segment_files.h"
 
 namespace rocksdb {
 class FileSystem;

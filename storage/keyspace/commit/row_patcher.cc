@@ -2,7 +2,7 @@
 
 #include <cassert>
 
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/commit/change_record.h"
 #include "storage/row/changes/element_patch.h"

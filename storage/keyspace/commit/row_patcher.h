@@ -2,7 +2,7 @@
 //
 //   row            its patch has
 //   a collection   the changed elements (storage/row/changes/element_patch.h)
-//   any other      ranges of bytes (storage/engine/logged/value_patch.h)
+//   any other      ranges of bytes (storage/engine/wal/value_patch.h)
 //
 // The caller decides whether the reader will have the patch's base.
 //

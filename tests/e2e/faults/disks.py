@@ -14,7 +14,7 @@ import tempfile
 from harness.server import ServerFailure
 
 FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
-COMMIT_HEADER_BYTES = 38  # storage/engine/logged/log_format.h
+COMMIT_HEADER_BYTES = 38  # storage/engine/wal/log_format.h
 BODY_BYTES_OFFSET = 6
 # Mounts a volume of $1 bytes, and removes it when the input ends. Nobody can kill a process that
 # waits for a frozen volume, so a process that outlives the test must thaw the volume.

@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "storage/engine/logged/log_format.h"
+#include "storage/engine/wal/log_format.h"
 #include "storage/row/part_records.h"
 #include "tests/support/engine_helpers.h"
 

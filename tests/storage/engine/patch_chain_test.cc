@@ -1,5 +1,5 @@
 // Patch chains: their bytes, what they cost, and what happens when their base is in danger.
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

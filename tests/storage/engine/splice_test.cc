@@ -10,7 +10,7 @@
 #include "storage/base/random.h"
 #include "storage/base/row_block.h"
 #include "storage/base/splices/changed_ranges.h"
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 #include "tests/support/apply_patch.h"
 #include "tests/support/soak.h"
 #include "tests/support/splice_case.h"

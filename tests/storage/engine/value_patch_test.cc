@@ -1,4 +1,4 @@
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 
 #include <gtest/gtest.h>
 

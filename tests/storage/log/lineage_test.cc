@@ -1,4 +1,4 @@
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 
 #include <gtest/gtest.h>
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 #include "storage/row/changes/element_patch.h"
 #include "tests/support/memory_engine.h"
 

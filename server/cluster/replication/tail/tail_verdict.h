@@ -1,5 +1,5 @@
 // TailVerdict: what a replica does with its *tail*, which is all that it has and its primary's log lacks:
-// the end of its own log, and the rows that it owes (storage/log/lineage.h).
+// the end of its own log, and the rows that it owes (storage/engine/lineage.h).
 //
 // A tail is never merged. The replica discards it. But it first has the primary set the tail's writes aside
 // (tail_exchange.h) if a client may have seen them acknowledged. The first rule that applies decides:
@@ -24,7 +24,7 @@
 
 #include "storage/base/hlc.h"
 #include "storage/base/log_point.h"
-#include "storage/log/lineage.h"
+#include "storage/engine/lineage.h"
 
 namespace syntropy {
 

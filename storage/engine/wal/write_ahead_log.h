@@ -20,9 +20,9 @@
 
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
-#include "storage/engine/logged/disk_timer.h"
-#include "storage/engine/logged/log_format.h"
-#include "storage/engine/logged/segment_files.h"
+#include "storage/engine/wal/disk_timer.h"
+#include "storage/engine/wal/log_format.h"
+#include "storage/engine/wal/segment_files.h"
 
 namespace syntropy {
 

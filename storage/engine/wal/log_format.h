@@ -43,7 +43,7 @@
 #include <string_view>
 
 #include "storage/base/coding.h"
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 
 namespace syntropy {
 

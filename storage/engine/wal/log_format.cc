@@ -1,4 +1,4 @@
-#include "storage/engine/logged/log_format.h"
+#include "storage/engine/wal/log_format.h"
 
 #include <lz4.h>
 #include <xxhash.h>

@@ -1,4 +1,4 @@
-#include "storage/engine/logged/write_ahead_log.h"
+#include "storage/engine/wal/write_ahead_log.h"
 
 #include <algorithm>
 #include <cassert>

@@ -1,4 +1,4 @@
-#include "storage/engine/logged/patch_chain.h"
+#include "storage/engine/wal/patch_chain.h"
 
 #include <cassert>
 #include <cstdint>
@@ -7,7 +7,7 @@
 #include "storage/base/coding.h"
 #include "storage/base/row_digest.h"
 #include "storage/base/splices/splice.h"
-#include "storage/engine/logged/value_patch.h"
+#include "storage/engine/wal/value_patch.h"
 
 namespace syntropy {
 namespace {
