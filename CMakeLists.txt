@@ -48,7 +48,9 @@ foreach(
   server/config
   server/services/access
   server/cluster/trees
+  server/cluster/snapshot
   server/cluster/replication
+  server/cluster/shipping
   server/cluster/moves
   server/cluster
   server/services/health

@@ -80,6 +80,7 @@ foreach(
   folder
   storage
   storage/base
+  storage/own
   merkle
   membership
   rpc
@@ -88,6 +89,8 @@ foreach(
   server/config
   server/cluster
   server/cluster/replication
+  server/cluster/shipping
+  server/cluster/snapshot
   server/cluster/trees
   server/services
   server/services/health

@@ -7,21 +7,36 @@ syntropy_library(
           memory_divider.cc
           private_files.cc
           logged/chain_writer.cc
+          logged/checkpointer.cc
           logged/commit_encoder.cc
+          logged/commit_writer.cc
           logged/dirty_iterator.cc
           logged/dirty_order.cc
           logged/dirty_set.cc
           logged/dirty_table.cc
           logged/dirty_value.cc
-          wal/log_format.cc
-          logged/log_replay.cc
+          logged/layered_reader.cc
+          logged/log_recovery.cc
+          logged/log_replayer.cc
           logged/logged_engine.cc
-          wal/patch_chain.cc
           logged/purge_guard.cc
-          logged/segment_keys.cc
+          logged/segment_replay.cc
+          logged/write_back.cc
+          logged/migrate/old_log.cc
+          own/own_format.cc
+          own/own_records.cc
+          own/migrate/stored_own_records.cc
+          wal/append_check.cc
+          wal/commit_cursor.cc
+          wal/log_format.cc
+          wal/log_index.cc
+          wal/log_scan.cc
+          wal/log_tail.cc
+          wal/logged_changes.cc
+          wal/patch_chain.cc
+          wal/segment_check.cc
           wal/value_patch.cc
           wal/write_ahead_log.cc
-          logged/write_back.cc
           rocks/background_threads.cc
           rocks/deferred_deletion.cc
           rocks/page_cache_reads.cc
@@ -34,6 +49,7 @@ syntropy_library(
           rocks/rocks_names.cc
           rocks/rocks_open.cc
           rocks/rocks_options.cc
+          rocks/rocks_own_file.cc
           rocks/rocks_salvage.cc
           rocks/rocks_segment_files.cc
           rocks/rocks_setup.cc

@@ -252,4 +252,10 @@ void Durability::heal(Lock& lock) {
   syncing_ = false;
 }
 
+void Durability::sync_here_or_await(Done done) {
+  note_write();
+  if (const std::optional<Status> synced = sync_here(written_.load())) return done(*synced);
+  await_sync(std::move(done));
+}
+
 }  // namespace syntropy

@@ -100,6 +100,8 @@ class Durability {
   /// Syncs on this thread if that is short and nobody else waits for a sync or is at it. Ok: everything up to
   /// the point is durable. Nullopt: await() it.
   std::optional<Status> sync_here(Point point);
+  /// await_sync(), on this thread if sync_here() allows that. It also wakes the thread that recovers the engine.
+  void sync_here_or_await(Done done);
   /// end_tick() and, where there is a point to wait for, waiting for it.
   Status finish_tick(bool wrote);
 

@@ -22,6 +22,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -32,6 +34,8 @@
 #include "storage/engine/memory_divider.h"
 
 namespace syntropy {
+
+class CommitLog;
 
 /// How far a read may go.
 enum class ReadTier {
@@ -66,6 +70,27 @@ struct BlockChange {
   }
 };
 
+/// One change of a commit of the write-ahead log (commit_log.h).
+struct CommitChange {
+  std::string_view key;
+  uint32_t number = 0;    // of the key in its segment: 0, 1, ... in the order of their first changes
+  bool is_first = false;  // of that key in the segment
+  bool erases = false;
+};
+
+/// Says whose an attachment of a commit is. The numbers are stored.
+enum class AttachmentTag : uint8_t {
+  kLineage = 0,  // the engine's own
+  kTrees = 1,
+  kArchive = 2,
+  kKeyspace = 3,
+  kMoves = 4,
+};
+
+/// Appends an attachment to `*out`, or nothing. `changes` are those of the batch, in its order. It is called
+/// within Engine::write(), before anything has changed, and must not use the engine.
+using Attacher = std::function<void(std::span<const CommitChange> changes, std::string* out)>;
+
 /// Changes that become visible together. Filled by one thread; reusable after clear().
 class EngineBatch {
  public:
@@ -83,6 +108,13 @@ class EngineBatch {
     change->make_whole();
     put_block(change->current, prior);
   }
+  /// Bytes that travel with the commit in the log, and mean nothing to the engine. One for each tag, until
+  /// clear(). An engine without a log ignores them, as it does the two functions below.
+  virtual void attach(AttachmentTag /*tag*/, Attacher /*attacher*/) {}
+  /// When the commit was made, in Unix time.
+  virtual void set_time_ms(uint64_t /*time_ms*/) {}
+  /// How many changes it has so far, which is the index of the next one for an Attacher.
+  virtual size_t changes() const { return 0; }
   virtual void clear() = 0;
   virtual bool empty() const = 0;
   /// About the bytes of its keys and values.
@@ -171,6 +203,12 @@ class ReadAroundDamage {
   const bool before_;
 };
 
+/// A change of one of the records that belong to this node alone. An absent value erases the record.
+struct OwnChange {
+  std::string_view name;
+  std::optional<std::string> value = {};
+};
+
 class Engine {
  public:
   virtual ~Engine() = default;
@@ -183,10 +221,25 @@ class Engine {
 
   virtual std::unique_ptr<EngineBatch> new_batch() = 0;
   /// Applies `batch` atomically. Batches are applied in the order of the calls. Ok: it is visible,
-  /// and stored if health() is ok now. An error: it is not visible.
+  /// and stored if health() is ok now. An error: it is not visible. An empty batch is no commit.
   virtual Status write(EngineBatch& batch) = 0;
   /// Everything whose write() returned before this call is durable when it returns ok.
   virtual Status sync() = 0;
+
+  /// Its write-ahead log, which lives as long as the engine. Null for the tables below a LoggedEngine.
+  virtual CommitLog* log() { return nullptr; }
+
+  /// A record that belongs to this node alone, and is not in the log (own/own_records.h). nullopt: there is none.
+  /// An engine without a log keeps such records among its meta records.
+  virtual Result<std::optional<std::string>> get_own(std::string_view name);
+  /// Changes such records atomically, in every role. No name comes twice. Ok: the changes are durable. An error
+  /// degrades the engine, and a start may find them. Call sync() first if the commits so far must be durable before.
+  virtual Status write_own(std::span<const OwnChange> changes);
+  /// write_own() of one record.
+  Status put_own(std::string_view name, std::optional<std::string> value) {
+    const OwnChange change{name, std::move(value)};
+    return write_own({&change, 1});
+  }
 
   /// Ok, or why the engine is degraded. Cheap when ok.
   virtual Status health() const = 0;
@@ -211,7 +264,8 @@ class Engine {
   /// Makes a directory that is a complete store of its own, hard-linked where possible.
   /// `dir` must not exist; its parent must.
   virtual Status checkpoint(const std::string& dir) = 0;
-  /// Writes all that is in memory to table files.
+  /// Writes all that is in memory to table files. A member of a shard writes only the segments that are
+  /// closed and committed (commit_log.h).
   virtual Status flush() = 0;
   /// Compacts lower <= key < upper (both empty: all), so that dead rows are removed. Ends soon
   /// after `cancelled`, which may be null, has become true, with kUnavailable.

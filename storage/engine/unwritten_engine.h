@@ -28,8 +28,13 @@ class UnwrittenEngine final : public Engine {
   Status get_at(const EngineSnapshot& snapshot, std::string_view key, std::string* value) override {
     return store_.get_at(snapshot, key, value);
   }
+  Result<std::optional<std::string>> get_own(std::string_view name) override {
+    return store_.get_own(name);
+  }
   std::unique_ptr<EngineBatch> new_batch() override { return std::make_unique<Batch>(); }
   Status write(EngineBatch&) override { return {}; }
+  /// Only for reading.
+  CommitLog* log() override { return store_.log(); }
   Status sync() override { return {}; }
   Status health() const override { return store_.health(); }
   Status recover() override { return {}; }

@@ -16,11 +16,12 @@ MAX_SOURCES_IN_A_FOLDER = 40
 
 # From the lowest to the highest: a layer includes itself and those before it. A folder that is not
 # named here belongs to the layer of its parent.
-STORAGE_LAYERS = ("base", "json", "row", "engine", "engine/wal", "engine/logged", "engine/rocks", "log",
-                  "migrate", "keyspace", "merge", "upkeep", "types", "feed")
+STORAGE_LAYERS = ("base", "json", "row", "engine", "engine/wal", "engine/own", "engine/logged",
+                  "engine/rocks", "log", "migrate", "keyspace", "merge", "upkeep", "types", "feed")
 MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "", "formation", "machines")
 SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",
-                 "cluster/trees", "cluster/replication", "cluster/moves", "cluster", "sites",
+                 "cluster/trees", "cluster/snapshot", "cluster/replication", "cluster/shipping",
+                 "cluster/moves", "cluster", "sites",
                  "services/access", "services/lua", "services/health", "services/clients",
                  "services/stats", "services/scripts", "services/upkeep", "services", "execution",
                  "commands", "proxy", "migration", "dispatch", "network", "admin",

@@ -40,14 +40,14 @@ CommitBuilder& CommitEncoder::encode(std::span<const DirtyChange> changes) {
   replay_work_ += changes.size() * kReplayWorkPerChange;
   size_t page_bytes = 0;
   for (const DirtyChange& change : changes) {
-    const size_t before = commit_.body_bytes();
+    const size_t before = commit_.change_bytes();
     encode(change);
     if (block_of(change).key().starts_with(kPartPagePrefix))
-      page_bytes += commit_.body_bytes() - before;
+      page_bytes += commit_.change_bytes() - before;
   }
-  const size_t plain_bytes = commit_.body_bytes();
+  const size_t plain_bytes = commit_.change_bytes();
   if (compresses_ && page_bytes >= plain_bytes / kCompressedPageShare) commit_.compress();
-  saved_bytes_ += plain_bytes - commit_.body_bytes();
+  saved_bytes_ += plain_bytes - commit_.change_bytes();
   return commit_;
 }
 
@@ -66,7 +66,8 @@ void CommitEncoder::encode(const DirtyChange& change) {
     replay_work_ += kReplayWorkPerKey;
     if (rewrites_long_row(change)) rewritten_bytes_ += value.size();
     entry.was_absent = change.prior == PriorValue::kAbsent ? 1 : 0;
-    change.erases ? commit_.erase_new(entry.key()) : commit_.put_new(entry.key(), value);
+    change.erases ? commit_.erase_new(entry.key())
+                  : commit_.put_new(entry.key(), value, entry.was_absent != 0);
   } else if (change.erases) {
     commit_.erase(entry.number);
   } else if (is_repeated || !entry.newest.row || entry.newest.is_chain != 0) {

@@ -13,8 +13,8 @@
 namespace syntropy {
 namespace {
 
-DirtyValue value_in_tables(const DirtySet::Tables& tables, uint64_t hash, std::string_view key,
-                           uint64_t sequence) {
+DirtyValue value_in_tables(std::span<const std::shared_ptr<DirtyTable>> tables, uint64_t hash,
+                           std::string_view key, uint64_t sequence) {
   DirtyValue value;
   for (const std::shared_ptr<DirtyTable>& table : tables) {
     const DirtyEntry* const entry = table->find(hash, key);
@@ -75,6 +75,18 @@ DirtyValue DirtySet::find(std::string_view key) const {
   const uint64_t hash = XXH3_64bits(key.data(), key.size());
   const std::lock_guard lock(mutex_);
   return value_in_tables(tables_, hash, key, sequence_);
+}
+
+std::optional<DirtyValue> DirtySet::find_in(uint64_t segment, uint32_t number,
+                                            std::string* key) const {
+  const std::lock_guard lock(mutex_);
+  const auto table = std::ranges::find(tables_, segment, &DirtyTable::segment);
+  if (table == tables_.end() || number >= (*table)->entries()) return std::nullopt;
+  const DirtyEntry& entry = (*table)->entry(number);
+  if (entry.newest.sequence == 0) return std::nullopt;
+  key->assign(entry.key());
+  return value_in_tables({table, tables_.end()}, XXH3_64bits(key->data(), key->size()), *key,
+                         sequence_);
 }
 
 bool DirtySet::names(std::string_view key, const DirtyTable* except) const {
@@ -177,6 +189,24 @@ void DirtySet::apply(std::span<DirtyChange> changes, uint64_t sequence) {
   sequence_ = sequence;
 }
 
+bool DirtySet::replay(SegmentReplay& segment, std::span<const LoggedChange> changes,
+                      uint64_t sequence) {
+  const std::lock_guard lock(mutex_);
+  assert(sequence > sequence_ && segment.table() == tables_.front());
+  sequence_ = sequence;
+  return segment.apply(changes, sequence, snapshots_);
+}
+
+void DirtySet::rewind(size_t count, std::shared_ptr<DirtyTable> table, uint64_t sequence) {
+  const std::lock_guard lock(mutex_);
+  assert(count >= 1 && count <= tables_.size() && sequence > sequence_);
+  const auto end = tables_.begin() + static_cast<ptrdiff_t>(count);
+  std::move(tables_.begin(), end, std::back_inserter(retired_));
+  tables_.erase(tables_.begin() + 1, end);
+  tables_.front() = std::move(table);
+  sequence_ = active_since_ = sequence;
+}
+
 void DirtySet::push(std::shared_ptr<DirtyTable> table, uint64_t sequence) {
   const std::lock_guard lock(mutex_);
   assert(sequence >= sequence_);
@@ -200,6 +230,21 @@ void DirtySet::free_retired() {
   const auto first_unused = std::partition(retired_.begin(), retired_.end(), is_used);
   std::move(first_unused, retired_.end(), std::back_inserter(unused));
   retired_.erase(first_unused, retired_.end());
+}
+
+// A dirty key counts with the average memory of one in its table.
+void DirtySet::add_sizes(const std::vector<std::string>& bounds, std::span<uint64_t> sizes) const {
+  if (sizes.empty()) return;
+  for (const std::shared_ptr<DirtyTable>& table : tables()) {
+    const uint64_t entry_bytes = table->bytes() / std::max<size_t>(table->entries(), 1);
+    for (const std::shared_ptr<const DirtyRun>& run : table->runs(bounds.front(), bounds.back())) {
+      size_t rank = rank_in_run(*run, bounds.front());
+      for (size_t i = 0; i < sizes.size(); ++i) {
+        const size_t before = std::exchange(rank, rank_in_run(*run, bounds[i + 1]));
+        sizes[i] += (rank - before) * entry_bytes;
+      }
+    }
+  }
 }
 
 size_t DirtySet::bytes() const {

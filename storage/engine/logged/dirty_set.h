@@ -11,7 +11,7 @@
 //
 // Invariants
 //   1. A frozen table never changes.
-//   2. A frozen table leaves the stack only when the tables hold all of it.
+//   2. A frozen table leaves the stack only when the tables hold all of it, or the log has lost it.
 //   3. A block whose log sequence is above `active_since_` is the newest value of its key in the
 //      active table. The table holds that block, unless its number is kChainedNumber.
 //
@@ -25,12 +25,14 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "storage/engine/engine.h"
 #include "storage/engine/logged/dirty_table.h"
 #include "storage/engine/logged/dirty_value.h"
+#include "storage/engine/logged/segment_replay.h"
 #include "storage/engine/wal/value_patch.h"
 
 namespace syntropy {
@@ -94,6 +96,8 @@ class DirtySet {
       : tables_{std::move(table)}, sequence_(sequence), active_since_(sequence) {}
 
   DirtyValue find(std::string_view key) const;
+  /// The key with that number in the table of a segment, and its value as of that table. nullopt: there is none.
+  std::optional<DirtyValue> find_in(uint64_t segment, uint32_t number, std::string* key) const;
   /// Whether a table other than `except` has the key. Retired tables count until they are freed.
   bool names(std::string_view key, const DirtyTable* except) const;
   /// Whether a commit of the active table has written the block. For the thread that stages.
@@ -112,6 +116,10 @@ class DirtySet {
   void stage(std::span<DirtyChange> changes);
   /// Shows the staged changes to readers, as the commit `sequence`.
   void apply(std::span<DirtyChange> changes, uint64_t sequence);
+  /// The same for a commit of the log. `segment` has the active table. False as in SegmentReplay::apply().
+  bool replay(SegmentReplay& segment, std::span<const LoggedChange> changes, uint64_t sequence);
+  /// Takes the `count` newest tables off the stack, and puts `table` in their place, as push() does.
+  void rewind(size_t count, std::shared_ptr<DirtyTable> table, uint64_t sequence);
   /// Freezes the active table. `table` takes its place, and has the commits up to `sequence`.
   void push(std::shared_ptr<DirtyTable> table, uint64_t sequence);
 
@@ -119,6 +127,8 @@ class DirtySet {
   void retire_oldest();
   /// Frees the retired tables that no view uses any more. That takes long, so readers leave it to this.
   void free_retired();
+  /// Adds the memory of the keys between each two of `bounds`, as in Engine::sizes().
+  void add_sizes(const std::vector<std::string>& bounds, std::span<uint64_t> sizes) const;
   /// The memory of all tables, also of the retired ones that views still use.
   size_t bytes() const;
 

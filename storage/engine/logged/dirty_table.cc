@@ -21,8 +21,8 @@ constexpr size_t kEntryAlignment = alignof(DirtyEntry);
 constexpr int kChunkOffsetBits = 14;
 constexpr size_t kEntryChunkBytes = kEntryAlignment << kChunkOffsetBits;
 constexpr size_t kMaxEntryChunks = (size_t{1} << (32 - kChunkOffsetBits)) - 1;
-// What an entry takes on average in the slots and in the order.
-constexpr size_t kIndexBytesPerEntry = 20 + sizeof(OrderedEntry);
+// What an entry takes on average in the slots, the places and the order.
+constexpr size_t kIndexBytesPerEntry = 24 + sizeof(OrderedEntry);
 
 size_t footprint_of(const RowRef& row) { return row ? row->footprint() : 0; }
 
@@ -38,7 +38,8 @@ bool has_snapshot_between(std::span<const uint64_t> snapshots, uint64_t from, ui
 
 }  // namespace
 
-DirtyTable::DirtyTable(size_t expected_entries) {
+DirtyTable::DirtyTable(size_t expected_entries, uint64_t segment) : segment_(segment) {
+  places_.reserve(expected_entries);
   for (Shard& shard : shards_)
     shard.resize(std::bit_ceil(std::max(kMinShardSlots, expected_entries * 3 / 2 / kShards)));
 }
@@ -117,6 +118,7 @@ DirtyEntry& DirtyTable::find_or_add(uint64_t hash, std::string_view key) {
   const size_t entry_bytes =
       (sizeof(DirtyEntry) + key.size() + kEntryAlignment - 1) / kEntryAlignment * kEntryAlignment;
   slot = {static_cast<uint32_t>(hash >> 32), allocate(entry_bytes)};
+  places_.push_back(slot.place);
   auto* const entry = new (entry_at(slot.place)) DirtyEntry;
   entry->key_bytes = static_cast<uint32_t>(key.size());
   entry->number = static_cast<uint32_t>(entries());

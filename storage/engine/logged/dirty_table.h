@@ -23,12 +23,17 @@ namespace syntropy {
 
 class DirtyTable {
  public:
-  /// Has room for so many entries before it has to grow.
-  explicit DirtyTable(size_t expected_entries = 0);
+  static constexpr uint64_t kNoSegment = UINT64_MAX;
+
+  /// Has room for so many entries before it has to grow. `segment`: the offset at which its segment begins.
+  explicit DirtyTable(size_t expected_entries = 0, uint64_t segment = kNoSegment);
   ~DirtyTable();
   DirtyTable(const DirtyTable&) = delete;
   DirtyTable& operator=(const DirtyTable&) = delete;
 
+  uint64_t segment() const { return segment_; }
+  /// Before the table is shared.
+  void set_segment(uint64_t segment) { segment_ = segment; }
   size_t entries() const { return entries_.load(std::memory_order_relaxed); }
   /// Of all shards, taken or free.
   size_t slots() const;
@@ -43,6 +48,8 @@ class DirtyTable {
   // `hash` is XXH3-64 of the key, as in RowBlock.
   /// Null if the key has no entry.
   DirtyEntry* find(uint64_t hash, std::string_view key) const;
+  /// `number` is below entries().
+  DirtyEntry& entry(uint32_t number) const { return *entry_at(places_[number]); }
   /// A new entry has no version yet.
   DirtyEntry& find_or_add(uint64_t hash, std::string_view key);
   // Ask the processor for the memory that a lookup reads: the slot, and some time later the entry.
@@ -95,7 +102,9 @@ class DirtyTable {
     bytes_.store(bytes() + added - freed, std::memory_order_relaxed);
   }
 
+  uint64_t segment_;
   std::array<Shard, kShards> shards_;
+  std::vector<uint32_t> places_;  // of the entries, by their numbers
   std::vector<std::unique_ptr<char[]>> chunks_;
   size_t chunk_used_ = 0;  // bytes of the last chunk
   // Rows and local records apart: the timers that walk local records needn't sort the rows.

@@ -6,8 +6,11 @@
 
 namespace syntropy {
 
-void DirtyValue::apply_chains(std::string* value) const {
-  for (size_t i = chains.size(); i-- > 0;) apply_chain(chains[i]->value(), value);
+bool DirtyValue::apply_chains(std::string* value) const {
+  bool are_applied = true;
+  for (size_t i = chains.size(); i-- > 0;)
+    are_applied = apply_chain(chains[i]->value(), value) && are_applied;
+  return are_applied;
 }
 
 DirtyVersion DirtyValue::joined() const {

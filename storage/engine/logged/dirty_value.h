@@ -23,8 +23,8 @@ struct DirtyValue {
     if (version.is_chain != 0) return chains.push_back(version.row);
     row = version.row;
   }
-  /// Turns the value below the chains into the key's value.
-  void apply_chains(std::string* value) const;
+  /// Turns the value below the chains into the key's value. False: a chain has found no base.
+  bool apply_chains(std::string* value) const;
   /// One version, without a sequence number, that stands for all those taken in. It is a chain unless
   /// `row` is set. There must be a chain.
   DirtyVersion joined() const;

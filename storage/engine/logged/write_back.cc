@@ -9,21 +9,11 @@
 
 namespace syntropy {
 
-WriteBack::WriteBack(Engine& tables, const PurgeGuard* purge, std::shared_ptr<DirtyTable> table,
-                     const LogCheckpoint& from, const LogCheckpoint& to, uint64_t sync_bytes)
-    : tables_(tables),
-      purge_(purge),
-      table_(std::move(table)),
-      to_(to),
-      sync_bytes_(sync_bytes),
-      batch_(tables.new_batch()) {
-  assert(to.first_segment >= from.first_segment && to.sequence >= from.sequence);
-  cursor_.add(table_->runs({}, {}), 0);
+WriteBack::WriteBack(Engine& tables, Plan plan)
+    : tables_(tables), plan_(std::move(plan)), batch_(tables.new_batch()) {
+  cursor_.add(plan_.table->runs({}, {}), 0);
   cursor_.seek({});
-  batch_->put(checkpoint_record_key(), encode_checkpoint({.first_segment = from.first_segment,
-                                                          .last_segment = to.last_segment,
-                                                          .sequence = from.sequence,
-                                                          .begun_sequence = to.sequence}));
+  if (!plan_.begun.empty()) batch_->put(checkpoint_record_key(), plan_.begun);
 }
 
 Status WriteBack::step(size_t bytes) {
@@ -33,13 +23,16 @@ Status WriteBack::step(size_t bytes) {
     if (synced.ok()) stage_ = Stage::kDone;
     return synced;
   }
-  if (unsynced_bytes_ >= sync_bytes_) {
+  if (unsynced_bytes_ >= plan_.sync_bytes) {
     const Status synced = tables_.sync();
     if (synced.ok()) unsynced_bytes_ = 0;
     return synced;
   }
   if (Status filled = fill_batch(bytes); !filled.ok()) return filled;
-  if (!has_entries()) batch_->put(checkpoint_record_key(), encode_checkpoint(to_));
+  if (!has_entries()) {
+    if (plan_.on_written) std::exchange(plan_.on_written, {})();
+    if (!plan_.done.empty()) batch_->put(checkpoint_record_key(), plan_.done);
+  }
   if (const Status written = tables_.write(*batch_); !written.ok()) return written;
   unsynced_bytes_ += batch_->bytes();
   batch_->clear();
@@ -76,11 +69,7 @@ void WriteBack::take_group() {
 
 Status WriteBack::add_entry(const DirtyEntry& entry) {
   if (entry.newest.is_chain != 0) return add_chain(entry);
-  if (entry.newest.row) {
-    add_value(entry, entry.newest.row->value());
-  } else if (entry.was_absent == 0) {
-    batch_->erase(entry.key());
-  }
+  add_value(entry, entry.newest.row ? std::optional(entry.newest.row->value()) : std::nullopt);
   return {};
 }
 
@@ -94,14 +83,17 @@ Status WriteBack::add_chain(const DirtyEntry& entry) {
     add_value(entry, chained_);
   } else {
     ++unapplied_chains_;
+    if (!is_lost && plan_.on_value) plan_.on_value(entry, chained_);
   }
   return {};
 }
 
-void WriteBack::add_value(const DirtyEntry& entry, std::string_view value) {
-  if (purge_ == nullptr || !purge_->may_drop(entry.key(), value, table_.get())) {
-    batch_->put(entry.key(), value);
-  } else if (entry.was_absent == 0) {
+void WriteBack::add_value(const DirtyEntry& entry, std::optional<std::string_view> value) {
+  if (plan_.on_value) plan_.on_value(entry, value);
+  const PurgeGuard* const purge = plan_.purge;
+  if (value && (purge == nullptr || !purge->may_drop(entry.key(), *value, plan_.table.get()))) {
+    batch_->put(entry.key(), *value);
+  } else if (entry.was_absent == 0 || !plan_.trusts_absence) {
     batch_->erase(entry.key());
   }
 }

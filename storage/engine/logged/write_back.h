@@ -13,7 +13,9 @@
 // Thread safety: one thread at a time.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,18 +29,29 @@ namespace syntropy {
 
 class WriteBack {
  public:
-  /// `from` is the tables' checkpoint now, and `to` the one behind `table`. `purge` may be null: then
-  /// dead rows are written like others. `tables` and `purge` must outlive this. The tables are also
-  /// synced after each `sync_bytes`, which bounds their memory.
-  WriteBack(Engine& tables, const PurgeGuard* purge, std::shared_ptr<DirtyTable> table,
-            const LogCheckpoint& from, const LogCheckpoint& to, uint64_t sync_bytes);
+  struct Plan {
+    std::shared_ptr<DirtyTable> table;
+    const PurgeGuard* purge = nullptr;  // null: dead rows are written like others
+    // The checkpoint record of steps 1 and 3. Empty: that step is left out.
+    std::string begun = {};
+    std::string done = {};
+    /// False: a write-back that was cut short may have stored other values of this segment.
+    bool trusts_absence = true;
+    /// The tables are also synced after so many bytes, which bounds their memory.
+    uint64_t sync_bytes = UINT64_MAX;
+    /// As LogListener::writing_back(), and called once before step 3. Both may be empty.
+    std::function<void(const DirtyEntry&, std::optional<std::string_view>)> on_value = {};
+    std::function<void()> on_written = {};
+  };
+
+  /// `tables` and the plan's guard must outlive this.
+  WriteBack(Engine& tables, Plan plan);
 
   /// Writes about `bytes`, or syncs. After an error of the tables, the same step may be tried again.
   Status step(size_t bytes);
   /// Whether the next step waits for the tables' sync.
   bool syncs_next() const { return stage_ == Stage::kSyncing; }
   bool is_done() const { return stage_ == Stage::kDone; }
-  const LogCheckpoint& checkpoint() const { return to_; }
   /// Chains for which the tables had no base. Only a write-back that was cut short, or damage, leaves such.
   uint64_t unapplied_chains() const { return unapplied_chains_; }
 
@@ -51,13 +64,10 @@ class WriteBack {
   void take_group();
   Status add_entry(const DirtyEntry& entry);
   Status add_chain(const DirtyEntry& entry);
-  void add_value(const DirtyEntry& entry, std::string_view value);
+  void add_value(const DirtyEntry& entry, std::optional<std::string_view> value);
 
   Engine& tables_;
-  const PurgeGuard* const purge_;
-  const std::shared_ptr<DirtyTable> table_;
-  const LogCheckpoint to_;
-  const uint64_t sync_bytes_;
+  Plan plan_;
   uint64_t unsynced_bytes_ = 0;
   uint64_t unapplied_chains_ = 0;
   std::vector<const DirtyEntry*> group_;      // the next entries for a batch, the first one last

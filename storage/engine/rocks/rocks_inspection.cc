@@ -175,7 +175,8 @@ bool is_file_of_engine(std::string_view name) {
   constexpr std::string_view kNames[] = {"IDENTITY", "LOCK",           "LOG",
                                          "SALVAGE",  "changes.synced", "lost"};
   return is_store_file(name) || std::ranges::count(kNames, name) != 0 ||
-         name.starts_with("OPTIONS-") || name.starts_with("LOG.old.");
+         name.starts_with("OPTIONS-") || name.starts_with("LOG.old.") ||
+         name.starts_with("node.records") || name == "node.synced";
 }
 
 }  // namespace syntropy

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/base/random.h"
 #include "storage/base/shell_quote.h"
 #include "storage/engine/logged/logged_engine.h"
 #include "storage/engine/rocks/deferred_deletion.h"
@@ -269,13 +270,18 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   auto tables = std::make_shared<RocksEngine>(std::move(parts), *std::move(db));
   status = raise_format(*tables);
   if (!status.ok()) return status;
+  SeededRandom random(system_seed());
   Result<std::unique_ptr<LoggedEngine>> engine =
       LoggedEngine::open(tables, segment_files_in(options.dir, disk),
                          {.buffer_bytes = options.write_buffer_bytes,
                           .compresses = options.compression != "none",
                           .on_damage = damage_policy(options, mark),
                           .purge = guard,
-                          .compaction_backlog = [tables] { return tables->compaction_backlog(); }});
+                          .compaction_backlog = [tables] { return tables->compaction_backlog(); },
+                          .is_member = options.is_member,
+                          .lineage = LineageId::random(random),
+                          .backlog_bytes = options.backlog_bytes,
+                          .awaits_listener = options.awaits_listener});
   if (!engine.ok()) return engine.status();
   tables->begin_compactions();
   return std::unique_ptr<Engine>(*std::move(engine));

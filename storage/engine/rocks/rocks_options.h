@@ -39,6 +39,11 @@ struct RocksOptions {
   int32_t max_open_files = -1;  // descriptors of table files; -1: one for each; else at least 64
 
   WalRecovery wal_recovery = WalRecovery::kStrict;
+
+  // As in LoggedEngineOptions.
+  bool is_member = false;
+  bool awaits_listener = false;
+  uint64_t backlog_bytes = 0;
 };
 
 /// kInvalidArgument naming the first field that is out of bounds or unknown.

@@ -130,6 +130,8 @@ Result<std::vector<std::string>> RocksSalvage::find_damage(
     const Status sound = (*store)->verify(file);
     if (!sound.ok()) damage.emplace_back(sound.message());
   }
+  if (const Status own = (*store)->engine().get_own("writer").status(); !own.ok())
+    damage.emplace_back(own.message());
   const Status& log = (*store)->log().damage;
   if ((*store)->log().breaks_tables) damage.emplace_back(log.message());
   if (damage.empty() && !log.ok()) {

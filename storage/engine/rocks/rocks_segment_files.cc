@@ -7,6 +7,7 @@
 
 #include "storage/engine/rocks/private_file_system.h"
 #include "storage/engine/rocks/rocks_names.h"
+#include "storage/engine/rocks/rocks_own_file.h"
 #include "storage/engine/rocks/rocks_setup.h"
 
 namespace syntropy {
@@ -17,7 +18,8 @@ constexpr size_t kSegmentReserveBytes = size_t{1} << 20;
 
 class SegmentOnDisk final : public SegmentFile {
  public:
-  explicit SegmentOnDisk(std::unique_ptr<rocksdb::FSWritableFile> file) : file_(std::move(file)) {
+  SegmentOnDisk(std::unique_ptr<rocksdb::FSWritableFile> file, size_t bytes)
+      : file_(std::move(file)), bytes_(bytes) {
     file_->SetPreallocationBlockSize(kSegmentReserveBytes);
   }
   ~SegmentOnDisk() override { file_->Close({}, nullptr).PermitUncheckedError(); }
@@ -33,7 +35,7 @@ class SegmentOnDisk final : public SegmentFile {
 
  private:
   const std::unique_ptr<rocksdb::FSWritableFile> file_;
-  size_t bytes_ = 0;
+  size_t bytes_;
 };
 
 class SegmentsInDirectory final : public SegmentFiles {
@@ -72,7 +74,7 @@ class SegmentsInDirectory final : public SegmentFiles {
     std::unique_ptr<rocksdb::FSWritableFile> file;
     rocksdb::IOStatus status = disk_->NewWritableFile(path(segment), {}, &file, nullptr);
     if (!status.ok()) return from_rocks(status);
-    std::unique_ptr<SegmentFile> made = std::make_unique<SegmentOnDisk>(std::move(file));
+    std::unique_ptr<SegmentFile> made = std::make_unique<SegmentOnDisk>(std::move(file), 0);
     std::unique_ptr<rocksdb::FSDirectory> directory;
     status = disk_->NewDirectory(dir_, {}, &directory, nullptr);
     if (status.ok()) status = directory->Fsync({}, nullptr);
@@ -80,11 +82,14 @@ class SegmentsInDirectory final : public SegmentFiles {
     return made;
   }
 
-  Status sync(uint64_t segment) override {
+  Result<std::unique_ptr<SegmentFile>> reopen(uint64_t segment, uint64_t bytes) override {
     std::unique_ptr<rocksdb::FSWritableFile> file;
     rocksdb::IOStatus status = disk_->ReopenWritableFile(path(segment), {}, &file, nullptr);
+    // This also tells RocksDB the size of the file, to which it cuts the reserve when it closes it.
+    if (status.ok()) status = file->Truncate(bytes, {}, nullptr);
     if (status.ok()) status = file->Sync({}, nullptr);
-    return from_rocks(status);
+    if (!status.ok()) return from_rocks(status);
+    return std::unique_ptr<SegmentFile>(std::make_unique<SegmentOnDisk>(std::move(file), bytes));
   }
 
   void remove(uint64_t segment) override {
@@ -118,6 +123,8 @@ class SegmentsInDirectory final : public SegmentFiles {
     disk_->DeleteFile(mark_path(), {}, nullptr).PermitUncheckedError();
   }
 
+  OwnFile& own_file() override { return *own_; }
+
   std::string path(uint64_t segment) const override {
     return dir_ + "/" + segment_file_name(segment);
   }
@@ -136,6 +143,7 @@ class SegmentsInDirectory final : public SegmentFiles {
 
   const std::string dir_;
   const std::shared_ptr<rocksdb::FileSystem> disk_;
+  const std::unique_ptr<OwnFile> own_ = own_file_in(dir_, disk_);
   std::unique_ptr<rocksdb::FSRandomRWFile> mark_;  // null: not open yet
 };
 

@@ -16,6 +16,8 @@
 
 namespace syntropy {
 
+class OwnFile;
+
 class SegmentFile {
  public:
   virtual ~SegmentFile() = default;
@@ -38,18 +40,21 @@ class SegmentFiles {
   Result<std::string> read(uint64_t segment) { return read_part(segment, 0, UINT64_MAX); }
   /// Makes an empty segment, also where one exists. Its name is durable when this returns.
   virtual Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) = 0;
-  /// Makes a segment durable that an earlier process has written.
-  virtual Status sync(uint64_t segment) = 0;
+  /// Cuts a segment to so many bytes, which it has, syncs it, and opens it for appends. No SegmentFile of it
+  /// may be open.
+  virtual Result<std::unique_ptr<SegmentFile>> reopen(uint64_t segment, uint64_t bytes) = 0;
   /// A segment that could not be removed, or that comes back after a crash, is removed at a start.
   virtual void remove(uint64_t segment) = 0;
   /// Makes a durable copy of the segment in another directory, which exists.
   virtual Status copy(uint64_t segment, const std::string& dir) = 0;
-  /// Replaces the synced mark (log_replay.h), whose size never changes. It survives the end of the process,
+  /// Replaces the synced mark (log_scan.h), whose size never changes. It survives the end of the process,
   /// and with `is_durable` the loss of power. After an error the former mark stays, or none. One call at a time.
   virtual void write_mark(std::string_view bytes, bool is_durable) = 0;
   /// Empty: there is none, or it can't be read.
   virtual std::string read_mark() = 0;
   virtual void remove_mark() = 0;
+  /// The file of the node's own records, on the same disk. It lives as long as this object.
+  virtual OwnFile& own_file() = 0;
   /// What messages call the segment.
   virtual std::string path(uint64_t segment) const = 0;
 };
