@@ -74,13 +74,13 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                     .shipping = [this] { relay_.send_marks(log(), gate(), true); }}),
       witness_marks_(
           parts.keyspace.engine(), parts.transport, parts.work, parts.random.next(),
-          {.promise =
-               [this](const NodeId& shard) {
-                 const bool is_stored = !unstored_ && !membership_->is_listening();
-                 return is_stored ? membership_->hosted_witnesses().promise(shard) : std::nullopt;
-               },
+          {.promise = [this](const NodeId& shard) { return promise_as_witness(shard); },
            .synced = [this](const NodeId& shard,
-                            const LogMark& mark) { membership_->set_witness_mark(shard, mark); }}),
+                            const LogMark& mark) { membership_->set_witness_mark(shard, mark); },
+           .acknowledged =
+               [this] {
+                 if (is_witness()) replication_.note_witness_mark();
+               }}),
       mover_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.clock, parts.random,
              options.mover,
              {.membership = [this]() -> Membership& { return *membership_; },
@@ -108,10 +108,8 @@ Status ClusterNode::start() {
   membership_->set_wall_ms(clock_.wall_ms());
   const AddressFact before = membership_->address();
   membership_->set_address(options_.address, now);
-  for (const ShardState& witness : membership_->hosted_witnesses().states()) {
-    if (Status loaded = witness_marks_.load(witness.shard); !loaded.ok()) return loaded;
-  }
-  const Status stored = store();
+  Status stored = load_witness_marks();
+  if (stored.ok()) stored = store();
   if (!stored.ok()) return stored;
   auto nobody = std::make_shared<Routing>();
   nobody->self = membership_->self();
@@ -187,11 +185,36 @@ Status ClusterNode::take_message(const Remote& from, uint8_t type, std::string_v
 // A set's witness is a node of its shard. Any other node sends and gets these messages as a witness's host.
 Status ClusterNode::take_witness_message(const NodeId& from, uint8_t type,
                                          std::string_view payload) {
-  if (type == kWitnessMarkType && !options_.membership.place.is_witness)
+  if (type == kWitnessMarkType) {
+    if (is_witness() && (from != membership_->primary() || !replication_.settled())) return {};
     return witness_marks_.on_mark(locate(from), membership_->shard_of(from), payload);
-  const bool is_hosted = type == kWitnessAckType && !membership_->place_of(from).is_witness;
-  return replication_.on_witness_message(is_hosted ? witness_id(from, membership_->shard()) : from,
-                                         type, payload);
+  }
+  const bool is_hosted = !membership_->place_of(from).is_witness;
+  return replication_.on_witness_ack(is_hosted ? witness_id(from, membership_->shard()) : from,
+                                     payload);
+}
+
+Status ClusterNode::load_witness_marks() {
+  for (const ShardState& witness : membership_->hosted_witnesses().states()) {
+    if (Status loaded = witness_marks_.load(witness.shard); !loaded.ok()) return loaded;
+  }
+  if (!is_witness()) return {};
+  const Status loaded = witness_marks_.load(shard_);
+  if (!loaded.ok() || !membership_->primary() || joining_ != StateStore::Keep::kLog) return loaded;
+  return witness_marks_.adopt(shard_, log().position());
+}
+
+std::optional<Promise> ClusterNode::promise_as_witness(const NodeId& shard) const {
+  if (unstored_) return std::nullopt;
+  if (is_witness() && shard && shard == membership_->shard()) return membership_->promise();
+  return membership_->is_listening() ? std::nullopt : membership_->hosted_witnesses().promise(shard);
+}
+
+OwnReplication ClusterNode::own_replication() const {
+  const OwnReplication own = replication_.own();
+  if (!is_witness()) return own;
+  const OwnReplication marked = witness_marks_.as_replication(membership_->shard(), own.clock);
+  return marked.complete || membership_->primary() ? marked : own;
 }
 
 Peer ClusterNode::locate(const NodeId& node) const {
@@ -322,7 +345,7 @@ void ClusterNode::on_alarm(TimeMs now) {
   if (replication_.next_deadline() <= now) replication_.tick(now);
   if (mover_.next_deadline() <= now) mover_.tick(now);
   if (standing_.is_due(now) &&
-      standing_.review(*membership_, replication_.own(), relay_.can_relay(), node_timeout_ms(), now)) {
+      standing_.review(*membership_, own_replication(), relay_.can_relay(), node_timeout_ms(), now)) {
     // A stream has no TCP timeout: it would resume long after the cut has ended.
     replication_.drop(membership_->primary());
   }
@@ -347,12 +370,12 @@ void ClusterNode::refresh(TimeMs now) {
         lost_ms);
     membership_->lose_time(lost_ms, now);
   }
-  OwnReplication own = replication_.own();
+  OwnReplication own = own_replication();
   own.complete = own.complete && joining_ == StateStore::Keep::kLog;
   const DiskActivity disk = work_.disk_activity();  // a sync that hangs never becomes the last one
   own.sync_ms = disk.waiting_ms >= node_timeout_ms() ? disk.waiting_ms : disk.last_sync_ms;
   membership_->set_replication(own, now);
-  const bool has_copy = own.complete && !own.owes && !options_.membership.place.is_witness;
+  const bool has_copy = own.complete && !own.owes && !is_witness();
   if (std::exchange(has_copy_, has_copy) != has_copy) routing_due_ = true;
 }
 
@@ -668,8 +691,10 @@ Status ClusterNode::reset(bool hard) {
   mover_.leave_role();
   // The node leads again when its new shard has elected it.
   was_replica ? replication_.empty_store() : replication_.stop();
+  // A shard that is formed anew may have the same id, and begins with the first term.
+  const Status cleared = witness_marks_.clear();
   obey_membership();
-  return Status();
+  return cleared;
 }
 
 // --- writes that wait: all for a manual failover, or those to slots that move --------------------

@@ -171,6 +171,11 @@ class ClusterNode final : public Cluster, private TransportHandler {
   /// A hosted witness is found at its host.
   Peer locate(const NodeId& node) const;
   Status take_witness_message(const NodeId& from, uint8_t type, std::string_view payload);
+  bool is_witness() const { return options_.membership.place.is_witness; }
+  Status load_witness_marks();
+  /// As WitnessMarks::Events::promise.
+  std::optional<Promise> promise_as_witness(const NodeId& shard) const;
+  OwnReplication own_replication() const;
   void refresh(TimeMs at);
   void report_progress();
   void obey(const MembershipReady& ready, TimeMs at);

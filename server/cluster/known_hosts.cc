@@ -1,20 +1,18 @@
 #include "server/cluster/known_hosts.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 #include <vector>
 
 #include "rpc/host_cache.h"
 #include "server/system/logger.h"
-#include "storage/row/local_keys.h"
 
 namespace syntropy {
 
 KnownHosts::KnownHosts(Transport& transport, Engine& engine, StoreWork& work, std::string_view name)
-    : transport_(transport), engine_(engine), work_(work), key_(meta_key(name)) {
+    : transport_(transport), engine_(engine), work_(work), name_(name) {
   // Without the record, the node only needs DNS for its first dials.
-  if (!engine_.get(key_, ReadTier::kDisk, &stored_).ok()) stored_.clear();
+  if (const auto record = engine_.get_own(name_); record.ok()) stored_ = record->value_or("");
   if (HostCache* const cache = transport_.host_cache()) cache->restore(stored_);
 }
 
@@ -60,12 +58,7 @@ void KnownHosts::store(std::string record) {
         logger().info("the addresses of {} host names are stored, in case DNS fails", names);
     });
   };
-  work_.change([this, record = std::move(record), end] {
-    const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-    batch->put(key_, record);
-    const Status written = engine_.write(*batch);
-    written.ok() ? work_.when_synced(end) : end(written);
-  });
+  work_.store_own([this, record = std::move(record), end] { end(engine_.put_own(name_, record)); });
 }
 
 std::set<std::string> member_hosts(const Membership& membership) {

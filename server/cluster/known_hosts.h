@@ -1,7 +1,7 @@
 // KnownHosts: tells a transport's HostCache (rpc/host_cache.h) the names of a node's peers, and keeps
 // their last good answers over a restart.
 //
-// The answers are in a meta record of their own. A store may lack it.
+// The answers are in one of the node's own records (Engine::get_own()). A store may lack it.
 //
 // Thread safety: the transport's loop; the constructor before the transport starts.
 #pragma once
@@ -21,7 +21,7 @@ namespace syntropy {
 
 class KnownHosts {
  public:
-  /// Restores the answers from the meta record `name`. The references outlive this and its jobs.
+  /// Restores the answers from the record `name`. The references outlive this and its jobs.
   KnownHosts(Transport& transport, Engine& engine, StoreWork& work, std::string_view name);
 
   /// Call it often. `hosts` gives those that this node may have to dial. The transport's alarm must be
@@ -38,7 +38,7 @@ class KnownHosts {
   Transport& transport_;
   Engine& engine_;
   StoreWork& work_;
-  const std::string key_;
+  const std::string name_;
   std::string stored_;  // the record as it is on disk
   bool is_storing_ = false;
   bool is_stale_ = false;      // as the log has said last

@@ -3,7 +3,9 @@
 #include <array>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "membership/shard/hosted_witnesses.h"
 #include "server/cluster/replication/tail/known_commit.h"
@@ -11,25 +13,22 @@
 #include "storage/engine/wal/log_format.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/log/replication_log.h"
-#include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
 namespace {
 
-std::string state_record_key() { return meta_key("cluster/state"); }
-std::string joining_record_key() { return meta_key("cluster/joining"); }
-std::string lost_clock_record_key() { return meta_key("cluster/lost-clock"); }
-std::string known_damage_record_key() { return meta_key("cluster/damaged-logs"); }
-std::string shard_record_key() { return meta_key("cluster/shard"); }
-std::string witnesses_record_key() { return meta_key("cluster/witnesses"); }
+constexpr std::string_view kStateRecord = "cluster/state";
+constexpr std::string_view kJoiningRecord = "cluster/joining";
+constexpr std::string_view kLostClockRecord = "cluster/lost-clock";
+constexpr std::string_view kKnownDamageRecord = "cluster/damaged-logs";
+constexpr std::string_view kShardRecord = "cluster/shard";
+constexpr std::string_view kWitnessesRecord = "cluster/witnesses";
 
 Result<ShardState> read_shard_state(Engine& engine) {
-  std::string bytes;
-  const Status read = engine.get(shard_record_key(), ReadTier::kDisk, &bytes);
-  if (read.is(StatusCode::kNotFound)) return ShardState();
-  if (!read.ok()) return read;
-  return decode_shard_state(bytes);
+  const Result<std::optional<std::string>> record = engine.get_own(kShardRecord);
+  if (!record.ok()) return record.status();
+  return *record ? decode_shard_state(**record) : ShardState();
 }
 
 // The node may have forgotten what it has promised, as a member and as each witness that it hosts.
@@ -42,18 +41,17 @@ void start_recovering(MembershipState* membership) {
 Result<bool> has_new_damage(Engine& engine) {
   const auto counted = read_record(engine, damaged_logs_record_key());
   if (!counted.ok()) return counted.status();
-  const auto known = read_record(engine, known_damage_record_key());
+  const auto known = engine.get_own(kKnownDamageRecord);
   if (!known.ok()) return known.status();
   return *counted != *known;
 }
 
 // 0 if there is no such record.
 Result<HlcStamp> read_lost_clock(Engine& engine) {
-  std::string bytes;
-  const Status read = engine.get(lost_clock_record_key(), ReadTier::kDisk, &bytes);
-  if (read.is(StatusCode::kNotFound)) return HlcStamp{0};
-  if (!read.ok()) return read;
-  const Result<uint64_t> stamp = decode_u64(bytes);
+  const Result<std::optional<std::string>> record = engine.get_own(kLostClockRecord);
+  if (!record.ok()) return record.status();
+  if (!*record) return HlcStamp{0};
+  const Result<uint64_t> stamp = decode_u64(**record);
   if (stamp.ok() && *stamp <= kLastStamp) return stamp;
   return Status::corruption("the record cluster/lost-clock is ill-formed");
 }
@@ -70,11 +68,10 @@ std::optional<StateStore::Keep> decode_joining(std::string_view bytes) {
 }  // namespace
 
 Result<std::optional<StateStore::Stored>> StateStore::load() const {
-  std::string bytes;
-  Status read = engine_.get(state_record_key(), ReadTier::kDisk, &bytes);
-  if (read.is(StatusCode::kNotFound)) return std::optional<Stored>();
-  if (!read.ok()) return read;
-  Result<MembershipState> membership = decode_membership_state(bytes);
+  const Result<std::optional<std::string>> state = engine_.get_own(kStateRecord);
+  if (!state.ok()) return state.status();
+  if (!*state) return std::optional<Stored>();
+  Result<MembershipState> membership = decode_membership_state(**state);
   if (!membership.ok()) return membership.status();
   const Result<HlcStamp> lost_clock = read_lost_clock(engine_);
   if (!lost_clock.ok()) return lost_clock.status();
@@ -82,7 +79,7 @@ Result<std::optional<StateStore::Stored>> StateStore::load() const {
   Result<ShardState> shard = read_shard_state(engine_);
   if (!shard.ok()) return shard.status();
   membership->shard = std::move(*shard);
-  const Result<std::optional<std::string>> hosted = read_record(engine_, witnesses_record_key());
+  const Result<std::optional<std::string>> hosted = engine_.get_own(kWitnessesRecord);
   if (!hosted.ok()) return hosted.status();
   if (const std::optional<std::string>& record = *hosted) {
     Result<std::vector<ShardState>> witnesses = decode_witnesses(*record);
@@ -94,10 +91,10 @@ Result<std::optional<StateStore::Stored>> StateStore::load() const {
   if (!is_damaged.ok()) return is_damaged.status();
   if (*is_damaged) start_recovering(&*membership);
   Stored stored{std::move(*membership)};
-  read = engine_.get(joining_record_key(), ReadTier::kDisk, &bytes);
-  if (read.is(StatusCode::kNotFound)) return std::optional<Stored>(std::move(stored));
-  if (!read.ok()) return read;
-  const std::optional<Keep> joining = decode_joining(bytes);
+  const Result<std::optional<std::string>> kept = engine_.get_own(kJoiningRecord);
+  if (!kept.ok()) return kept.status();
+  if (!*kept) return std::optional<Stored>(std::move(stored));
+  const std::optional<Keep> joining = decode_joining(**kept);
   if (!joining) return Status::corruption("the record cluster/joining is ill-formed");
   stored.joining = *joining;
   return std::optional<Stored>(std::move(stored));
@@ -148,29 +145,24 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
   const Result<std::optional<std::string>> damage =
       has_saved_ ? std::optional<std::string>() : read_record(engine_, damaged_logs_record_key());
   if (!damage.ok()) return damage.status();
-  const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-  if (*damage) batch->put(known_damage_record_key(), **damage);
-  batch->put(state_record_key(), encode(membership));
-  batch->put(lost_clock_record_key(), encode_u64(membership.lost_clock));
-  batch->put(shard_record_key(), encode(membership.shard));
-  batch->put(witnesses_record_key(), encode_witnesses(membership.witnesses));
-  if (joining == Keep::kLog) {
-    batch->erase(joining_record_key());
-  } else {
-    batch->put(joining_record_key(), std::string(1, static_cast<char>(joining)));
-  }
-  const Status written = engine_.write(*batch);
-  has_saved_ = has_saved_ || written.ok();
-  return written.ok() ? engine_.sync() : written;
+  std::vector<OwnChange> changes{{kStateRecord, encode(membership)},
+                                 {kLostClockRecord, encode_u64(membership.lost_clock)},
+                                 {kShardRecord, encode(membership.shard)},
+                                 {kWitnessesRecord, encode_witnesses(membership.witnesses)},
+                                 {kJoiningRecord}};
+  if (joining != Keep::kLog) changes.back().value = std::string(1, static_cast<char>(joining));
+  if (*damage) changes.push_back({kKnownDamageRecord, **damage});
+  // The state speaks of the rows: it claims the slots that have come, and says that a store is ready to follow.
+  Status done = engine_.sync();
+  if (done.ok()) done = engine_.write_own(changes);
+  has_saved_ = has_saved_ || done.ok();
+  return done;
 }
 
 Status StateStore::erase() {
-  const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-  for (const std::string& key :
-       {state_record_key(), joining_record_key(), lost_clock_record_key(), shard_record_key(), witnesses_record_key()})
-    batch->erase(key);
-  const Status written = engine_.write(*batch);
-  return written.ok() ? engine_.sync() : written;
+  return engine_.write_own(std::array{OwnChange{kStateRecord}, OwnChange{kJoiningRecord},
+                                      OwnChange{kLostClockRecord}, OwnChange{kShardRecord},
+                                      OwnChange{kWitnessesRecord}});
 }
 
 }  // namespace syntropy

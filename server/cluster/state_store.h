@@ -1,7 +1,7 @@
 // StateStore: where a node keeps what its membership must remember (membership/membership_state.h):
-// in meta records of the store itself, so that identity and data are never apart.
+// among the node's own records (Engine::get_own()), which lie in the store's directory.
 //
-//   meta record         value
+//   record              value
 //   cluster/state       state (membership/membership_state.h)
 //   cluster/lost-clock  stamp:u64    MembershipState::lost_clock; 0 if the record is missing
 //   cluster/shard       state (membership/shard/shard_state.h); nothing is remembered if it is missing
@@ -45,7 +45,7 @@ class StateStore {
   /// no election any more. Nullopt: it isn't, or no longer says that it is, a node of a cluster. The
   /// caller makes it durable.
   Result<std::optional<NodeId>> lose_rows(Random& random);
-  /// Ok: it is durable.
+  /// Ok: it is durable, and so is all that was committed before the call.
   Status save(const MembershipState& membership, Keep joining);
   /// Removes the node's identity, and all that it knows of other nodes. Ok: that is durable.
   Status erase();

@@ -14,7 +14,6 @@
 #include "server/system/logger.h"
 #include "storage/base/text.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
@@ -25,7 +24,7 @@ constexpr uint64_t kProvenAfterMs = 5000;  // a link that lasts so long behind i
 constexpr uint64_t kCauseCheckMs = 1000;   // a multiple of kPollMs
 constexpr size_t kReadBytes = size_t{1} << 18;
 
-std::string record_key() { return meta_key("redis/upstream"); }
+constexpr std::string_view kUpstreamRecord = "redis/upstream";
 
 Status broken(const std::string& what) { return Status::io_error(what); }
 Status broken(const Status& why) { return broken(std::string(why.message())); }
@@ -89,13 +88,13 @@ RedisFollower::RedisFollower(ServerContext& server) : server_(server) {}
 RedisFollower::~RedisFollower() { end_thread(); }
 
 Status RedisFollower::resume() {
-  std::string record;
-  const Status read = server_.engine.get(record_key(), ReadTier::kDisk, &record);
-  if (read.is(StatusCode::kNotFound)) {
+  const Result<std::optional<std::string>> stored = server_.engine.get_own(kUpstreamRecord);
+  if (!stored.ok()) return stored.status();
+  if (!*stored) {
     suggest_import(server_);
     return Status();
   }
-  if (!read.ok()) return read;
+  const std::string& record = **stored;
   if (server_.forwards_requests) {
     // Another member may have taken writes since, which a new copy would replace.
     logger().warn("this member no longer follows the redis-server at {}", record);
@@ -185,17 +184,15 @@ void RedisFollower::start(std::string host, uint16_t port) {
 
 // Synced: after a restart this node must not take its keys for its own.
 Status RedisFollower::remember(const std::string& host, uint16_t port) {
-  const std::unique_ptr<EngineBatch> batch = server_.engine.new_batch();
-  batch->put(record_key(), fmt::format("{} {}", host, port));
-  const Status written = server_.engine.write(*batch);
-  return written.ok() ? server_.engine.sync() : written;
+  const Status healthy = server_.engine.health();
+  if (!healthy.ok()) return healthy;
+  return server_.engine.put_own(kUpstreamRecord, fmt::format("{} {}", host, port));
 }
 
+// The keys that it has copied are synced first, because no restart copies them again.
 Status RedisFollower::forget() {
-  const std::unique_ptr<EngineBatch> batch = server_.engine.new_batch();
-  batch->erase(record_key());
-  const Status written = server_.engine.write(*batch);
-  return written.ok() ? server_.engine.sync() : written;
+  const Status synced = server_.engine.sync();
+  return synced.ok() ? server_.engine.put_own(kUpstreamRecord, std::nullopt) : synced;
 }
 
 void RedisFollower::run() {

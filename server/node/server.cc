@@ -35,6 +35,7 @@
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/store_home.h"
+#include "storage/log/backup_item.h"
 
 namespace syntropy {
 namespace {
@@ -96,6 +97,9 @@ StoreMender::Peers shard_as_peers(const ServerContext& server) {
           },
           [&server](const std::string& peer, const TreeLeaf& leaf) {
             return fetch_leaf(*server.proxy, peer, leaf);
+          },
+          [&server](const std::string& peer, uint16_t slot) {
+            return fetch_index(*server.proxy, peer, slot);
           }};
 }
 
@@ -158,6 +162,10 @@ Status Server::open_store() {
   RocksOptions rocks = rocks_options(config->storage);
   rocks.max_open_files = descriptors_.max_open_files;
   rocks.write_buffer_bytes = write_buffer_bytes_ = DiskKeeper::prepare_start(config->storage);
+  rocks.awaits_listener = config->storage.merkle_trees;
+  const bool archives = !config->backup.to.empty() && !config->cluster.is_witness;
+  // The archive may lack the end of the log, and says only later how much of it must stay.
+  if (archives) rocks.backlog_bytes = kMaxArchiveLagBytes;
   const auto open_engine = [&]() -> Result<Engine*> {
     Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
     if (!engine.ok()) return engine.status();
@@ -180,6 +188,7 @@ Status Server::open_store() {
       syntropy::open_store(open_engine, clock_, purge_, options, random, if_member(*config));
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
+  if (archives) ++keyspace_->interest().in_archive;
   logger().info("opened the store in {}{}", config->storage.dir,
                 options.replicated ? "; deleted keys are kept until all replicas have them" : "");
   return open_trees();
@@ -187,7 +196,7 @@ Status Server::open_store() {
 
 Status Server::open_trees() {
   const auto config = config_.current();
-  if (!config->storage.merkle_trees) return keyspace_->forget_commit_numbers();
+  if (!config->storage.merkle_trees) return {};
   RowTreesOptions options;
   options.dir = config->storage.dir + "/trees";
   Result<std::unique_ptr<RowTrees>> trees = RowTrees::open(*keyspace_, options);
@@ -263,6 +272,7 @@ void Server::make_services() {
   context_->trees = trees_.get();
   context_->apply_spools = [this] { upkeep_->apply_spools(); };
   mender_ = std::make_unique<StoreMender>(*engine_, trees_.get(), shard_as_peers(*context_));
+  context_->mender = mender_.get();
   workers_ = std::make_unique<Workers>(*stats_, io_threads, workers);
   threads_ = std::make_unique<IoPool>(io_threads, config->general.io_threads != 0, *context_,
                                       *durability_, *workers_, stall_until_us_);
@@ -588,7 +598,7 @@ void Server::on_timer() {
   memory_->tend(trees_ ? trees_->bytes() : 0);
   upkeep_->sweep_cache();
   upkeep_->warm_cache();
-  mender_->tend();
+  mender_->tend(now_ms, static_cast<uint64_t>(config_.current()->storage.cold_check_seconds) * 1000);
   watch_health(now_ms);
   end_taking_back();
   upkeep_->settle_purge();

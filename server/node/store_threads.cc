@@ -20,7 +20,10 @@ JobThreads lane_named(const char* name) {
 }  // namespace
 
 StoreThreads::StoreThreads(Durability& durability)
-    : durability_(durability), changes_(lane_named("replication")), reads_(lane_named("rows")) {}
+    : durability_(durability),
+      changes_(lane_named("replication")),
+      reads_(lane_named("rows")),
+      own_(lane_named("own-records")) {}
 
 StoreThreads::~StoreThreads() { stop(); }
 
@@ -41,6 +44,7 @@ void StoreThreads::change(std::function<void()> job) {
 void StoreThreads::stop() {
   changes_.abandon();
   reads_.abandon();
+  own_.abandon();
 }
 
 void StoreThreads::when_durable(std::function<void(const Status&)> done) {

@@ -1,4 +1,4 @@
-// StoreThreads: StoreWork on two threads, one for each lane, with the server's Durability.
+// StoreThreads: StoreWork on threads, one for each lane and one for the node's own records, with the server's Durability.
 //
 // Thread safety: any thread; stop() by the one that owns it.
 #pragma once
@@ -26,12 +26,17 @@ class StoreThreads final : public StoreWork {
   void when_synced(std::function<void(const Status&)> done) override {
     durability_.await_sync(std::move(done));
   }
+  void sync_in_job(std::function<void(const Status&)> done) override {
+    durability_.sync_here_or_await(std::move(done));
+  }
+  void store_own(std::function<void()> job) override { own_.post(std::move(job)); }
   DiskActivity disk_activity() const override { return durability_.disk_activity(); }
 
  private:
   Durability& durability_;
   JobThreads changes_;
   JobThreads reads_;
+  JobThreads own_;
 };
 
 }  // namespace syntropy

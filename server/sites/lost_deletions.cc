@@ -1,19 +1,17 @@
 #include "server/sites/lost_deletions.h"
 
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "server/cluster/trees/tree_verifier.h"
 #include "server/system/logger.h"
-#include "storage/keyspace/stored_records.h"
-#include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
 
-std::string deletions_record_key() { return meta_key("site/deletions"); }
+constexpr std::string_view kDeletionsRecord = "site/deletions";
 
 // Returns whether a leaf of these slots differed from its rows.
 Result<bool> rebuild_if_wrong(RowTrees& trees, const SlotRange& range) {
@@ -30,7 +28,7 @@ Result<bool> rebuild_if_wrong(RowTrees& trees, const SlotRange& range) {
 }  // namespace
 
 Result<DeletionState> read_deletion_state(Engine& engine) {
-  const Result<std::optional<std::string>> record = read_record(engine, deletions_record_key());
+  const Result<std::optional<std::string>> record = engine.get_own(kDeletionsRecord);
   if (!record.ok()) return record.status();
   if (!*record) return DeletionState::kUnchecked;
   const std::string& bytes = **record;
@@ -40,10 +38,10 @@ Result<DeletionState> read_deletion_state(Engine& engine) {
 }
 
 Status write_deletion_state(Engine& engine, DeletionState state) {
-  const std::unique_ptr<EngineBatch> batch = engine.new_batch();
-  batch->put(deletions_record_key(), std::string(1, static_cast<char>(state)));
-  const Status written = engine.write(*batch);
-  return written.ok() ? engine.sync() : written;
+  // The state speaks of the rows, so they are durable first.
+  const Status synced = engine.sync();
+  if (!synced.ok()) return synced;
+  return engine.put_own(kDeletionsRecord, std::string(1, static_cast<char>(state)));
 }
 
 Result<DeletionState> check_deletions(RowTrees& trees) {
@@ -59,6 +57,8 @@ Result<DeletionState> check_deletions(RowTrees& trees) {
     if (!was_wrong.ok()) return was_wrong.status();
     if (*was_wrong) state = DeletionState::kLost;
   }
+  // The trees of an older version have been replaced, but their count of rows is known.
+  if (trees.stats().rows < trees.rows_of_old_trees().value_or(0)) state = DeletionState::kLost;
   // The trees come first, because no later start checks them again.
   Status done = trees.save();
   if (done.ok()) done = write_deletion_state(engine, state);

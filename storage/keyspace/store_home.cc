@@ -3,14 +3,13 @@
 #include <sys/stat.h>
 #include <xxhash.h>
 
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
 
 #include "storage/base/random.h"
-#include "storage/keyspace/stored_records.h"
-#include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
@@ -39,13 +38,37 @@ Result<uint64_t> home_of(const std::string& dir) {
 Status forget_writer_of_copy(Engine& engine, const std::string& dir) {
   const Result<uint64_t> home = home_of(dir);
   if (!home.ok()) return home.status();
-  const Result<std::optional<std::string>> stored = read_record(engine, home_record_key());
+  const Result<std::optional<std::string>> stored = engine.get_own(kHomeRecord);
   if (!stored.ok() || *stored == encode_u64(*home)) return stored.status();
-  // Keyspace::open() syncs the new id, and this batch with it.
-  const std::unique_ptr<EngineBatch> batch = engine.new_batch();
-  batch->erase(writer_record_key());
-  batch->put(home_record_key(), encode_u64(*home));
-  return engine.write(*batch);
+  return engine.write_own(
+      std::array{OwnChange{kWriterRecord}, OwnChange{kHomeRecord, encode_u64(*home)}});
+}
+
+Result<WriterId> claim_writer_id(Engine& engine, WriterId new_id, bool is_replicated) {
+  const Result<std::optional<std::string>> record = engine.get_own(kWriterRecord);
+  if (!record.ok()) return record.status();
+  const Result<uint64_t> stored = *record ? decode_u64(**record) : uint64_t{0};
+  if (!stored.ok()) return stored.status();
+  const Result<std::optional<std::string>> clean = engine.get_own(kCleanRecord);
+  if (!clean.ok()) return clean.status();
+  const bool has_lost_nothing = clean->has_value() && !engine.stats().has_damaged_log;
+  const bool keeps = *stored != 0 && (has_lost_nothing || !is_replicated);
+  const WriterId id = keeps ? *stored : new_id;
+  if (keeps && !clean->has_value()) return id;
+  // No row may be stamped with an id that the loss of power could take back.
+  const Status written = engine.write_own(
+      std::array{OwnChange{kWriterRecord, encode_u64(id)}, OwnChange{kCleanRecord}});
+  if (!written.ok()) return written;
+  return id;
+}
+
+Status note_clean_stop(Engine& engine) {
+  const Status synced = engine.sync();
+  return synced.ok() ? engine.put_own(kCleanRecord, "") : synced;
+}
+
+Status forget_writer_id(Engine& engine) {
+  return engine.write_own(std::array{OwnChange{kWriterRecord}, OwnChange{kCleanRecord}});
 }
 
 WriterId new_writer_id() {

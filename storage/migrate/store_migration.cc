@@ -1,10 +1,16 @@
 #include "storage/migrate/store_migration.h"
 
+#include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "storage/base/format_level.h"
+#include "storage/engine/commit_log.h"
 #include "storage/engine/lineage.h"
 #include "storage/engine/rocks/migrate/old_format.h"
 #include "storage/row/local_keys.h"
@@ -22,39 +28,61 @@ Result<bool> find_record(Engine& engine, const std::string& key, std::string* va
 
 // 0: the store is new, or its version has recorded no level.
 Result<uint64_t> read_format_level(Engine& engine) {
-  std::string record;
-  const Result<bool> found = find_record(engine, format_level_record_key(), &record);
-  if (!found.ok()) return found.status();
-  if (!*found) return uint64_t{0};
-  return decode_u64(record);
+  const Result<std::optional<std::string>> record = engine.get_own(kFormatLevelRecord);
+  if (!record.ok()) return record.status();
+  return *record ? decode_u64(**record) : uint64_t{0};
+}
+
+bool is_follower(Engine& engine) {
+  return engine.log() != nullptr && engine.log()->state().role == LogRole::kFollower;
+}
+
+// A member starts as a follower, which commits nothing. Its tables have all that the older version wrote.
+Status change_old_records(Engine& engine, std::span<const TableRecord> records) {
+  if (is_follower(engine)) return engine.log()->write_to_tables(records);
+  const std::unique_ptr<EngineBatch> batch = engine.new_batch();
+  for (const TableRecord& record : records)
+    record.value ? batch->put(record.key, *record.value) : batch->erase(record.key);
+  return engine.write(*batch);
 }
 
 // A merging shard may have kept 256 MiB of them. The rows hold all that those transactions wrote.
 Status erase_unit_records(Engine& engine) {
-  constexpr int kRecordsPerBatch = 1024;
+  constexpr size_t kRecordsPerBatch = 1024;
   const std::string begin = meta_key("unit/");
   const std::unique_ptr<EngineIterator> at = engine.iterate(begin, meta_key("unit0"), nullptr);
   for (at->seek(begin); at->valid();) {
-    const std::unique_ptr<EngineBatch> batch = engine.new_batch();
-    for (int count = 0; count < kRecordsPerBatch && at->valid(); ++count, at->next())
-      batch->erase(at->key());
-    if (Status written = engine.write(*batch); !written.ok()) return written;
+    std::vector<std::string> keys;
+    for (; keys.size() < kRecordsPerBatch && at->valid(); at->next()) keys.emplace_back(at->key());
+    std::vector<TableRecord> erased;
+    erased.reserve(keys.size());
+    for (const std::string& key : keys) erased.push_back({key, std::nullopt});
+    if (Status written = change_old_records(engine, erased); !written.ok()) return written;
   }
   return at->status();
 }
 
-// A node with that offset had rows of another shard. Now such a node owes any row, and to no lineage.
-Status stage_owed_rows(Engine& engine, EngineBatch& batch) {
-  constexpr uint64_t kAnyForeignRowOffset = UINT64_MAX - 1;
+Status erase_old_record(Engine& engine, std::string_view name) {
+  const std::string key = meta_key(name);
   std::string record;
-  const Result<bool> found = find_record(engine, log_offset_record_key(), &record);
+  const Result<bool> found = find_record(engine, key, &record);
+  if (!found.ok() || !*found) return found.status();
+  return change_old_records(engine, std::array{TableRecord{key, std::nullopt}});
+}
+
+// A node with that offset had rows of another shard. Now such a node owes any row, and to no lineage.
+Status replace_foreign_rows_offset(Engine& engine) {
+  constexpr uint64_t kAnyForeignRowOffset = UINT64_MAX - 1;
+  const std::string key = log_offset_record_key();
+  std::string record;
+  const Result<bool> found = find_record(engine, key, &record);
   if (!found.ok() || !*found) return found.status();
   LogPosition position;
   if (Status decoded = decode_position(record, &position); !decoded.ok()) return decoded;
   if (!position.owed || position.owed->offset != kAnyForeignRowOffset) return {};
   position.owed = LogPoint{LineageId(), kAnyRow};
-  batch.put(log_offset_record_key(), encode_position(position));
-  return {};
+  record = encode_position(position);
+  return change_old_records(engine, std::array{TableRecord{key, record}});
 }
 
 }  // namespace
@@ -68,14 +96,13 @@ Status migrate_store(Engine& engine) {
                                     std::to_string(*level) +
                                     ", which a newer version wrote: start that version");
   }
-  if (Status erased = erase_unit_records(engine); !erased.ok()) return erased;
-  const std::unique_ptr<EngineBatch> batch = engine.new_batch();
-  if (Status staged = stage_owed_rows(engine, *batch); !staged.ok()) return staged;
-  batch->erase(meta_key("replication/received"));
-  // No sync is needed: after a crash, a store has a prefix of its batches. So whatever this version
-  // writes later is there only with the level.
-  batch->put(format_level_record_key(), encode_u64(kOwnLevel));
-  return engine.write(*batch);
+  Status done = erase_unit_records(engine);
+  if (done.ok()) done = erase_old_record(engine, "replication/received");
+  if (done.ok()) done = erase_old_record(engine, "commits");
+  if (done.ok()) done = replace_foreign_rows_offset(engine);
+  // The level is in another file than the steps, so they must be durable first.
+  if (done.ok()) done = is_follower(engine) ? engine.flush() : engine.sync();
+  return done.ok() ? engine.put_own(kFormatLevelRecord, encode_u64(kOwnLevel)) : done;
 }
 
 Result<bool> has_held_parts(Engine& engine) {
@@ -88,11 +115,11 @@ Result<bool> has_held_parts(Engine& engine) {
 }
 
 Result<bool> is_older_than_homes(Engine& engine) {
-  std::string value;
-  const Result<bool> has_home = find_record(engine, home_record_key(), &value);
-  if (!has_home.ok()) return has_home.status();
-  if (*has_home) return false;
-  return find_record(engine, writer_record_key(), &value);
+  const Result<std::optional<std::string>> home = engine.get_own(kHomeRecord);
+  if (!home.ok()) return home.status();
+  const Result<std::optional<std::string>> writer = engine.get_own(kWriterRecord);
+  if (!writer.ok()) return writer.status();
+  return writer->has_value() && !home->has_value();
 }
 
 }  // namespace syntropy

@@ -3,9 +3,9 @@
 //
 // migrate_store() takes these steps. Each may be repeated:
 //   1. It erases the records `unit/`, in which versions 1.x logged the transactions of a merging shard.
-//   2. In one batch, it erases the record `replication/received`, replaces the second offset that such a shard
-//      had for "any row is owed" by kAnyRow (storage/engine/lineage.h), and records kFormatLevel. From then on,
-//      the older versions refuse the store.
+//   2. It erases the records `replication/received` and `commits`, and replaces the second offset that such a
+//      shard had for "any row is owed" by kAnyRow (storage/engine/lineage.h).
+//   3. When all that is durable, it records kFormatLevel among the node's own records.
 //
 // Invariant: a store that has the level has had all steps. So after a kill, the next start goes on.
 //

@@ -1,9 +1,8 @@
-// Local keys: records of the engine that belong to this node alone and are not rows. They share the
-// engine with the rows and lie behind them: no row key begins with a byte above 0x3F.
+// Local keys: records of the engine that describe a store, and are not rows. They share the engine with the rows
+// and lie behind them: no row key begins with a byte above 0x3F.
 //
-//   meta record    := 0x80 name                               name: ASCII; docs/internals/row-format.md lists
-//   them expiry record  := 0x81 expires_at_ms:u64 row_key          (big-endian, so they ascend by
-//   time)
+//   meta record    := 0x80 name                          name: ASCII; docs/internals/row-format.md lists them
+//   expiry record  := 0x81 expires_at_ms:u64 row_key     (big-endian, so they ascend by time)
 //
 // Behind them lie the records of large values (storage/row/part_records.h).
 //
@@ -26,7 +25,7 @@ inline constexpr char kExpiryPrefix = '\x81';
 
 /// The value of the meta record `format`, which says how a store's files are read: the tables together with
 /// the write-ahead log of storage/engine/logged/. A store with a greater number is refused.
-inline constexpr uint32_t kStoreFormat = 3;
+inline constexpr uint32_t kStoreFormat = 4;
 
 inline std::string encode_format(uint32_t format) {
   std::string bytes;
@@ -48,10 +47,6 @@ inline std::string meta_key(std::string_view name) {
 
 /// The empty meta record which says that the store has held a value in parts.
 inline std::string parts_record_key() { return meta_key("parts"); }
-/// Holds a hash of where the store was last opened (storage/keyspace/store_home.h).
-inline std::string home_record_key() { return meta_key("home"); }
-/// Holds the FormatLevel of the last version that has opened the store.
-inline std::string format_level_record_key() { return meta_key("format-level"); }
 
 /// Appends the key of the expiry record of `row_key` to `out`.
 inline void encode_expiry_key(uint64_t expires_at_ms, std::string_view row_key, std::string* out) {

@@ -22,8 +22,6 @@ Status malformed(std::string_view record) {
 
 }  // namespace
 
-std::string writer_record_key() { return meta_key("writer"); }
-std::string clean_record_key() { return meta_key("clean"); }
 std::string clock_record_key() { return meta_key("clock"); }
 
 std::string promise_record_key() { return meta_key("promise"); }
@@ -34,7 +32,6 @@ std::string watermark_record_key() { return meta_key("watermark"); }
 std::string overrun_record_key() { return meta_key("overrun"); }
 std::string databases_record_key() { return meta_key("databases"); }
 std::string purged_record_key() { return meta_key("purged"); }
-std::string commits_record_key() { return meta_key("commits"); }
 std::string log_offset_record_key() { return meta_key("replication/offset"); }
 std::string log_history_record_key() { return meta_key("replication/history"); }
 std::string early_reply_record_key() { return meta_key("replication/early-reply"); }

@@ -2,8 +2,6 @@
 // (storage/row/local_keys.h). Integers are little-endian.
 //
 //   name          value
-//   writer        id:u64                        this node's writer id
-//   clean         (empty)                       the last shutdown lost nothing; gone once started
 //   clock         stamp:u64                     bound of the hybrid logical clock
 //   ahead         stamp:u64                     not below any row's stamp that the clock did not
 //                                               follow
@@ -13,11 +11,17 @@
 //   overrun       until_ms:u64 returns:u8       it once was drained further, by a clock that was
 //                                               ahead; none: it wasn't
 //   purged        stamp:u64                     rows that died at or before it may be gone for good
-//   commits       commits:u64                   commits that changed rows while a listener was told
 //   databases     physical:u16 * n              physical number of each logical database
 //   replication/offset, replication/history, replication/early-reply    storage/log/replication_log.h
 //   count/db:u16be   keys:u64 expiring:u64      counted keys of a physical database
 //   flush/db:u16be   stamp:u64                  rows of it up to this stamp are flushed
+//
+// These are among the node's own records (Engine::get_own()):
+//
+//   writer        id:u64                        this node's writer id
+//   clean         (empty)                       the last shutdown lost nothing; gone once started
+//   home          hash:u64                      of where the store was last opened (store_home.h)
+//   format-level  level:u64                     the FormatLevel of the last version that has opened the store
 //
 // The value of an expiry record is the stamp:u64 of its row's version.
 //
@@ -34,8 +38,11 @@
 
 namespace syntropy {
 
-std::string writer_record_key();
-std::string clean_record_key();
+inline constexpr std::string_view kWriterRecord = "writer";
+inline constexpr std::string_view kCleanRecord = "clean";
+inline constexpr std::string_view kHomeRecord = "home";
+inline constexpr std::string_view kFormatLevelRecord = "format-level";
+
 std::string clock_record_key();
 std::string ahead_record_key();
 std::string promise_record_key();
@@ -44,7 +51,6 @@ std::string watermark_record_key();
 std::string overrun_record_key();
 std::string databases_record_key();
 std::string purged_record_key();
-std::string commits_record_key();
 std::string log_offset_record_key();
 std::string log_history_record_key();
 std::string early_reply_record_key();

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage/row/local_keys.h"
-
 namespace syntropy::testing {
 
 void DiskTrouble::keep_copy() {
@@ -140,19 +138,15 @@ bool DiskTrouble::may_lose(SimNode& node, DiskLoss loss) {
   if (!node.up() || !node.can_start() || has_last_copy(node)) return false;
   // Nobody remembers the slots of a forgotten node but its own disk.
   const bool is_remembered = !world_.is_forgotten(node) && is_known(node);
-  std::string state;
   switch (loss) {
     case DiskLoss::kOldCopy:
       return copies_[node.index()] != nullptr;
-    case DiskLoss::kEmptied:
-      return is_remembered;
     case DiskLoss::kLostFile:
       return true;
+    case DiskLoss::kEmptied:
     case DiskLoss::kFlippedBit:
     case DiskLoss::kCutLog:
-      // The node must still know who it is.
-      return is_remembered &&
-             node.disk().tables().get_durable(meta_key("cluster/state"), &state).ok();
+      return is_remembered;
   }
   return false;
 }

@@ -5,7 +5,7 @@
 
 #include "server/cluster/announce_disk.h"
 #include "server/cluster/opening/open_store.h"
-#include "server/cluster/replication/term_lineage.h"
+#include "storage/engine/commit_log.h"
 #include "storage/feed/feed_listing.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
@@ -87,7 +87,8 @@ ClusterNodeOptions SimNode::cluster_options() {
   if (frontend_ != nullptr) options.relay = frontend_->relay_events();
   if (shared_settings_) options.settings = &shared_settings_->table();
   SlotExportOptions& moves = options.mover.exports;
-  moves.stream = session.stream;
+  moves.batches = {.max_rows = 8, .max_bytes = 4 * 1024, .max_changes = 32};
+  moves.frame_bytes = 2 * 1024;
   moves.few_rows = 3;
   moves.short_ms = 1;
   moves.pause_ms = 200;
@@ -330,31 +331,35 @@ void SimNode::lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* old
     const std::unique_ptr<EngineBatch> batch = engine().new_batch();
     const std::unique_ptr<EngineIterator> at = engine().iterate(from, to, nullptr);
     for (at->seek(from); at->valid(); at->next()) {
-      if (at->key() != checkpoint_record_key()) batch->erase(at->key());
+      if (!is_engine_record(at->key())) batch->erase(at->key());
     }
     if (older != nullptr) {
       const std::unique_ptr<EngineIterator> old = older->engine().iterate(from, to, nullptr);
       for (old->seek(from); old->valid(); old->next()) {
-        if (old->key() != checkpoint_record_key()) batch->put(old->key(), old->value());
+        if (!is_engine_record(old->key())) batch->put(old->key(), old->value());
       }
     }
     (void)engine().write(*batch);
   };
-  Status done = disk_->open();
+  const bool has_older_records = own_too && older != nullptr;
+  if (has_older_records) disk_->log().own_file().content() = older->log().own_file().content();
+  Status done = has_older_records ? open_for_salvage() : disk_->open();
   std::string from, to;
   encode_row_position(first_slot, 0, 0, &from);
   encode_row_position(last_slot + 1, 0, 0, &to);
   replace(from, to);
-  if (own_too && older != nullptr) replace(kLocalKeysBegin, std::string(1, kExpiryPrefix));
+  if (has_older_records) replace(kLocalKeysBegin, std::string(1, kExpiryPrefix));
   finish_salvage(std::move(done));
 }
 
-void SimNode::salvage() {
+void SimNode::salvage() { finish_salvage(open_for_salvage()); }
+
+Status SimNode::open_for_salvage() {
   const LogDamagePolicy usual =
       std::exchange(disk_->options().on_damage, LogDamagePolicy::kKeepAll);
   Status opened = disk_->open();
   disk_->options().on_damage = usual;
-  finish_salvage(std::move(opened));
+  return opened;
 }
 
 void SimNode::finish_salvage(Status done) {
@@ -416,10 +421,6 @@ std::set<std::string> SimNode::keys_set_aside() {
   return keys;
 }
 
-LogMark SimNode::witnessed(const NodeId& shard) {
-  if (!is_witness()) return cluster_->witness_marks().mark_of(shard);
-  const LogPosition position = log().position();
-  return {term_of(position), position.offset, /*is_whole=*/true};
-}
+LogMark SimNode::witnessed(const NodeId& shard) { return cluster_->witness_marks().mark_of(shard); }
 
 }  // namespace syntropy::testing

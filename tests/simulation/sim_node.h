@@ -209,6 +209,7 @@ class SimNode {
   Status start_cluster(const StateStore::Stored& identity);
   Status open_keyspace();
   void on_disk_call(MemorySegments::Call call);
+  Status open_for_salvage();
   void finish_salvage(Status done);
   void share_settings();
   void change_setting();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
 
 namespace syntropy::testing {
 namespace {
@@ -365,9 +366,8 @@ void SiteTroubles::restore_copy(LinkedNode& node,
   sim.kill();
   sim.replace_disk(std::move(*disk));
   // As forget_writer_of_copy() does.
-  const std::unique_ptr<EngineBatch> batch = sim.engine().new_batch();
-  batch->erase(writer_record_key());
-  if (!sim.engine().write(*batch).ok()) return world_.fail("the copy can't be written");
+  if (!sim.engine().put_own(kWriterRecord, std::nullopt).ok())
+    return world_.fail("the copy can't be written");
   clients_.forget_since(node, write_number);
   restored_ = &node;
   node.site().is_old_copy = true;

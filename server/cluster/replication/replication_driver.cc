@@ -36,7 +36,6 @@ ReplicationDriver::ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transp
                .leaving = events_.leaving,
                .done = [this] { events_.pumped(); }}) {
   purger_.set_options(options.purger);
-  if (options.is_witness) witness_log_.emplace(keyspace, transport, work, promise_, random.next());
   keyspace_.listeners().add(this);
 }
 
@@ -145,7 +144,7 @@ void ReplicationDriver::role_changed(uint64_t serial, const Status& result, uint
   if (!leads() && !primary_) return events_.pumped();  // empty_store() begins no role
   settled_ = true;
   inherited_ = synced_ = offset;
-  if (!leads() && !witness_log_) begin_following();
+  if (!leads() && !is_witness_) begin_following();
   events_.settled();
   pump(transport_.now());
   events_.pumped();
@@ -473,12 +472,12 @@ void ReplicationDriver::mark_witnesses(TimeMs now) {
   }
 }
 
-Status ReplicationDriver::on_witness_message(const NodeId& from, uint8_t type,
-                                             std::string_view payload) {
-  if (type == kWitnessMarkType) {
-    if (!witness_log_ || !settled_ || from != primary_) return {};
-    return witness_log_->on_mark(events_.locate(from), payload, [this] { show(); });
-  }
+void ReplicationDriver::note_witness_mark() {
+  marked_at_ = transport_.now();
+  show();
+}
+
+Status ReplicationDriver::on_witness_ack(const NodeId& from, std::string_view payload) {
   Status taken = witnesses_.on_ack(from, payload, transport_.now());
   if (!taken.ok() || !leading()) return taken;
   advance_commit_point();

@@ -38,6 +38,7 @@
 #include "server/cluster/replication/primary_session.h"
 #include "server/cluster/replication/purger.h"
 #include "server/cluster/replication/replica_session.h"
+#include "server/cluster/replication/replication_codec.h"
 #include "server/cluster/replication/replication_status.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/stream_pipe.h"
@@ -139,8 +140,10 @@ class ReplicationDriver final : private CommitListener {
   Status on_frame(StreamId stream, uint8_t type, std::string_view payload);
   void on_writable(StreamId stream);
   void on_closed(StreamId stream);
-  /// Of kWitnessMarkType or kWitnessAckType. kCorruption: it is ill-formed.
-  Status on_witness_message(const NodeId& from, uint8_t type, std::string_view payload);
+  /// kCorruption: it is ill-formed.
+  Status on_witness_ack(const NodeId& from, std::string_view payload);
+  /// This node is a set's witness, and has acknowledged a mark. So its link to the primary counts as up.
+  void note_witness_mark();
   /// Ends the streams with that node: it is forgotten.
   void drop(const NodeId& node);
 
@@ -319,7 +322,8 @@ class ReplicationDriver final : private CommitListener {
   Leadership leadership_;
   Term awaited_term_ = 0;  // the last in which the log has committed
   WitnessFeed witnesses_;
-  std::optional<WitnessLog> witness_log_;  // set if this node is a witness
+  const bool is_witness_ = options_.is_witness;
+  TimeMs marked_at_ = 0;  // of the last note_witness_mark()
   std::vector<NodeId> in_other_zones_;
   uint64_t inherited_ = 0;  // where the log ended when the role began
   uint64_t synced_ = 0;

@@ -88,7 +88,7 @@ void ReplicationDriver::show() {
     shown_.link_refusal = upstream_.session->refusal();
   }
   shown_.link_followed = upstream_.followed_at;
-  if (witness_log_) shown_.link_heard = shown_.link_followed = witness_log_->stored_at();
+  if (is_witness_) shown_.link_heard = shown_.link_followed = marked_at_;
   shown_.term = leads() ? leadership_.term : promise_.term;
   shown_.committed = acks_.tracker.commit_point().majority;
   shown_.full_syncs = full_syncs_;
@@ -136,7 +136,7 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
       status.primary.state = Link::State::kConnected;
       break;
   }
-  if (witness_log_ && now < shown_.link_heard + WitnessFeed::kSilenceMs) {
+  if (is_witness_ && now < shown_.link_heard + WitnessFeed::kSilenceMs) {
     status.primary.state = Link::State::kConnected;
   }
   status.primary.synced_rows = shown_.link_pulled;

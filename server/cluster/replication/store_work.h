@@ -8,6 +8,7 @@
 #pragma once
 
 #include <functional>
+#include <utility>
 
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
@@ -27,6 +28,13 @@ class StoreWork {
   virtual void when_durable(std::function<void(const Status&)> done) = 0;
   /// Calls `done` in that way when all that was committed before is synced, whatever appendfsync says.
   virtual void when_synced(std::function<void(const Status&)> done) = 0;
+  /// when_synced() for a job of the lane of changes. A short sync runs on the thread of that job.
+  virtual void sync_in_job(std::function<void(const Status&)> done) { when_synced(std::move(done)); }
+  /// What calls Engine::write_own(), and so waits for a sync of another file than the log. It holds up no lane.
+  /// Work without a thread for that lets it take the time of a sync.
+  virtual void store_own(std::function<void()> job) {
+    when_synced([job = std::move(job)](const Status& /*synced*/) { job(); });
+  }
   /// Engine::disk_activity(), by the time of this work.
   virtual DiskActivity disk_activity() const = 0;
 };

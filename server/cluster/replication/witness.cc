@@ -2,9 +2,6 @@
 
 #include <algorithm>
 
-#include "rpc/publication.h"
-#include "server/cluster/replication/term_lineage.h"
-
 namespace syntropy {
 namespace {
 
@@ -160,40 +157,6 @@ void WitnessFeed::add_followers(std::vector<FollowerProgress>* followers) const 
   for (const auto& [node, witness] : witnesses_) {
     if (witness.progress) followers->push_back(*witness.progress);
   }
-}
-
-// --- the witness's side --------------------------------------------------------------------------
-
-Status WitnessLog::on_mark(const Peer& primary, std::string_view payload,
-                           const std::function<void()>& stored) {
-  Result<WitnessMark> decoded = decode_witness_mark(payload);
-  if (!decoded.ok()) return decoded.status();
-  LogPosition& mark = decoded->position;
-  const LogPosition own = keyspace_.replication_log()->position();
-  // A mark that comes late, or from a replaced leader, must not take an acknowledged one back.
-  if (own.contains({mark.history.back().id, mark.offset}) && own.history != mark.history) return {};
-  if (is_storing_ || term_of(mark) < term_of(own)) return {};
-  if (own.history == mark.history) mark.offset = std::max(mark.offset, own.offset);
-  const auto end = [this, primary, answered = *decoded, stored](const Status& done) {
-    transport_.post([=, this] {
-      is_storing_ = false;
-      if (done.ok()) acknowledge(primary, answered);
-      stored();
-    });
-  };
-  is_storing_ = true;
-  work_.change([this, mark, end, is_new = mark != synced_ || mark != own] {
-    const Status moved =
-        is_new ? LogApplier(keyspace_).arrive(mark.history, mark.offset) : Status();
-    moved.ok() && is_new ? work_.when_synced(end) : end(moved);
-  });
-  return {};
-}
-
-void WitnessLog::acknowledge(const Peer& primary, const WitnessMark& mark) {
-  synced_ = mark.position;
-  stored_at_ = transport_.now();
-  transport_.send(primary, kWitnessAckType, encode_witness_ack(mark, life_, promise_));
 }
 
 }  // namespace syntropy

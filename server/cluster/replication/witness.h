@@ -1,6 +1,6 @@
 // A *witness* is a member that stores how far the log has come, and no rows. To its shard it is a replica
-// like any other, which is never promoted. It votes only for a node whose log has reached its mark. A set's
-// witness keeps the mark as the position of its own log. A hosted one keeps it in witness_marks.h.
+// like any other, which is never promoted. It votes only for a node whose log has reached its mark. This file
+// has the messages and the primary's side, and witness_marks.h the witness's side.
 //
 //   1. While a replica with data is in sync, the primary marks no more than that replica has acknowledged.
 //      So a write commits when both data nodes have it, and either can be elected.
@@ -21,7 +21,6 @@
 // Thread safety: the cluster's loop.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -31,8 +30,7 @@
 
 #include "membership/shard/leadership.h"
 #include "rpc/transport.h"
-#include "server/cluster/replication/store_work.h"
-#include "storage/merge/log_applier.h"
+#include "storage/engine/lineage.h"
 
 namespace syntropy {
 
@@ -101,33 +99,6 @@ class WitnessFeed {
   std::optional<TimeMs> in_sync_since_;  // unset: no replica is in sync
   TimeMs grace_until_ = 0;
   TimeMs next_deadline_ = UINT64_MAX;
-};
-
-/// The side of a set's witness.
-class WitnessLog {
- public:
-  /// The references outlive this and its jobs. `promise` is what the node has stored at any time.
-  WitnessLog(Keyspace& keyspace, Transport& transport, StoreWork& work, const Promise& promise,
-             uint64_t life)
-      : keyspace_(keyspace), transport_(transport), work_(work), promise_(promise), life_(life) {}
-
-  /// Of this node's primary. `stored` is called on the loop. kCorruption: the mark is ill-formed.
-  Status on_mark(const Peer& primary, std::string_view payload,
-                 const std::function<void()>& stored);
-  /// When it has stored a mark last. 0: never.
-  TimeMs stored_at() const { return stored_at_; }
-
- private:
-  void acknowledge(const Peer& primary, const WitnessMark& mark);
-
-  Keyspace& keyspace_;
-  Transport& transport_;
-  StoreWork& work_;
-  const Promise& promise_;
-  const uint64_t life_;  // encode_witness_ack()
-  LogPosition synced_;
-  bool is_storing_ = false;
-  TimeMs stored_at_ = 0;
 };
 
 }  // namespace syntropy

@@ -58,6 +58,11 @@ std::vector<Replica> redis_replicas(const ReplicaFeed::View& feed) {
 
 uint64_t log_offset(const Call& call) {
   if (is_redis_primary(call)) return feed_view(call).position.offset;
+  if (call.server.cluster != nullptr && call.server.config.current()->cluster.is_witness) {
+    // A witness has no log, only a mark of how far the log has come.
+    const auto standing = call.server.cluster->standing();
+    return standing != nullptr && standing->log ? standing->log->offset : 0;
+  }
   const ReplicationLog* const log = call.server.keyspace.replication_log();
   return log == nullptr ? 0 : log->offset();
 }
@@ -331,13 +336,13 @@ void info_replicas(const Call& call, const std::vector<Replica>& replicas, InfoS
 }
 
 /// Redis counts bytes from 1: an offset is the number of the last byte.
-void info_log(const ReplicationLog& log, InfoSection& out) {
+void info_log(const ReplicationLog& log, uint64_t offset, InfoSection& out) {
   const LogPosition position = log.position();
   const History& history = position.history;
   const bool has_ancestor = history.size() > 1;
   out.field("master_replid", position.lineage().hex());
   out.field("master_replid2", (has_ancestor ? history[history.size() - 2].id : LineageId()).hex());
-  out.field("master_repl_offset", position.offset);
+  out.field("master_repl_offset", offset);
   out.field("second_repl_offset",
             has_ancestor ? static_cast<int64_t>(history.back().start) + 1 : int64_t{-1});
   const uint64_t begin = log.backlog_begin();
@@ -515,7 +520,7 @@ void info_replication(const Call& call, InfoSection& out) {
   }
   if (log == nullptr || is_redis_primary(call) || follower != nullptr)
     return info_feed(call, feed, out);
-  info_log(*log, out);
+  info_log(*log, log_offset(call), out);
   if (feed.position.id.empty()) return;
   out.field("redis_replid", feed.position.id);
   out.field("redis_repl_offset", feed.position.offset);

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "storage/base/slot.h"
+#include "storage/engine/own/own_format.h"
 #include "storage/row/local_keys.h"
 #include "tests/simulation/sim_node.h"
 #include "tests/support/engine_helpers.h"
@@ -141,9 +142,9 @@ class ClusterScene : public ::testing::Test {
   }
   /// What a node would remember after the loss of power.
   static MembershipState remembered(SimNode& node) {
-    std::string bytes;
-    EXPECT_TRUE(node.disk().get_durable(meta_key("cluster/state"), &bytes).ok());
-    return *decode_membership_state(bytes);
+    const MemoryOwnFile::Content& file = node.disk().log().own_file().content();
+    const OwnImage durable = decode_own_file(file.bytes.value().substr(0, file.synced)).image;
+    return *decode_membership_state(durable.records.at("cluster/state"));
   }
   /// So many keys of slots among `slots`.
   static std::vector<std::string> keys_in(const SlotRanges& slots, size_t count) {

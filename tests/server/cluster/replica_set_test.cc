@@ -291,6 +291,26 @@ TEST_F(SeededNodes, AWitnessElectsNoReplicaThatLacksAWrite) {
   EXPECT_FALSE(has_row(node(2), key_));
 }
 
+TEST_F(SeededNodes, AWitnessOfVersionOneKeepsTheMarkThatItsLogHolds) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  node(1).kill();
+  run(3000);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  const LogPosition mark = node(0).log().position();
+  const NodeId shard = node(0).membership().shard();
+  node(0).kill();
+  run(100);
+  ASSERT_TRUE(LogApplier(node(2).keyspace()).arrive(mark.history, mark.offset).ok());
+  const std::string record = "cluster/witness-mark/" + std::string(shard.bytes());
+  ASSERT_TRUE(node(2).engine().put_own(record, std::nullopt).ok());
+  node(2).kill();
+  node(2).start();
+  node(1).start();
+  EXPECT_EQ(node(2).witnessed(shard).offset, mark.offset);
+  EXPECT_EQ(await_heir(1, 2), nullptr);
+}
+
 TEST_F(SeededNodes, AWitnessDoesNotOvertakeAReplicaThatIsInSync) {
   settings_.places[2].is_witness = true;
   form_set();
@@ -486,8 +506,7 @@ TEST_F(NamedNodes, ASetRestartsAndFailsOverWhileDnsHangs) {
 TEST_F(NamedNodes, AMemberWithoutStoredAnswersFollowsWhileDnsHangs) {
   form_set();
   dns_.set_state(MemoryDns::State::kHangs);
-  ASSERT_TRUE(testing::erase(node(1).engine(), meta_key("cluster/hosts")).ok());
-  ASSERT_TRUE(node(1).engine().sync().ok());
+  ASSERT_TRUE(node(1).engine().put_own("cluster/hosts", std::nullopt).ok());
   node(1).kill();
   node(2).kill();
   node(1).start();

@@ -6,6 +6,8 @@
 #include "storage/log/replication_log.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "tests/support/engine_helpers.h"
+#include "tests/support/memory_disk.h"
 #include "tests/support/memory_engine.h"
 
 namespace syntropy {
@@ -17,7 +19,7 @@ LineageId lineage(char letter) {
   return *LineageId::from_bytes(std::string(LineageId::kBytes, letter));
 }
 
-class StateStoreTest : public testing::Test {
+class StateStoreTest : public ::testing::Test {
  protected:
   StateStoreTest() : random_(1), states_(engine_) {
     membership_.id = NodeId::random(random_);
@@ -55,6 +57,27 @@ TEST_F(StateStoreTest, WhatIsSavedOutlivesTheLossOfPower) {
   EXPECT_FALSE(states_.save(membership_, Keep::kLog).ok());
 }
 
+TEST_F(StateStoreTest, StateIsDurableOnlyWithTheRowsBeforeIt) {
+  testing::MemoryDisk disk(1, nullptr);
+  ASSERT_TRUE(testing::put(disk.engine(), "a row of a slot that has come", "v").ok());
+  ASSERT_TRUE(StateStore(disk.engine()).save(membership_, Keep::kLog).ok());
+  disk.lose_all_unsynced();
+  EXPECT_TRUE(StateStore(disk.engine()).load()->has_value());
+  EXPECT_EQ(testing::get(disk.engine(), "a row of a slot that has come"), "v");
+}
+
+TEST_F(StateStoreTest, FollowerStoresItsVoteAndLeavesItsLogAlone) {
+  testing::MemoryDisk disk(1, nullptr, {.is_member = true});
+  const uint64_t end = disk.engine().log()->state().end;
+  membership_.shard.promised = 9;
+  membership_.shard.shard = membership_.id;
+  ASSERT_TRUE(StateStore(disk.engine()).save(membership_, Keep::kLog).ok());
+  EXPECT_EQ(disk.engine().log()->state().end, end);
+  disk.lose_all_unsynced();
+  ASSERT_TRUE(disk.open().ok());
+  EXPECT_EQ((**StateStore(disk.engine()).load()).membership.shard.promised, 9U);
+}
+
 TEST_F(StateStoreTest, StoreThatHasLostRowsIsAnotherOneOfTheSameNode) {
   ASSERT_TRUE(states_.save(membership_, Keep::kLog).ok());
   const auto node = states_.lose_rows(random_);
@@ -85,9 +108,7 @@ TEST_F(StateStoreTest, PrimaryThatHasItsWholeLogComparesAllRowsAllTheSame) {
 TEST_F(StateStoreTest, JoiningRecordsOfVersionOneAreRead) {
   ASSERT_TRUE(states_.save(membership_, Keep::kLog).ok());
   const auto load_with = [this](const std::string& record) {
-    const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-    batch->put(meta_key("cluster/joining"), record);
-    EXPECT_TRUE(engine_.write(*batch).ok());
+    EXPECT_TRUE(engine_.put_own("cluster/joining", record).ok());
     return states_.load();
   };
   EXPECT_EQ((**load_with("\x03")).joining, Keep::kNothing);

@@ -59,8 +59,9 @@ class OldStore {
     }
     batch->put(meta_key("unit0"), "behind the units");
     batch->put(meta_key("replication/received"), encode_u64(5));
+    batch->put(meta_key("commits"), encode_u64(6));
     batch->put(log_offset_record_key(), encode_position(owing(UINT64_MAX - 1)));
-    batch->put(format_level_record_key(), encode_u64(9));
+    batch->put(meta_key(kFormatLevelRecord), encode_u64(9));
     EXPECT_TRUE(engine.write(*batch).ok() && engine.sync().ok());
   }
 
@@ -91,10 +92,11 @@ class OldStore {
     Pairs records = scan(engine);
     std::erase_if(records, [](const auto& record) {
       return record.first.starts_with(meta_key("unit/")) ||
-             record.first == meta_key("replication/received");
+             record.first == meta_key("replication/received") ||
+             record.first == meta_key("commits");
     });
     for (auto& [key, value] : records) {
-      if (key == format_level_record_key()) value = encode_u64(kOwnLevel);
+      if (key == meta_key(kFormatLevelRecord)) value = encode_u64(kOwnLevel);
       if (key == log_offset_record_key()) value = encode_position(owing_any_row());
     }
     return records;
@@ -115,7 +117,7 @@ TEST(StoreMigration, AKillAtAnyWriteLosesNothingAndTheNextStartGoesOn) {
     const Pairs expected = store.migrated();
     store.engine.writes_left = kills;
     is_done = migrate_store(store.engine).ok();
-    EXPECT_EQ(get(store.engine, format_level_record_key()), encode_u64(is_done ? kOwnLevel : 9));
+    EXPECT_EQ(get(store.engine, meta_key(kFormatLevelRecord)), encode_u64(is_done ? kOwnLevel : 9));
     store.engine.writes_left = UINT64_MAX;
     ASSERT_TRUE(migrate_store(store.engine).ok());
     ASSERT_TRUE(scan(store.engine) == expected);
@@ -127,7 +129,7 @@ TEST(StoreMigration, AKillAtAnyWriteLosesNothingAndTheNextStartGoesOn) {
 TEST(StoreMigration, OpeningAKeyspaceMigratesOnce) {
   OldStore store;
   EXPECT_EQ((*store.open(store.engine))->replication_log()->position(), OldStore::owing_any_row());
-  EXPECT_EQ(get(store.engine, format_level_record_key()), encode_u64(kOwnLevel));
+  EXPECT_EQ(get(store.engine, meta_key(kFormatLevelRecord)), encode_u64(kOwnLevel));
   const uint64_t writes = store.engine.writes();
   EXPECT_TRUE(migrate_store(store.engine).ok());
   EXPECT_EQ(store.engine.writes(), writes);
@@ -143,7 +145,7 @@ TEST(StoreMigration, AStoreThatIsOnlyReadStaysAsItIs) {
 
 TEST(StoreMigration, ANewerLevelIsRefusedAndNothingIsWritten) {
   OldStore store;
-  ASSERT_TRUE(put(store.engine, format_level_record_key(), encode_u64(kOwnLevel + 1)).ok());
+  ASSERT_TRUE(put(store.engine, meta_key(kFormatLevelRecord), encode_u64(kOwnLevel + 1)).ok());
   const uint64_t writes = store.engine.writes();
   const Status refused = store.open(store.engine).status();
   EXPECT_TRUE(refused.is(StatusCode::kInvalidArgument));

@@ -84,6 +84,14 @@ void StoreCheck::walk(const std::string& from, const std::string& to,
 // --- what the store says of itself -----------------------------------------------------------
 
 void StoreCheck::load_meta() {
+  const Result<std::optional<std::string>> record = engine_.get_own(kWriterRecord);
+  Result<uint64_t> writer = record.ok() ? Result<uint64_t>(0) : record.status();
+  if (record.ok() && *record) writer = decode_u64(**record);
+  if (writer.ok()) {
+    report_.writer = *writer;
+  } else {
+    problem("the node's own records cannot be read: " + std::string(writer.status().message()));
+  }
   walk(meta_key({}), std::string(1, kExpiryPrefix),
        [this](std::string_view key, std::string_view value) { take_meta(key, value); });
 }
@@ -96,9 +104,7 @@ void StoreCheck::take_meta(std::string_view key, std::string_view value) {
     read = decoded.status();
     if (read.ok()) keep(*decoded);
   };
-  if (key == writer_record_key()) {
-    take(decode_u64(value), [this](uint64_t id) { report_.writer = id; });
-  } else if (key == clock_record_key()) {
+  if (key == clock_record_key()) {
     take(decode_u64(value), [this](uint64_t bound) { clock_bound_ = bound; });
   } else if (key == watermark_record_key()) {
     take(decode_watermark(value), [this](const ExpiryWatermark& mark) { watermark_ = mark; });
