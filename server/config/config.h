@@ -187,6 +187,7 @@ struct StorageConfig {
   FsyncPolicy append_fsync = FsyncPolicy::kAlways;
   WalRecovery wal_recovery = WalRecovery::kStrict;
   bool merkle_trees = true;
+  std::int64_t cold_check_seconds = 604800;  // for one pass over all rows; 0 = off
   /// Memory that this process may use, by which auto goes. No option: the server sets it.
   std::uint64_t memory_bytes = std::numeric_limits<std::uint64_t>::max();
   /// Among how many nodes the memory and the caches are divided. No option: the server sets it.

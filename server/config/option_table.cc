@@ -242,6 +242,11 @@ void add_durability(TableBuilder& table) {
   table.add("merkle-trees", kAtStart,
             "Maintain the Merkle trees that nodes need to compare their rows.",
             bool_option(SYNTROPY_FIELD(bool, storage.merkle_trees)));
+  table.add("cold-check-interval", kChangeable,
+            "The node reads all its data once in this time, and compares it with its Merkle trees "
+            "to find damage early. 0 turns the check off.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, storage.cold_check_seconds), "seconds", 0,
+                           31536000));
   table.add(
       "max-clock-drift-ms", kAtStart,
       "If another node's clock is further ahead than this, this node's clock does not follow it.",

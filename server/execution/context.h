@@ -29,6 +29,7 @@ class ClientRegistry;
 class Cluster;
 class ReplicaFeed;
 class RowTrees;
+class StoreMender;
 class Engine;
 struct EvictionTerms;
 class Evictor;
@@ -175,6 +176,8 @@ struct ServerContext {
   ReplicaFeed* feed = nullptr;
   /// Null when the node keeps no trees ('merkle-trees no').
   RowTrees* trees = nullptr;
+  /// Null in tests that run no server.
+  const StoreMender* mender = nullptr;
   /// Never null.
   std::shared_ptr<KeyWatch> watch = make_key_watch(keyspace, pubsub, clients);
   /// Never null.

@@ -18,6 +18,7 @@ namespace syntropy {
 namespace {
 
 constexpr std::chrono::seconds kPatience{5};
+constexpr size_t kMaxIndexBytes = size_t{256} << 20;
 
 std::string command(const ReconcileRequest& request) {
   const std::string bytes = encode_request(request);
@@ -51,10 +52,9 @@ Result<std::string> send(ProxyPool& pool, const std::string& peer, std::string r
 }
 
 /// `Reply`: the kind that answers this request.
-template <class Reply, class Request>
-Result<Reply> ask(ProxyPool& pool, const std::string& peer, const Request& request) {
-  constexpr uint64_t kNoSession = 0;  // neither of the requests belongs to one
-  const Result<std::string> reply = send(pool, peer, command({kNoSession, request}));
+template <class Reply>
+Result<Reply> run_at_peer(ProxyPool& pool, const std::string& peer, std::string request) {
+  const Result<std::string> reply = send(pool, peer, std::move(request));
   if (!reply.ok()) return reply.status();
   const Result<std::string_view> bytes = text_of(*reply);
   if (!bytes.ok()) return bytes.status();
@@ -66,6 +66,12 @@ Result<Reply> ask(ProxyPool& pool, const std::string& peer, const Request& reque
   auto* const expected = std::get_if<Reply>(&*decoded);
   if (expected == nullptr) return Status::corruption("it sent an unexpected reply");
   return std::move(*expected);
+}
+
+template <class Reply, class Request>
+Result<Reply> ask(ProxyPool& pool, const std::string& peer, const Request& request) {
+  constexpr uint64_t kNoSession = 0;  // neither of the requests belongs to one
+  return run_at_peer<Reply>(pool, peer, command({kNoSession, request}));
 }
 
 }  // namespace
@@ -111,6 +117,27 @@ Result<std::vector<ReconcileRow>> fetch_leaf(ProxyPool& pool, const std::string&
                     positions.begin() + static_cast<std::ptrdiff_t>(fetched->covered));
   }
   return rows;
+}
+
+Result<std::vector<ReconcileRow>> fetch_index(ProxyPool& pool, const std::string& peer,
+                                              uint16_t slot) {
+  const std::string number = std::to_string(slot);
+  std::vector<ReconcileRow> records;
+  for (size_t bytes = 0; bytes <= kMaxIndexBytes;) {
+    const std::string after = records.empty() ? std::string() : records.back().key;
+    Result<FetchReply> page = run_at_peer<FetchReply>(
+        pool, peer,
+        fmt::format("*4\r\n$9\r\nRECONCILE\r\n$5\r\nINDEX\r\n${}\r\n{}\r\n${}\r\n{}\r\n",
+                    number.size(), number, after.size(), after));
+    if (!page.ok()) return page.status();
+    if (page->rows.empty()) return records;
+    if (page->rows.back().key <= after) return Status::corruption("it sent an unexpected reply");
+    for (ReconcileRow& record : page->rows) {
+      bytes += record.key.size() + record.value.size();
+      records.push_back(std::move(record));
+    }
+  }
+  return Status::unavailable("the index of the slot is too large to be fetched");
 }
 
 }  // namespace syntropy

@@ -23,4 +23,9 @@ std::vector<std::string> shard_peers(const Cluster& cluster);
 Result<std::vector<ReconcileRow>> fetch_leaf(ProxyPool& pool, const std::string& peer,
                                              const TreeLeaf& leaf);
 
+/// All index records that the node has in the slot (RECONCILE INDEX). kUnavailable as for fetch_leaf(), and if
+/// they take more than 256 MiB.
+Result<std::vector<ReconcileRow>> fetch_index(ProxyPool& pool, const std::string& peer,
+                                              uint16_t slot);
+
 }  // namespace syntropy

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/memo/row_memo.h"
@@ -66,6 +67,26 @@ Status correct_counts(Keyspace& keyspace, uint16_t db, int64_t keys, int64_t exp
   return {};
 }
 
+// The other members of the shard have the right record, so it must not travel in the log.
+Status write_below_log(Engine& engine, const std::string& key,
+                       std::optional<std::string_view> value) {
+  if (engine.log() == nullptr) {
+    const std::unique_ptr<EngineBatch> batch = engine.new_batch();
+    if (value) {
+      batch->put(key, *value);
+    } else {
+      batch->erase(key);
+    }
+    return engine.write(*batch);
+  }
+  const TableRecord record{key, value};
+  if (Status written = engine.log()->write_to_tables({&record, 1}); !written.ok()) return written;
+  const Result<std::optional<std::string>> shown = read_record(engine, key);
+  if (!shown.ok()) return shown.status();
+  if (*shown != value) return Status::unavailable("a change of the row has yet to be written back");
+  return {};
+}
+
 }  // namespace
 
 Status mend_row(Keyspace& keyspace, const std::string& row_key,
@@ -75,15 +96,9 @@ Status mend_row(Keyspace& keyspace, const std::string& row_key,
   Result<std::optional<std::string>> now = read_record(shared.engine, row_key);
   if (!now.ok()) return now.status();
   if (*now != present) return Status::unavailable("the row was written to meanwhile");
-  const std::unique_ptr<EngineBatch> batch = shared.engine.new_batch();
-  if (value) {
-    batch->put(row_key, *value);
-  } else {
-    batch->erase(row_key);
-  }
   const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
   shared.cache.begin_commit(hash, row_key, RowRef());
-  const Status written = shared.engine.write(*batch);
+  const Status written = write_below_log(shared.engine, row_key, value);
   shared.slots->forget();
   shared.databases.library_epoch += 2;  // it may be a library's row
   if (!written.ok()) {

@@ -19,9 +19,10 @@ namespace syntropy {
 
 class Keyspace;
 
-/// Replaces `present`, which is what the disk has made of a row, by `value`, which is what was written.
-/// For both, nullopt means no row. This is no commit, because counts, index, log and trees account for
-/// `value` already. kUnavailable if the store no longer holds `present`.
+/// Replaces `present`, which is what the disk has made of a row or an index record, by `value`, which is what
+/// was written. For both, nullopt means none. This is no commit, because counts, log and trees account for
+/// `value` already. So it works on a follower too, and only Engine::flush() makes it durable.
+/// kUnavailable if the store no longer holds `present`, or the log has a change of it that is not written back.
 Status mend_row(Keyspace& keyspace, const std::string& row_key,
                 const std::optional<std::string>& present, std::optional<std::string_view> value);
 

@@ -8,6 +8,7 @@
 
 #include "server/system/logger.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/part_records.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -19,6 +20,10 @@ constexpr unsigned kSlotsAtOnce = 64;
 constexpr std::chrono::seconds kShortestPause{1};
 constexpr std::chrono::seconds kLongestPause{300};  // grows up to here while nothing helps
 constexpr int kPauseShare = 20;                     // at least so many times an attempt's length
+constexpr uint64_t kAttemptsUntilStuck = 3;
+constexpr std::chrono::minutes kColdSaveInterval{5};
+
+std::string index_records_end() { return std::string(1, kPartExpiryPrefix); }
 
 /// Those of the rows in the file; nullopt: it has none.
 std::optional<SlotRange> slots_of(const DamagedFile& file) {
@@ -32,13 +37,14 @@ std::optional<SlotRange> slots_of(const DamagedFile& file) {
 
 StoreMender::StoreMender(Engine& engine, RowTrees* trees, Peers peers)
     : engine_(engine), trees_(trees), peers_(std::move(peers)) {
-  if (trees != nullptr) verifier_.emplace(*trees);
+  if (trees == nullptr) return;
+  verifier_.emplace(*trees);
+  cold_.emplace(*trees);
 }
 
-void StoreMender::tend() {
-  const std::vector<DamagedFile> files = engine_.damaged_files();
+void StoreMender::tend(uint64_t now_ms, uint64_t cold_interval_ms) {
   bool more = false;
-  for (const DamagedFile& file : files) {
+  for (const DamagedFile& file : engine_.damaged_files()) {
     if (!known_.insert(file.path).second) continue;
     more = true;
     logger().error(
@@ -46,10 +52,13 @@ void StoreMender::tend() {
         "docs/recovering.md",
         file.path, file.error);
   }
-  if (files.empty() || trees_ == nullptr) return;
-  if (more) {
+  if (trees_ == nullptr) return;
+  {
     const std::lock_guard lock(mutex_);
-    found_more_ = true;
+    const uint64_t positions = cold_pace_.begin(now_ms, cold_interval_ms);
+    if (stopping_ || (!more && positions == 0)) return;
+    found_more_ = found_more_ || more;
+    if (positions != 0) cold_positions_ = positions;
   }
   wake_.notify_all();
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
@@ -58,30 +67,81 @@ void StoreMender::tend() {
 void StoreMender::stop() {
   {
     const std::lock_guard lock(mutex_);
-    stopping_ = true;
+    if (stopping_.exchange(true)) return;
   }
   wake_.notify_all();
   if (thread_.joinable()) thread_.join();
+  // After a failure the next start only checks some rows again.
+  if (cold_) (void)cold_->save();
+}
+
+StoreMenderStats StoreMender::stats() const {
+  return {cold_ ? cold_->stats() : ColdCheckStats(), wrong_slot_count_, mended_records_,
+          failed_attempts_ >= kAttemptsUntilStuck};
 }
 
 void StoreMender::run() {
   Steady::duration pause = kShortestPause;
+  std::optional<Steady::time_point> attempt_at;  // nullopt: nothing has been wrong so far
+  const auto is_called = [this] { return stopping_ || found_more_ || cold_positions_ != 0; };
   while (true) {
+    std::unique_lock lock(mutex_);
+    if (attempt_at) {
+      wake_.wait_until(lock, *attempt_at, is_called);
+    } else {
+      wake_.wait(lock, is_called);
+    }
+    if (stopping_) return;
+    const uint64_t cold_positions = std::exchange(cold_positions_, 0);
+    const bool has_new_file = std::exchange(found_more_, false);
+    lock.unlock();
+
+    const size_t wrong_slots = wrong_slots_.size();
+    if (cold_positions != 0) run_cold_step(cold_positions);
     const Steady::time_point begun = Steady::now();
+    if (has_new_file || wrong_slots_.size() > wrong_slots) {
+      pause = kShortestPause;
+    } else if (!attempt_at || begun < *attempt_at) {
+      continue;
+    }
     const bool helped = mend() != 0;
     pause = helped ? kShortestPause : std::min<Steady::duration>(2 * pause, kLongestPause);
-    const Steady::duration rest = std::max(pause, kPauseShare * (Steady::now() - begun));
-    std::unique_lock lock(mutex_);
-    wake_.wait_for(lock, rest, [this] { return stopping_ || found_more_; });
-    if (stopping_) return;
-    if (std::exchange(found_more_, false)) pause = kShortestPause;
+    const Steady::time_point ended = Steady::now();
+    attempt_at = ended + std::max(pause, kPauseShare * (ended - begun));
   }
+}
+
+void StoreMender::run_cold_step(uint64_t max_positions) {
+  const Steady::time_point begun = Steady::now();
+  const uint64_t positions = check_cold(max_positions);
+  const Steady::time_point ended = Steady::now();
+  if (!cold_saved_at_ || ended - *cold_saved_at_ >= kColdSaveInterval) {
+    // A degraded engine is told of elsewhere, and the next step tries again.
+    if (engine_.health().ok() && cold_->save().ok()) cold_saved_at_ = ended;
+  }
+  const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(ended - begun);
+  const std::lock_guard lock(mutex_);
+  // A step that met stale slots rests as long as if it had checked them.
+  cold_pace_.finish(positions != 0 ? positions : max_positions,
+                    static_cast<uint64_t>(took.count()));
+}
+
+uint64_t StoreMender::check_cold(uint64_t max_positions) {
+  const Result<ColdCheck::Step> step = cold_->step(max_positions);
+  if (!step.ok()) return 0;
+  for (const uint16_t slot : step->wrong_slots) wrong_slots_.try_emplace(slot, false);
+  wrong_slot_count_ = wrong_slots_.size();
+  return step->positions;
 }
 
 uint64_t StoreMender::mend() {
   uint64_t done = 0;
   for (const DamagedFile& file : engine_.damaged_files()) done += mend(file);
-  if (stopping_ || !engine_.damaged_files().empty()) return done;
+  done += mend_wrong_slots();
+  const bool has_damaged_files = !engine_.damaged_files().empty();
+  const bool has_failed = done == 0 && (has_damaged_files || !wrong_slots_.empty());
+  failed_attempts_ = has_failed ? failed_attempts_ + 1 : 0;
+  if (stopping_ || has_damaged_files) return done;
   const Status settled = verifier_->settle_adopted();
   if (!settled.ok()) logger().warn("keys have not been recounted yet: {}", settled.message());
   return done;
@@ -93,21 +153,16 @@ uint64_t StoreMender::mend(const DamagedFile& file) {
     return 0;
   }
   Count count;
-  if (const std::optional<SlotRange> slots = slots_of(file)) {
-    for (unsigned first = slots->first; first <= slots->last; first += kSlotsAtOnce) {
-      const unsigned last = std::min<unsigned>(slots->last, first + kSlotsAtOnce - 1);
-      const Status read =
-          mend_rows({static_cast<uint16_t>(first), static_cast<uint16_t>(last)}, &count);
-      if (stopping_) return count.mended;
-      if (read.ok()) continue;
-      tell(file, std::string(read.message()));  // of another damaged place, which is known by now
-      return count.mended;
-    }
-  }
+  const Status read = mend_slots_of(file, &count);
+  if (stopping_) return count.mended;
   if (count.mended != 0) {
     logger().warn("{}: {} rows were restored from other nodes", file.path, count.mended);
   }
-  if (count.wrong_leaves != 0) {
+  if (!read.ok()) {
+    tell(file, std::string(read.message()));
+    return count.mended;
+  }
+  if (count.wrong != 0) {
     tell(file, "no other node of the shard has supplied the missing rows");
     return count.mended;
   }
@@ -127,6 +182,52 @@ uint64_t StoreMender::mend(const DamagedFile& file) {
   return count.mended + 1;
 }
 
+Status StoreMender::mend_slots_of(const DamagedFile& file, Count* count) {
+  if (const std::optional<SlotRange> slots = slots_of(file)) {
+    for (unsigned first = slots->first; first <= slots->last && !stopping_; first += kSlotsAtOnce) {
+      const unsigned last = std::min<unsigned>(slots->last, first + kSlotsAtOnce - 1);
+      Status read = mend_slots({static_cast<uint16_t>(first), static_cast<uint16_t>(last)}, count);
+      if (!read.ok()) return read;
+    }
+  }
+  if (file.last_key < kPartRecordsBegin || file.first_key >= index_records_end()) return {};
+  const Result<std::vector<uint16_t>> slots = verifier_->find_wrong_indexes({0, kSlotCount - 1});
+  if (!slots.ok()) return slots.status();
+  for (const uint16_t slot : *slots) {
+    if (stopping_) break;
+    if (Status read = mend_slots({slot, slot}, count); !read.ok()) return read;
+  }
+  return {};
+}
+
+uint64_t StoreMender::mend_wrong_slots() {
+  uint64_t done = 0;
+  for (auto at = wrong_slots_.begin(); at != wrong_slots_.end() && !stopping_;) {
+    auto& [slot, was_told] = *at;
+    Count count;
+    const Status read = mend_slots({slot, slot}, &count);
+    done += count.mended;
+    if (count.mended != 0) {
+      logger().warn("slot {}: {} damaged or lost records were restored from other nodes", slot,
+                    count.mended);
+    }
+    if (read.ok() && count.wrong == 0 && !stopping_) {
+      at = wrong_slots_.erase(at);
+      ++done;
+      continue;
+    }
+    if (!std::exchange(was_told, true) && !stopping_) {
+      logger().error(
+          "slot {} has records that are not what was written: {}. See 'A file is damaged' in "
+          "docs/recovering.md",
+          slot, read.ok() ? "no other node has supplied the right ones" : read.message());
+    }
+    ++at;
+  }
+  wrong_slot_count_ = wrong_slots_.size();
+  return done;
+}
+
 // What hinders, once.
 void StoreMender::tell(const DamagedFile& file, const std::string& obstacle) {
   std::string& told = hinders_[file.path];
@@ -134,18 +235,28 @@ void StoreMender::tell(const DamagedFile& file, const std::string& obstacle) {
   logger().warn("{} can't be replaced yet: {}", file.path, obstacle);
 }
 
-Status StoreMender::mend_rows(const SlotRange& range, Count* count) {
+Status StoreMender::mend_slots(const SlotRange& range, Count* count) {
+  const uint64_t mended_before = count->mended;
   Result<TreeVerdict> verdict = verifier_->verify(range);
-  if (!verdict.ok()) return verdict.status();
-  if (verdict->wrong_leaves.empty()) return {};
-  for (const TreeLeaf& leaf : verdict->wrong_leaves) {
-    if (stopping_) return {};
-    mend_leaf(leaf, count);
+  // The index of a slot is judged only once the slot's rows are right.
+  if (verdict.ok() && !verdict->wrong_leaves.empty()) {
+    for (const TreeLeaf& leaf : verdict->wrong_leaves) {
+      if (!stopping_) mend_leaf(leaf, count);
+    }
+    verdict = verifier_->verify(range);
   }
-  verdict = verifier_->verify(range);
+  if (verdict.ok() && !verdict->wrong_indexes.empty()) {
+    for (const uint16_t slot : verdict->wrong_indexes) {
+      if (!stopping_) mend_index(slot, count);
+    }
+    verdict = verifier_->verify(range);
+  }
+  mended_records_ += count->mended - mended_before;
   if (!verdict.ok()) return verdict.status();
-  count->wrong_leaves += verdict->wrong_leaves.size();
-  return {};
+  count->wrong += verdict->wrong_leaves.size() + verdict->wrong_indexes.size();
+  // A row that has a patch chain in the log can be mended only after a write-back.
+  const bool may_need_write_back = !verdict->wrong_leaves.empty() && !peers_.list().empty();
+  return count->mended != mended_before || may_need_write_back ? engine_.flush() : Status();
 }
 
 void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
@@ -156,6 +267,8 @@ void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
     if (mended.ok()) {
       count->mended += mended->rows;
       if (mended->left == 0) return;
+      // Only a row that could not be read can have been replaced without the trees' knowledge.
+      if (engine_.damaged_files().empty()) continue;
       const Status adopted = verifier_->adopt_leaf(leaf, *rows);
       if (adopted.ok()) return;
       // A primary has replaced nothing that it couldn't read.
@@ -167,15 +280,36 @@ void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
   }
 }
 
-// Nobody else has those.
-bool StoreMender::has_local_records(const DamagedFile& file) const {
-  if (is_row_key(file.last_key)) return true;
-  const std::string begin = std::max(file.first_key, std::string(kRowKeysEnd));
-  const std::unique_ptr<EngineSnapshot> now = engine_.snapshot();
-  const auto record = engine_.iterate(begin, file.last_key + '\0', now.get());
-  for (record->seek(begin); record->valid(); record->next()) {
+void StoreMender::mend_index(uint16_t slot, Count* count) {
+  for (const std::string& peer : peers_.list()) {
+    const Result<std::vector<ReconcileRow>> records = peers_.index_of(peer, slot);
+    const Result<uint64_t> mended =
+        records.ok() ? verifier_->mend_index(slot, *records) : Result<uint64_t>(records.status());
+    if (mended.ok()) {
+      count->mended += *mended;
+      return;
+    }
+    logger().debug("cannot repair an index from {}: {}", peer, mended.status().message());
   }
-  return record->status().ok();
+  if (trees_->keyspace().is_follower()) return;
+  const Status rebuilt = verifier_->rebuild_index(slot);
+  if (!rebuilt.ok())
+    logger().debug("cannot rebuild the index of slot {}: {}", slot, rebuilt.message());
+}
+
+// Whether the file's records can be read that the trees know nothing of.
+bool StoreMender::has_local_records(const DamagedFile& file) const {
+  const std::unique_ptr<EngineSnapshot> now = engine_.snapshot();
+  const auto can_read = [&](const std::string& from, const std::string& to) {
+    const std::string begin = std::max(file.first_key, from);
+    const std::string end = std::min(file.last_key + '\0', to);
+    if (begin >= end) return true;
+    const auto record = engine_.iterate(begin, end, now.get());
+    for (record->seek(begin); record->valid(); record->next()) {
+    }
+    return record->status().ok();
+  };
+  return can_read(kRowKeysEnd, kPartRecordsBegin) && can_read(index_records_end(), "\xFF");
 }
 
 }  // namespace syntropy

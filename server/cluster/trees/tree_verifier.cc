@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cassert>
 #include <iterator>
 #include <set>
 #include <utility>
@@ -69,7 +70,7 @@ Status name_wrong_rows(const FrozenRows& rows, Findings* found) {
 
 // Fails at a damaged block that no read has met before.
 Result<Findings> compare_around_known_damage(RowTrees& trees, const SlotRange& range) {
-  const ReadAroundDamage around;
+  assert(ReadAroundDamage::active());
   const Result<RowTrees::FrozenLeaves> frozen = trees.freeze_leaves(range);
   if (!frozen.ok()) return frozen.status();
   std::vector<SlotSums> sums;
@@ -88,16 +89,23 @@ Result<Findings> compare_around_known_damage(RowTrees& trees, const SlotRange& r
         [&](const PartOwner& owner, const std::string&) { miscounted.insert(slot_of(owner.key)); });
     if (!read.ok()) return read;
   }
+  // A follower can't commit, and the index records in a damaged file are better fetched than rebuilt.
+  Keyspace& keyspace = trees.keyspace();
+  const bool may_rebuild = !keyspace.is_follower() && keyspace.engine().damaged_files().empty();
   Findings found;
   found.verdict.rows = facts->rows;
   found.verdict.rotten = std::move(facts->ill_formed);
   for (size_t i = 0; i < sums.size(); ++i) {
     const auto slot = static_cast<uint16_t>(range.first + i);
+    const bool has_wrong_index = facts->index_sums[i] != frozen->index_sums[i];
     if (!compare_slot(slot, frozen->slots[i], sums[i].leaves(), &found)) {
       found.verdict.wrong_slots.push_back(slot);
-    } else if (facts->keys[i] != frozen->keys[i] || miscounted.contains(slot)) {
+    } else if (has_wrong_index && !may_rebuild) {
+      found.verdict.wrong_slots.push_back(slot);
+      found.verdict.wrong_indexes.push_back(slot);
+    } else if (facts->keys[i] != frozen->keys[i] || has_wrong_index || miscounted.contains(slot)) {
       // If that fails, the next verification finds the slot again.
-      if (miscounted.contains(slot)) (void)settle_lost_parts(trees.keyspace(), slot);
+      if (has_wrong_index || miscounted.contains(slot)) (void)settle_lost_parts(keyspace, slot);
       found.verdict.wrong_slots.push_back(slot);
       trees.rebuild_later(slot);
     }
@@ -115,13 +123,12 @@ uint64_t count_damaged_places(const Engine& engine) {
 
 // Upkeep must be paused.
 Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
-  const Engine& engine = trees.keyspace().engine();
-  while (true) {
-    const uint64_t places = count_damaged_places(engine);
-    Result<Findings> found = compare_around_known_damage(trees, range);
-    // A read learns of a damaged block by failing at it. The next pass goes around that block.
-    if (found.ok() || count_damaged_places(engine) <= places) return found;
-  }
+  Result<Findings> found = Findings();
+  (void)read_around_damage(trees.keyspace().engine(), [&] {
+    found = compare_around_known_damage(trees, range);
+    return found.status();
+  });
+  return found;
 }
 
 // Merges the primary's rows outside the log, because this node's log may not have come that far.
@@ -148,6 +155,15 @@ bool was_purged(const Keyspace& keyspace, std::string_view value) {
 }
 
 }  // namespace
+
+Status read_around_damage(const Engine& engine, const std::function<Status()>& read) {
+  const ReadAroundDamage around;
+  while (true) {
+    const uint64_t places = count_damaged_places(engine);
+    Status done = read();
+    if (done.ok() || count_damaged_places(engine) <= places) return done;
+  }
+}
 
 Result<TreeVerdict> TreeVerifier::verify(const SlotRange& range) {
   const auto paused = trees_.pause_upkeep();
@@ -212,6 +228,8 @@ Status TreeVerifier::adopt_leaf(const TreeLeaf& leaf, std::span<const ReconcileR
   for (const ReconcileRow& row : purged) {
     if (done.ok()) done = mend_row(keyspace, row.key, row.value, std::nullopt);
   }
+  // The trees are about to forget these rows, so a crash must not bring them back.
+  if (done.ok() && !purged.empty()) done = keyspace.engine().flush();
   if (!done.ok()) return done;
   // If this node has become the writer meanwhile, a replica may have what is missing.
   if (log->writer()) return Status::unavailable("this node is no longer a replica");

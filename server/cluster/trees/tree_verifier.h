@@ -5,13 +5,14 @@
 // Invariant: only adopt_leaf(), on a replica, lets in a row that the trees don't stand for.
 //
 // Errors are the engine's, or kUnavailable while the slots are stale, unless a function names others.
-// The caller makes the changes durable.
+// Mended records go to the tables, in every role, and Engine::flush() makes them durable.
 //
 // Thread safety: one thread, which may wait for the disk and doesn't hold the keyspace's lock. Several
 // verifiers may work on the same trees; they take turns.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <span>
 #include <string>
@@ -24,7 +25,9 @@
 
 namespace syntropy {
 
+class Engine;
 class RowTrees;
+struct FrozenRows;
 
 /// A node of the tree that has no others below it (merkle/tree.h).
 struct TreeLeaf {
@@ -40,6 +43,8 @@ struct TreeVerdict {
   std::vector<uint64_t> lost;          // the positions of rows that were written and aren't there
   uint64_t unnamed_leaves = 0;         // in which too many rows are wrong to name them
   std::vector<TreeLeaf> wrong_leaves;  // all, ascending
+  /// Of the wrong slots: those whose rows are right, and whose index records are still wrong.
+  std::vector<uint16_t> wrong_indexes;
 };
 
 struct MendedLeaf {
@@ -52,7 +57,8 @@ class TreeVerifier {
   /// `trees` must outlive this.
   explicit TreeVerifier(RowTrees& trees) : trees_(trees) {}
 
-  /// Reads all rows of the slots.
+  /// Reads all rows and index records of the slots. On a writer without a damaged file, it rebuilds the
+  /// index of a slot whose rows are right and whose index is wrong.
   Result<TreeVerdict> verify(const SlotRange& range);
   /// Takes another node's row in place of one that is rotten or lost here. kInvalidArgument: it is
   /// not the very row that the trees miss. kUnavailable also if the row was written to meanwhile.
@@ -60,6 +66,17 @@ class TreeVerifier {
   /// `theirs` are all rows that another node has in a wrong leaf. Takes those that the disk has lost
   /// or changed here, and removes rows that have come back. kInvalidArgument: there is no such leaf.
   Result<MendedLeaf> mend_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs);
+
+  /// Reads only the index records of the slots, and names the slots whose sums are wrong.
+  Result<std::vector<uint16_t>> find_wrong_indexes(const SlotRange& range);
+  /// For another node: about a megabyte of the slot's index records, ascending, with keys above `after`.
+  /// Empty: none is left.
+  Result<std::vector<ReconcileRow>> read_index(uint16_t slot, std::string_view after);
+  /// `theirs` are all index records that another node has in a slot of TreeVerdict::wrong_indexes. Returns how
+  /// many records it has replaced or erased. kInvalidArgument: they are not those that the trees miss.
+  Result<uint64_t> mend_index(uint16_t slot, std::span<const ReconcileRow> theirs);
+  /// On a writer, for such a slot: derives its index records anew from its rows, in a commit.
+  Status rebuild_index(uint16_t slot);
 
   /// For a replica, where mend_leaf() isn't enough. A replica follows its primary's log even over rows
   /// that it can't read (TickRows::load()), and these rows then stay in the leaf's sums. This merges
@@ -74,5 +91,21 @@ class TreeVerifier {
   RowTrees& trees_;
   std::map<uint64_t, uint64_t> adopted_;  // first and end position of each leaf that isn't settled
 };
+
+/// Calls `read` under a ReadAroundDamage. A read learns of a damaged block by failing at it, so `read` is
+/// called again as long as its failures make more damaged places known. Returns its last result.
+Status read_around_damage(const Engine& engine, const std::function<Status()>& read);
+
+/// The views live until the visitor returns.
+struct IndexRecord {
+  uint16_t slot = 0;
+  uint64_t check = 0;  // what it adds to its slot's sum
+  std::string_view key;
+  std::string_view value;
+};
+/// Shows the covered index records of the slots whose keys are above `after`, ascending, until `visit` returns
+/// false. Errors are the engine's.
+Status walk_index_records(const FrozenRows& rows, const SlotRange& range, std::string_view after,
+                          const std::function<bool(const IndexRecord& record)>& visit);
 
 }  // namespace syntropy

@@ -9,6 +9,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/trees/reconcile_conversation.h"
+#include "server/cluster/trees/store_mender.h"
 #include "server/cluster/trees/tree_verifier.h"
 #include "server/cluster/trees/value_exchange.h"
 #include "server/commands/common/arguments.h"
@@ -193,11 +194,23 @@ void reconcile_values_command(Call& call) {
   call.reply.bulk(*reply);
 }
 
+// RECONCILE INDEX slot after
+void reconcile_index_command(Call& call) {
+  RowTrees* const trees = trees_of(call);
+  if (trees == nullptr) return;
+  const std::optional<SlotRange> slot = parse_range(call, call.args[2], call.args[2]);
+  if (!slot) return;
+  Result<std::vector<ReconcileRow>> records =
+      TreeVerifier(*trees).read_index(slot->first, call.args[3]);
+  if (!records.ok()) return reply_status(call, records.status());
+  call.reply.bulk(encode_reply(FetchReply{.values = true, .rows = *std::move(records), .marks = {}}));
+}
+
 void reconcile_mend_command(Call& call) {
   RowTrees* const trees = trees_of(call);
   if (trees == nullptr) return;
   Status mended = TreeVerifier(*trees).mend(std::string(call.args[2]), call.args[3]);
-  if (mended.ok()) mended = call.server.durability.finish_tick(/*wrote=*/true);
+  if (mended.ok()) mended = call.server.keyspace.engine().flush();
   if (!mended.ok()) return reply_status(call, mended);
   call.reply.ok();
 }
@@ -219,7 +232,7 @@ void reconcile_mend_leaf_command(Call& call) {
   const Result<MendedLeaf> mended = TreeVerifier(*trees).mend_leaf(
       {static_cast<unsigned>(*level), static_cast<uint64_t>(*index)}, rows);
   const Status durable =
-      mended.ok() ? call.server.durability.finish_tick(/*wrote=*/true) : mended.status();
+      mended.ok() && mended->rows != 0 ? call.server.keyspace.engine().flush() : mended.status();
   if (!durable.ok()) return reply_status(call, durable);
   call.reply.integer(static_cast<int64_t>(mended->rows));
 }
@@ -266,6 +279,9 @@ constexpr CommandSpec kReconcileSubcommands[] = {
     subcommand("begin", -3, reconcile_begin_command,
                "Begins a reconcile session as the side that asks.", "O(1)",
                "<NONE|PULL|PUSH|BOTH> [first-slot last-slot ...]", begin_is_light),
+    subcommand("index", 4, reconcile_index_command,
+               "Reads the index records of a slot's large values, for a node that has lost some.",
+               "O(N) where N is the number of records returned", "slot after-key"),
     subcommand("mend", 4, reconcile_mend_command, "Replaces a corrupt or lost row.",
                "O(N) where N is the number of rows in its slot", "row-key row-value"),
     subcommand("mend-leaf", -4, reconcile_mend_leaf_command,
@@ -306,6 +322,15 @@ void info_trees(const Call& call, InfoSection& out) {
   out.field("merkle_saves", stats.saves);
   out.field("merkle_journal_bytes", stats.journal_bytes);
   out.field("merkle_journal_status", stats.journal_error.empty() ? "ok" : "broken");
+  if (call.server.mender != nullptr) {
+    const StoreMenderStats mender = call.server.mender->stats();
+    out.field("cold_check_slot", mender.cold.slot);
+    out.field("cold_check_passes", mender.cold.passes);
+    out.field("cold_check_rows_read", mender.cold.rows);
+    out.field("cold_check_wrong_slots", mender.wrong_slots);
+    out.field("restored_records", mender.mended_records);
+    out.flag("restore_is_stuck", mender.is_stuck);
+  }
   if (call.server.cluster == nullptr) return;
   const ReplicationStatus replication = call.server.cluster->replication();
   out.field("merkle_mended_rows", replication.mended_rows);

@@ -67,7 +67,8 @@ class MendedStore : public ::testing::Test {
         *engine_, trees_.get(),
         StoreMender::Peers{
             [this] { return peers_; },
-            [this](const std::string&, const TreeLeaf& leaf) { return rows_of(leaf); }});
+            [this](const std::string&, const TreeLeaf& leaf) { return rows_of(leaf); },
+            [](const std::string&, uint16_t) { return Status::unavailable("it has no index"); }});
   }
   void close() {
     mender_.reset();
