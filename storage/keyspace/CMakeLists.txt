@@ -33,6 +33,7 @@ syntropy_library(
           cache/row_fetch.cc
           cache/row_prefetcher.cc
           cache/uncached_keys.cc
+          commit/archive_note.cc
           commit/change_record.cc
           commit/commit_listener.cc
           commit/commit_view.cc
@@ -45,6 +46,9 @@ syntropy_library(
           commit/size_changes.cc
           feeds/feed_board.cc
           feeds/tick_feeds.cc
+          follow/member_keyspace.cc
+          follow/replay_watch.cc
+          follow/replayed_changes.cc
           keyspace.cc
           libraries.cc
           memo/score_ranks.cc
@@ -66,6 +70,7 @@ syntropy_library(
           spool/spool_table.cc
           spool/spool_writer.cc
           store_home.cc
+          stored_state.cc
           tick_scan.cc
   LINK syntropy_migrate syntropy::xxhash
   PRECOMPILED precompiled_hot)

@@ -18,7 +18,8 @@
 // The others were drained before their time, and who drained them decides. The writer has told its
 // clients that they have expired: they stay dead, and expire_due() writes that they are, so that all
 // replicas hear of it. On a node that follows another one they are alive as long as that one doesn't
-// say so, and expire_due() counts them again.
+// say so, and expire_due() counts them again. The leader of a shard without tombstones writes nothing, and keeps
+// the overrun until the clock has passed it: its own compaction may have dropped rows that a follower still has.
 //
 // Purging. Where other nodes hold copies, dead rows stay until the layer above has proved that all
 // replicas hold them; then RowPurger::purge_row() removes them for good. The *purge watermark* is a
@@ -89,11 +90,18 @@ struct KeyspaceStats {
 
 class Keyspace {
  public:
-  /// Migrates the store of an older version, reads the node-local records and makes those that are missing.
+  /// Migrates the store of an older version, and loads its state (stored_state.h). It commits nothing if the
+  /// engine's log is a follower; follow/member_keyspace.h then runs the keyspace.
   /// `engine`, `clock` and `purge` must outlive the keyspace. kInvalidArgument when a database above
   /// `databases` holds keys, or when a newer version has opened the store.
   static Result<std::unique_ptr<Keyspace>> open(Engine& engine, Clock& clock, PurgePolicy& purge,
                                                 const KeyspaceOptions& options);
+
+  /// Whether the store replays the log of its shard's leader. Then every commit of a write is refused, and no read
+  /// writes: expired keys stay counted until the leader's log drains them.
+  bool is_follower() const { return shared_.is_follower; }
+  /// Whether ticks may change rows.
+  WriterRole& writer_role() { return shared_.writer; }
 
   uint32_t databases() const { return shared_.databases.count; }
   /// Which rows listeners are told of, as of now.
@@ -109,6 +117,9 @@ class Keyspace {
 
   /// The committed row at an encoded key; empty if there is none. May read the disk, and fills no cache.
   Result<RowRef> committed_row(const std::string& row_key);
+  /// The committed row if the row cache shows it; otherwise empty. It reads nothing else, and takes no lock of the
+  /// keyspace.
+  RowRef cached_row(std::string_view row_key);
 
   /// Until then (Unix time) rows may have been drained before their time; 0: none were.
   uint64_t overrun_ms() const { return shared_.expiry.overrun_ms.load(); }
@@ -117,8 +128,8 @@ class Keyspace {
   void set_gives_slots(bool gives) { shared_.expiry.gives_slots = gives; }
 
   /// Lets compaction remove what was flushed or drained: makes durable first what says so, because
-  /// a removal is for good. It does nothing while a snapshot from before is open. Called once in a while
-  /// by a timer, from one thread. Returns whether flushes, deletions or expiry have killed so much that
+  /// a removal is for good. It does nothing while a snapshot from before is open, or until the shard has
+  /// committed that. Called once in a while by a timer, from one thread. Returns whether flushes, deletions or expiry have killed so much that
   /// it is worth compacting the whole store now.
   Result<bool> settle_purge();
 
@@ -152,10 +163,7 @@ class Keyspace {
   ReplicationLog* replication_log() const { return shared_.log.load(std::memory_order_acquire); }
   /// The last lineage in which this node has answered a write early (Tick::note_early_reply()). It is stored
   /// with that write. None: there was no such write.
-  LineageId early_reply_lineage() const {
-    const ReplicationLog* const log = replication_log();
-    return log != nullptr ? log->early_reply_lineage() : LineageId();
-  }
+  LineageId early_reply_lineage() const { return shared_.writer.early_reply_lineage(); }
   /// Makes a store that isn't replicated one that is, and the writer of a first lineage; nothing if
   /// it is one. On an error it isn't.
   Status start_replication(const ReplicationLogOptions& options, const LineageId& first);
@@ -163,12 +171,6 @@ class Keyspace {
   /// Who follows the commits, and what ticks have to collect for them.
   CommitListeners& listeners() { return shared_.listeners; }
   KeyInterest& interest() { return shared_.interest; }
-  /// From here on each commit's number is stored in the same write as its rows (record `commits`). So a
-  /// listener with a journal knows after a crash how far the store has come. Returns the number of
-  /// the last commit; 0 if none is stored. Call it before the first tick.
-  Result<uint64_t> store_commit_numbers();
-  /// Instead of that: removes the stored number, so that no such journal is trusted any more.
-  Status forget_commit_numbers();
   /// All rows as of now, and what listeners are told of. `frozen` is called at that very moment,
   /// while nothing is committed.
   FrozenRows freeze(const std::function<void(uint64_t commit)>& frozen);
@@ -212,12 +214,7 @@ class Keyspace {
   Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const KeyspaceOptions& options,
            const VersionClock::Stored& stored);
 
-  Status load_databases();
-  Status load_database_map();
-  Status load_watermark();
-
   SharedState shared_;
-  std::unique_ptr<ReplicationLog> log_;  // that shared_ points to
 };
 
 }  // namespace syntropy

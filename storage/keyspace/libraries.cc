@@ -59,6 +59,10 @@ std::vector<StoredLibrary> read_libraries(Tick& tick) {
   TickRows& rows = tick.store().rows();
   if (tick.has_writes()) rows.note_uncommitted();
   std::vector<StoredLibrary> libraries;
+  if (const Status readable = tick.store().shared().check_readable(); !readable.ok()) {
+    rows.fail(readable);
+    return libraries;
+  }
   walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
     const std::string_view name = decode_row_key(key)->key.substr(kLibraryPrefix.size());
     const Result<RowView> row = decode_row(value);

@@ -37,6 +37,13 @@ void PurgePolicy::Free::operator()(std::atomic<HlcStamp>* stamps) const { std::f
 PurgePolicy::PurgePolicy(Mode mode) : mode_(mode), flush_stamps_(make_stamps()) {}
 
 bool PurgePolicy::may_drop(std::string_view key, std::string_view value) const {
+  if (is_suspended_.load()) return false;
+  // A leader that has copied its records may lack this one, and would then never drain it.
+  if (const std::optional<ExpiryKeyView> due = decode_expiry_key(key)) {
+    return due->row_key.size() >= kDbOffset + sizeof(uint16_t) && value.size() == sizeof(HlcStamp) &&
+           load_le<HlcStamp>(value.data()) <=
+               flush_stamps_[load_be<uint16_t>(due->row_key.data() + kDbOffset)].load();
+  }
   if (is_part_record(key)) {
     const std::optional<PartRecord> record = decode_part_record(value);
     return record && record->stamp <= flush_stamps_[record->db].load(std::memory_order_relaxed);

@@ -11,11 +11,12 @@
 //   2. rows that expired at or before the drained watermark: the keyspace has already taken them
 //      out of its counts and indexes, so nobody needs to see them go;
 //   3. rows of a database that was flushed at or after their version.
-// Parts and their records go only when they are flushed. Other local records, and rows that cannot be
-// decoded, are never dropped.
+// Parts, their records and the records of the expiry index go only when they are flushed. Other local records,
+// and rows that cannot be decoded, are never dropped.
 //
 // Whoever raises the watermark or a flush stamp does so only once the record that says so is
-// durable: a compaction acts on it for good, and must not run ahead of what a restart remembers.
+// durable, and committed in its shard: a compaction acts on it for good, and must not run ahead of what a restart
+// remembers or of what a truncation leaves.
 //
 // Dropping a dead row never brings an older version of it back. It does take the row out of open
 // snapshots (storage/engine/rocks/rocks_engine.cc, PurgeAdapter). So the watermark and the flush stamps
@@ -59,11 +60,15 @@ class PurgePolicy final : public PurgeFilter {
   /// The store has forgotten all flushes, with its rows.
   void forget_flush_stamps();
 
+  /// While true, nothing may go, whatever the mode.
+  void set_suspended(bool suspended) { is_suspended_.store(suspended); }
+
   void set_mode(Mode mode) { mode_.store(mode, std::memory_order_relaxed); }
   Mode mode() const { return mode_.load(std::memory_order_relaxed); }
 
  private:
   std::atomic<Mode> mode_;
+  std::atomic<bool> is_suspended_{false};
   std::atomic<uint64_t> drained_watermark_ms_{0};
   std::atomic<uint64_t> drained_limit_ms_{UINT64_MAX};
   // By physical database, 0: never flushed. Zeroed lazily by the system, so that databases that

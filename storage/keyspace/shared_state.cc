@@ -1,6 +1,7 @@
 #include "storage/keyspace/shared_state.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace syntropy {
 
@@ -10,6 +11,27 @@ void CommittedExpiry::set_overrun(const Overrun& to) {
   overrun = to;
   overrun_returns.store(to.returns);
   overrun_ms.store(to.until_ms);
+}
+
+Status SharedState::check_readable() const {
+  switch (records.load()) {
+    case RecordsState::kLoaded:
+      break;
+    case RecordsState::kInstalling:
+      return Status::unavailable("this node is copying the data of its primary: try again later");
+    case RecordsState::kUnloaded:
+      return Status::unavailable("this node could not load the data of its primary: see its log");
+  }
+  return {};
+}
+
+Status SharedState::open_log() {
+  Result<std::unique_ptr<ReplicationLog>> opened =
+      ReplicationLog::open(engine, writer, log_options);
+  if (!opened.ok()) return opened.status();
+  owned_log = *std::move(opened);
+  log.store(owned_log.get(), std::memory_order_release);
+  return {};
 }
 
 RowCoverage SharedState::coverage() const {

@@ -1,5 +1,5 @@
-// SharedState: what all ticks of a keyspace share: the store as of its last commit. A keyspace loads
-// and owns it, the parts of a tick read it, and TickCommit moves it on.
+// SharedState: what all ticks of a keyspace share: the store as of its last commit. A keyspace owns
+// it, stored_state.h loads it, the parts of a tick read it, and TickCommit moves it on.
 //
 // Thread safety: written under `lock`, held exclusively. What is atomic may be read without it.
 #pragma once
@@ -28,6 +28,7 @@
 #include "storage/keyspace/space/unsettled_purge.h"
 #include "storage/keyspace/version_clock.h"
 #include "storage/log/replication_log.h"
+#include "storage/log/writer_role.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_records.h"
 
@@ -67,6 +68,7 @@ struct CommittedDatabases {
 };
 
 /// Whether this node decides what has expired. Not known between the start and the first lineage.
+/// A store that replays its leader's log judges rows as that leader does, so it counts as kWriter.
 enum class ExpiryRole : uint8_t { kUnknown, kWriter, kFollower };
 
 struct CommittedExpiry {
@@ -142,6 +144,14 @@ struct CommittedParts {
   std::atomic<uint64_t> merged_ms{0};  // monotonic; when a part last came from another node
 };
 
+/// What slot moves (storage/merge/moves) ask of all ticks. Only in memory: a move ends with its primary.
+struct SlotMoveState {
+  /// Slots are leaving for a shard that was flushed up to this stamp, so new values begin above it. 0: none are.
+  std::atomic<HlcStamp> floor{0};
+  /// How many moves are bringing rows. A value that seems dead may just lack its newest rows.
+  std::atomic<uint32_t> imports{0};
+};
+
 /// As count_set_aside() (storage/merge/set_aside.h) has found them last.
 struct SetAsideTotals {
   std::atomic<uint64_t> entries{0};
@@ -154,7 +164,20 @@ struct SetAsideTotals {
   std::atomic<uint64_t> oldest_conflict_ms{0};  // Unix time; 0: there is none
 };
 
+/// Whether the state is that of the records. load_state() sets it. Only a member leaves kLoaded.
+enum class RecordsState : uint8_t {
+  kLoaded,
+  kInstalling,  // LogState::is_installing
+  kUnloaded,    // a record could not be read
+};
+
 struct SharedState {
+  /// Ok, or kUnavailable with a text for the client: no key may be read now.
+  Status check_readable() const;
+  /// Whether a tick may take expired keys out of the counts. A paused leader's log must stand still.
+  bool may_drain() const { return !is_follower && (member_log == nullptr || !writer.is_paused()); }
+  /// Opens `log` with `log_options`, where the records say that it stands. Errors as ReplicationLog::open().
+  Status open_log();
   /// Whether other nodes may hold the same rows, and so have to hear of deleted keys.
   bool has_log() const { return log.load(std::memory_order_acquire) != nullptr; }
   /// Whether a removed element of a spread collection leaves a tombstone. A linked site needs it, to tell
@@ -181,12 +204,19 @@ struct SharedState {
   PartLimits part_limits{};
   CommittedParts parts{};
   SiteState site{};
+  SlotMoveState moves{};
   FeedBoard feeds{};
   CommittedExpiry expiry{};
   UnsettledPurge unsettled{purge};
   DeadSpace dead_space{};
   KeyspaceLock lock{};
-  std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
+  std::atomic<RecordsState> records{RecordsState::kLoaded};
+  std::atomic<CommitLog*> member_log{nullptr};  // the engine's log; null while that is alone
+  std::atomic<bool> is_follower{false};         // member_log is one, so no tick commits
+  WriterRole writer{};
+  std::atomic<ReplicationLog*> log{nullptr};    // null: the store isn't replicated
+  std::unique_ptr<ReplicationLog> owned_log{};  // that `log` points to
+  ReplicationLogOptions log_options{};
   KeyInterest interest{};
   std::shared_ptr<KeyUses> uses{};  // these five are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};
@@ -195,8 +225,7 @@ struct SharedState {
   std::shared_ptr<DatabaseSlots> slots{};
   SetAsideTotals set_aside{};
   CommitListeners listeners{};
-  uint64_t commits = 0;         // the last CommitView::number() that was written
-  bool stores_commits = false;  // Keyspace::store_commit_numbers()
+  uint64_t commits = 0;  // the last CommitView::number() that was written
 };
 
 }  // namespace syntropy

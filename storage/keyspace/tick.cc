@@ -51,8 +51,7 @@ void Tick::begin_background_write() {
 }
 
 void Tick::note_early_reply() {
-  const ReplicationLog* const log = shared_.log.load(std::memory_order_acquire);
-  if (log == nullptr || !log->lacks_early_reply_record()) return;
+  if (!shared_.writer.lacks_early_reply_record()) return;
   begin_write();
   commit_.note_early_reply();
 }
@@ -166,7 +165,7 @@ Status Tick::commit() {
   const Result<bool> logged = writes ? commit_.write() : false;
   if (!key_changes().empty()) {
     if (!writes) {
-      const CommitView view(this, store_, nullptr, 0);
+      const CommitView view(this, store_);
       shared_.listeners.for_each([&](CommitListener& listener) { listener.committed(view, true); });
     }
     key_changes() = {};
@@ -184,7 +183,17 @@ uint64_t Tick::key_count(uint16_t db) { return counts_of(db).keys; }
 
 uint64_t Tick::expiring_count(uint16_t db) { return counts_of(db).expiring; }
 
+// False: the command has failed. A snapshot has the records as they were before.
+inline bool Tick::is_readable() {
+  if (shared_.records == RecordsState::kLoaded || rows_.is_frozen()) [[likely]]
+    return true;
+  const Status readable = shared_.check_readable();
+  if (!readable.ok()) rows_.fail(readable);
+  return readable.ok();
+}
+
 DatabaseCounts Tick::counts_of(uint16_t db) {
+  if (!is_readable()) return {};
   if (has_writes()) rows_.note_uncommitted();
   counts_.update();
   return counts_.of(databases_.physical(db));
@@ -244,6 +253,7 @@ void Tick::note_overwrite(const RowPlace& at) {
 
 std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
   RowPlace& at = store_.locate(db, key);
+  if (!is_readable()) return std::nullopt;
   // Without the lock it gets no further than a head, and only a value with a head has a spool.
   if (lock_.is_held() && !key_locks_.allows(key)) return std::nullopt;
   if (at.written || databases_.rearranged()) rows_.note_uncommitted();
@@ -297,9 +307,11 @@ Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, u
   // As in get().
   const bool shared = !lock_.is_held() && shared_.expiry.overrun_ms.load() != 0;
   if (shared) begin_shared();
-  Result<std::optional<ScanPosition>> next = scan_on(physical_db, from, budget, visit, end_slot);
+  Result<std::optional<ScanPosition>> next =
+      is_readable() ? scan_on(physical_db, from, budget, visit, end_slot) : error();
   if (shared) end_shared();
-  return next;
+  // An install may have begun before the walk did.
+  return next.ok() && !is_readable() ? error() : next;
 }
 
 Result<std::optional<ScanPosition>> Tick::scan_on(uint16_t physical_db, ScanPosition from,

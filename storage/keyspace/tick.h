@@ -91,7 +91,7 @@ class Tick {
   void end_shared();
   bool holds_lock() const { return lock_.is_held(); }
   /// Whose the rows are was judged by what was known under this number: commit() fails when that
-  /// has been fenced off meanwhile (ReplicationLog::fence()). UINT64_MAX: it doesn't matter.
+  /// has been fenced off meanwhile (WriterRole::fence()). UINT64_MAX: it doesn't matter.
   void set_routing_generation(uint64_t generation) { commit_.set_routing_generation(generation); }
 
   /// While it lives, the tick reads the clock for its first stamp, and not for each. All requests that
@@ -277,7 +277,8 @@ class Tick {
   void flush_db(uint16_t db);
   /// Exchanges two databases, in constant time. At a linked site the command fails.
   void swap_dbs(uint16_t a, uint16_t b);
-  /// Takes at most `limit` due keys and fields out of the counts; returns how many. 0: none is due.
+  /// Takes at most `limit` due keys and fields out of the counts; returns how many. 0: none is due,
+  /// or the store is a follower.
   uint64_t drain_expired(uint64_t limit);
 
   // --- the end -----------------------------------------------------------------------------------
@@ -317,6 +318,7 @@ class Tick {
   }
 
  private:
+  bool is_readable();
   std::optional<RowView> get_once(uint16_t db, std::string_view key);
   std::optional<RowView> get_frozen(uint16_t db, std::string_view key);
   Result<std::optional<ScanPosition>> scan_on(uint16_t physical_db, ScanPosition from,

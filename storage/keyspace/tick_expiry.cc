@@ -32,7 +32,7 @@ void TickExpiry::begin_command(uint64_t now_ms) {
 
 void TickExpiry::follow_clock_back() {
   const uint64_t drained_ms = watermark().expires_at_ms;
-  if (asked_ms_ >= drained_ms) return;
+  if (asked_ms_ >= drained_ms || shared_.is_follower) return;
   const uint64_t wall_ms = shared_.clock.wall_ms();
   if (wall_ms >= drained_ms) return;  // the command was begun with a time that is a moment old
   move_watermark({wall_ms, {}});

@@ -164,7 +164,8 @@ HlcStamp TickStore::stamp_above(HlcStamp floor) {
 
 HlcStamp TickStore::write_floor(const RowPlace& at) const {
   return std::max({databases_.flush_stamp(at.db), shared_.versions.reign_floor(), purge_floor(at),
-                   databases_.purged_up_to(), shared_.site.floor()});
+                   databases_.purged_up_to(), shared_.site.floor(),
+                   shared_.moves.floor.load(std::memory_order_relaxed)});
 }
 
 Version TickStore::next_version(const RowPlace& replaced) {
@@ -187,7 +188,10 @@ Version TickStore::next_version(const RowPlace& at, const RowView& replaced) {
 // It is above what was purged, or an old row that comes back with another node would replace it.
 Version TickStore::origin_version(const RowPlace& at) const {
   const HlcStamp flushed = databases_.flush_stamp(at.db);
-  const Version origin{std::max({flushed, purge_floor(at), shared_.site.floor()}) + 1, 0};
+  const Version origin{std::max({flushed, purge_floor(at), shared_.site.floor(),
+                                 shared_.moves.floor.load(std::memory_order_relaxed)}) +
+                           1,
+                       0};
   if (!at.row) return origin;
   Result<RowView> dead = decode_row(at.row->value());
   if (!dead.ok() || dead->version.stamp <= flushed) return origin;
@@ -206,7 +210,8 @@ Version TickStore::death_at(const RowPlace& at) const {
   // What this site has purged, another one may still have: dead parts, which only a head keeps dead.
   const HlcStamp purged =
       shared_.site.is_linked() ? purged_up_to(load_be<uint16_t>(at.row_key.data())) : 0;
-  const HlcStamp gone = std::max(purged, databases_.flush_stamp(at.db));
+  const HlcStamp gone = std::max(
+      {purged, databases_.flush_stamp(at.db), shared_.moves.floor.load(std::memory_order_relaxed)});
   const Version floor = gone == 0 ? Version{} : Version{gone, UINT64_MAX};
   if (!at.row) return floor;
   const Result<RowView> dead = decode_row(at.row->value());
@@ -216,7 +221,6 @@ Version TickStore::death_at(const RowPlace& at) const {
   return std::max({floor, floor_under(*dead), expired});
 }
 
-// The overlay's entry of what the tick is about to put into the place of a committed row.
 Overlay::Entry TickStore::entry_over(const RowPlace& replaced) {
   Overlay::Entry fresh;
   if (replaced.written) return fresh;

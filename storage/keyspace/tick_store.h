@@ -119,6 +119,9 @@ class TickStore {
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
   void remove_row(RowPlace& at, HlcStamp up_to);
 
+  /// The overlay's entry of what is about to be put into the place of a committed row.
+  Overlay::Entry entry_over(const RowPlace& replaced);
+
   /// Who has decided what the tick writes. An edge refuses keys only to its clients.
   enum class RowSource : uint8_t { kClients, kOtherNode, kOtherSite };
   void take_foreign_rows(RowSource source = RowSource::kOtherNode) { source_ = source; }
@@ -139,7 +142,6 @@ class TickStore {
 
   bool may_stay_partial(const RowPlace& at, const RowBlock& partial) const;
   void set_row(RowPlace& at, RowRef block);
-  Overlay::Entry entry_over(const RowPlace& replaced);
 
   SharedState& shared_;
   TickRows rows_;

@@ -90,6 +90,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
 }
 
 void Tick::note_expired(const RowPlace& at, const RowView& row) {
+  if (shared_.is_follower) return;  // only the leader decides that a key is gone
   if (row.expires_at_ms == 0 || !is_there(row, databases_.flush_stamp(at.db))) return;
   rows_.note_uncommitted();
   if (expired_.empty() || expired_.back().first != at.row_key) {
@@ -371,6 +372,7 @@ void Tick::swap_dbs(uint16_t a, uint16_t b) {
 
 uint64_t Tick::drain_expired(uint64_t limit) {
   assert(lock_.is_exclusive());
+  if (!shared_.may_drain()) return 0;
   // The timer would do this work otherwise, so it is no part of a request.
   const RequestBudget::Scope no_request(nullptr);
   const TickRows::Charging unpaid(rows_, nullptr);

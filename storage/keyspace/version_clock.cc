@@ -18,6 +18,20 @@ VersionClock::VersionClock(Clock& clock, const Stored& stored, uint64_t max_drif
       committed_(highest()),
       committed_last_(last()) {}
 
+void VersionClock::load(HlcStamp bound, HlcStamp ahead) {
+  // The next stamp needs a new bound, so its batch stores one, whatever a truncation has taken.
+  hlc_.set_back(std::max(hlc_.last(), bound));
+  unsaved_bound_ = 0;
+  ahead_unsaved_ = ahead_stamp_ > ahead;
+  ahead_stamp_ = std::max(ahead_stamp_, ahead);
+  committed_.store(highest());
+}
+
+void VersionClock::note_leader(HlcStamp stamp) {
+  if (stamp > newest_remote_) time_remote(stamp);
+  set_committed_last(stamp);
+}
+
 void VersionClock::promise(HlcStamp stamp) {
   promise_unsaved_ = promise_unsaved_ || stamp > promised_;
   promised_ = std::max(promised_, stamp);

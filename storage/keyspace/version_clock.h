@@ -35,6 +35,14 @@ class VersionClock {
 
   /// Any thread.
   WriterId writer() const { return writer_; }
+  /// Takes the stored records. The clock never goes back by that, so no stamp of a truncated commit comes twice.
+  void load(HlcStamp bound, HlcStamp ahead);
+  /// A follower has replayed a commit, at the end of which the leader's last() was `stamp`.
+  void note_leader(HlcStamp stamp);
+  /// No later write has a stamp up to this one.
+  void set_committed_last(HlcStamp stamp) {
+    committed_last_.store(stamp, std::memory_order_release);
+  }
   /// A new stamp, greater than `floor`.
   HlcStamp stamp_above(HlcStamp floor) { return stamp_above(floor, clock_.wall_ms()); }
   /// stamp_above() for a caller that has read the date since it took the lock.
@@ -66,7 +74,7 @@ class VersionClock {
   HlcStamp reign_floor() const { return reign_floor_; }
   /// highest() when the last commit ended. Any thread.
   HlcStamp committed() const { return committed_.load(); }
-  /// last() when the last commit ended. Any thread.
+  /// last() when the last commit ended; on a follower the leader's, or 0 if that is not known. Any thread.
   HlcStamp committed_last() const { return committed_last_.load(); }
 
   /// Adds what must be stored with the rows that were stamped; saved() follows if it was written.

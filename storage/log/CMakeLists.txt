@@ -4,5 +4,6 @@ syntropy_library(
           backup_patched_row.cc
           log_record.cc
           replication_log.cc
+          writer_role.cc
   LINK syntropy_engine)
 syntropy_lump(syntropy_log 8)

@@ -20,17 +20,6 @@ Result<std::optional<std::string>> read_record(Engine& engine, const EngineSnaps
   return std::optional<std::string>();
 }
 
-Result<LineageId> read_early_reply_lineage(Engine& engine) {
-  const Result<std::optional<std::string>> bytes =
-      read_record(engine, nullptr, early_reply_record_key());
-  if (!bytes.ok()) return bytes.status();
-  const std::optional<std::string>& stored = *bytes;
-  if (!stored) return LineageId();
-  const std::optional<LineageId> lineage = LineageId::from_bytes(*stored);
-  if (!lineage) return Status::corruption("the record of early replies is ill-formed");
-  return *lineage;
-}
-
 }  // namespace
 
 Result<LogPosition> ReplicationLog::position_in(Engine& engine, const EngineSnapshot* snapshot) {
@@ -61,7 +50,7 @@ Result<bool> ReplicationLog::exists(Engine& engine) {
   return history->has_value() || offset->has_value();
 }
 
-Result<std::unique_ptr<ReplicationLog>> ReplicationLog::open(Engine& engine,
+Result<std::unique_ptr<ReplicationLog>> ReplicationLog::open(Engine& engine, WriterRole& role,
                                                              const ReplicationLogOptions& options) {
   Result<LogPosition> position = position_in(engine, nullptr);
   if (!position.ok()) return position.status();
@@ -74,15 +63,12 @@ Result<std::unique_ptr<ReplicationLog>> ReplicationLog::open(Engine& engine,
     // Rows from before there was a log: no log has them.
     if (rows->valid()) position->owed = LogPoint{};
   }
-  const Result<LineageId> early = read_early_reply_lineage(engine);
-  if (!early.ok()) return early.status();
-  std::unique_ptr<ReplicationLog> log(new ReplicationLog(options, std::move(*position)));
-  log->early_reply_lineage_ = *early;
-  return log;
+  return std::unique_ptr<ReplicationLog>(new ReplicationLog(role, options, std::move(*position)));
 }
 
-ReplicationLog::ReplicationLog(const ReplicationLogOptions& options, LogPosition position)
-    : offset_(position.offset), options_(options), position_(std::move(position)) {}
+ReplicationLog::ReplicationLog(WriterRole& role, const ReplicationLogOptions& options,
+                               LogPosition position)
+    : role_(role), offset_(position.offset), options_(options), position_(std::move(position)) {}
 
 LogPosition ReplicationLog::position() const {
   const std::lock_guard lock(mutex_);
@@ -119,11 +105,6 @@ Result<std::string> ReplicationLog::read(uint64_t offset, size_t max_bytes) cons
   return bytes;
 }
 
-LineageId ReplicationLog::early_reply_lineage() const {
-  const std::lock_guard lock(mutex_);
-  return early_reply_lineage_;
-}
-
 bool ReplicationLog::has_patch_from(uint64_t offset) const {
   const std::lock_guard lock(mutex_);
   return offset < patches_end_;
@@ -156,18 +137,6 @@ std::optional<uint64_t> ReplicationLog::least_applied() const {
   return applied_.empty() ? std::nullopt : std::optional(*applied_.begin());
 }
 
-Status ReplicationLog::check_writer(uint64_t generation) const {
-  if (writer() && generation < fence_.load(std::memory_order_acquire)) {
-    return Status::unavailable("the slots have moved to another node");
-  }
-  if (writer() && generation == UINT64_MAX && only_judged_.load(std::memory_order_acquire)) {
-    return Status::unavailable("the slots are about to move to another node");
-  }
-  if (writer() && !paused_.load(std::memory_order_acquire)) return {};
-  if (writer()) return Status::unavailable("writes are paused: another node is about to take over");
-  return Status::unavailable("this node follows another one and takes no writes of its own");
-}
-
 void ReplicationLog::stage_records(std::string records, EngineBatch& batch) {
   // The position is changed by commits alone, so it holds still without the mutex.
   LogPosition end;
@@ -189,7 +158,6 @@ Status ReplicationLog::stage(LogChange* change, uint64_t generation, EngineBatch
     if (!role.ok()) return role;
     Result<std::string> record = builder_.take();
     if (!record.ok()) return record.status();
-    slot_offsets_.begin_record(position_.offset + record->size());
     stage_records(std::move(*record), batch);
     return {};
   }
@@ -221,16 +189,22 @@ Status ReplicationLog::stage(LogChange* change, uint64_t generation, EngineBatch
   return {};
 }
 
-// A writer's own lineage is the last of its history, even before that lineage has bytes.
-void ReplicationLog::stage_early_reply(EngineBatch& batch) const {
-  assert(lacks_early_reply_record());
-  batch.put(early_reply_record_key(), position_.history.back().id.bytes());
+Status ReplicationLog::begin_writing(Engine& engine, const LogPosition& position) {
+  LogChange change;
+  change.kind = LogChange::Kind::kMove;
+  change.position = position;
+  change.writer = true;
+  const std::unique_ptr<EngineBatch> batch = engine.new_batch();
+  Status written = stage(&change, UINT64_MAX, *batch);
+  if (written.ok()) written = engine.write(*batch);
+  if (written.ok()) publish();
+  return written;
 }
 
-void ReplicationLog::publish_early_reply() {
+void ReplicationLog::drop_backlog() {
   const std::lock_guard lock(mutex_);
-  early_reply_lineage_ = position_.history.back().id;
-  lacks_early_reply_record_.store(false, std::memory_order_release);
+  backlog_.clear();
+  held_bytes_ = 0;
 }
 
 void ReplicationLog::publish() {
@@ -239,14 +213,10 @@ void ReplicationLog::publish() {
   if (staged.moves) {
     cut(*staged.position);
     patches_end_ = std::min(patches_end_, staged.position->offset);
-    if (staged.writer) slot_offsets_.reset(staged.position->offset);
+    // A writer's own lineage is the last of its history, even before that lineage has bytes.
     const History& history = staged.position->history;
-    lacks_early_reply_record_.store(
-        staged.writer && !history.empty() && history.back().id != early_reply_lineage_,
-        std::memory_order_release);
-    writer_.store(staged.writer, std::memory_order_release);
-    paused_.store(false, std::memory_order_release);
-    only_judged_.store(false, std::memory_order_release);
+    const LineageId lineage = history.empty() ? LineageId() : history.back().id;
+    staged.writer ? role_.begin_writing(lineage, staged.position->offset) : role_.stop_writing();
   }
   const uint64_t begin = position_.offset;
   position_.offset += staged.records.size();

@@ -8,7 +8,6 @@
 //   meta record          value                     written
 //   replication/offset   position (lineage.h)      with every record
 //   replication/history  history (lineage.h)       when this node begins a lineage or follows another
-//   replication/early-reply  lineage:20            with the first write of a lineage that is answered early
 //
 // So after any crash the offset is exactly that of the rows that are there: where unsynced rows are
 // lost, it falls back with them. The bytes themselves are not stored. A restart has an empty
@@ -53,7 +52,7 @@
 #include "storage/engine/engine.h"
 #include "storage/engine/lineage.h"
 #include "storage/log/log_record.h"
-#include "storage/log/slot_offsets.h"
+#include "storage/log/writer_role.h"
 
 namespace syntropy {
 
@@ -81,8 +80,8 @@ struct LogChange {
 
 class ReplicationLog {
  public:
-  /// Reads where the store stands. Not a writer yet. `engine` must outlive the log.
-  static Result<std::unique_ptr<ReplicationLog>> open(Engine& engine,
+  /// Reads where the store stands. `role` must outlive the log, whose moves change it.
+  static Result<std::unique_ptr<ReplicationLog>> open(Engine& engine, WriterRole& role,
                                                       const ReplicationLogOptions& options);
   /// Whether the store has ever been replicated.
   static Result<bool> exists(Engine& engine);
@@ -94,23 +93,14 @@ class ReplicationLog {
 
   LogPosition position() const;
   uint64_t offset() const { return offset_.load(std::memory_order_acquire); }
-  bool writer() const { return writer_.load(std::memory_order_acquire); }
-  /// Of a writer. A commit notes its slots after stage().
-  SlotOffsets& slot_offsets() { return slot_offsets_; }
+  bool writer() const { return role_.is_writer(); }
+  SlotOffsets& slot_offsets() { return role_.slot_offsets(); }
   /// The oldest offset from which read() can go on.
   uint64_t backlog_begin() const;
   bool covers(uint64_t offset) const;
   /// At most `max_bytes` from `offset` on, empty at the end of the log. Cuts records anywhere.
   /// kNotFound when the backlog doesn't cover the offset.
   Result<std::string> read(uint64_t offset, size_t max_bytes) const;
-
-  /// The last lineage in which this node has answered a write early (Tick::note_early_reply()). None: it
-  /// never has.
-  LineageId early_reply_lineage() const;
-  /// Whether this node is the writer, and has yet to store that it answers early in its present lineage.
-  bool lacks_early_reply_record() const {
-    return lacks_early_reply_record_.load(std::memory_order_acquire);
-  }
 
   /// False: no record of the backlog from `offset` on has a patch.
   bool has_patch_from(uint64_t offset) const;
@@ -127,27 +117,17 @@ class ReplicationLog {
   /// The least offset of LogReader::note_applied(). nullopt: no reader has told one.
   std::optional<uint64_t> least_applied() const;
 
-  /// While true, ticks that change rows are refused as if this node weren't the writer, and all
-  /// else goes on: a manual failover. A change of roles ends it. Under the keyspace's lock.
-  void set_paused(bool paused) { paused_.store(paused, std::memory_order_release); }
-
-  /// While true, of the ticks that change rows only those that have a routing generation are taken
-  /// (Tick::set_routing_generation()): some slots are about to go, and who has one knows which. A
-  /// change of roles ends it. Under the keyspace's lock.
-  void set_only_judged(bool only) { only_judged_.store(only, std::memory_order_release); }
-
-  /// Ticks that change rows under an older routing generation are refused from here on. Without the
-  /// keyspace's lock, a commit that is under way may still succeed.
-  void fence(uint64_t generation) { fence_.store(generation, std::memory_order_release); }
+  // These are WriterRole's functions.
+  void set_paused(bool paused) { role_.set_paused(paused); }
+  void set_only_judged(bool only) { role_.set_only_judged(only); }
+  void fence(uint64_t generation) { role_.fence(generation); }
+  Status check_writer(uint64_t generation = UINT64_MAX) const { return role_.check(generation); }
 
   // --- for commits, under the keyspace's lock
   // ------------------------------------------------------
 
   /// The record that the rows of a tick go to.
   LogRecordBuilder& builder() { return builder_; }
-  /// Whether a tick may change rows. kUnavailable: this node isn't the writer, or the tick was
-  /// judged before the fence.
-  Status check_writer(uint64_t generation = UINT64_MAX) const;
   /// Puts into `batch` what the log has to remember: of `change`, or, if that is null, of the
   /// record in builder(). It takes the records of `change`. publish() follows when the batch is
   /// written; else nothing does.
@@ -157,10 +137,10 @@ class ReplicationLog {
   /// What publish() is going to append.
   std::string_view staged_records() const { return staged_.records; }
   void publish();
-  /// Puts the present lineage into `batch`, as the one with early replies. Only if
-  /// lacks_early_reply_record(). publish_early_reply() follows when the batch is written.
-  void stage_early_reply(EngineBatch& batch) const;
-  void publish_early_reply();
+  /// Stores `position` in a batch of its own, and goes on from there as the writer. Errors are the engine's.
+  Status begin_writing(Engine& engine, const LogPosition& position);
+  /// The node follows its leader's records from now on, and this log stands still. No reader can go on.
+  void drop_backlog();
 
  private:
   friend class LogReader;
@@ -178,22 +158,16 @@ class ReplicationLog {
     bool writer = false;
   };
 
-  ReplicationLog(const ReplicationLogOptions& options, LogPosition position);
+  ReplicationLog(WriterRole& role, const ReplicationLogOptions& options, LogPosition position);
   void stage_records(std::string records, EngineBatch& batch);
   void append(uint64_t begin, std::string records);
   void cut(const LogPosition& to);
   void trim();
   uint64_t begin_locked() const;
 
+  WriterRole& role_;
   std::atomic<uint64_t> offset_{0};
-  std::atomic<bool> writer_{false};
-  std::atomic<bool> lacks_early_reply_record_{false};
-  std::atomic<bool> paused_{false};
-  std::atomic<bool> only_judged_{false};
-  std::atomic<uint64_t> fence_{0};
   std::atomic<HlcStamp> whole_rows_up_to_{0};  // the greatest of whole_rows_
-
-  SlotOffsets slot_offsets_;
 
   // Guarded by the keyspace's lock.
   LogRecordBuilder builder_;
@@ -202,7 +176,6 @@ class ReplicationLog {
   mutable std::mutex mutex_;  // guards all below
   ReplicationLogOptions options_;
   LogPosition position_;
-  LineageId early_reply_lineage_;
   std::deque<Segment> backlog_;  // adjacent; the last ends at position_.offset
   uint64_t held_bytes_ = 0;
   uint64_t patches_end_ = 0;              // no record from this offset on has a patch

@@ -63,6 +63,8 @@ Status settle_overrun(Keyspace& keyspace, uint64_t now_ms) {
     return role == ExpiryRole::kUnknown ||
            (role == ExpiryRole::kWriter && shared.expiry.gives_slots);
   };
+  // A follower may hold rows that compaction has dropped here. Only the overrun keeps those dead.
+  if (shared.member_log != nullptr && !shared.has_log()) return {};
   if (must_wait() || keyspace.overrun_ms() <= now_ms + kShortOverrunMs) return {};
   shared.lock.lock_shared();
   const RowCoverage coverage = shared.coverage();
@@ -104,6 +106,10 @@ Status settle_overrun(Keyspace& keyspace, uint64_t now_ms) {
 }  // namespace
 
 Result<uint64_t> expire_due(Keyspace& keyspace, uint64_t now_ms, uint64_t limit) {
+  if (keyspace.is_follower()) {
+    keyspace.fields().count_some(keyspace.shared());
+    return uint64_t{0};
+  }
   // An iterator first sorts the local records that were written since the last one. After a long
   // write these are many, so this one does it while no writer has to wait.
   (void)keyspace.engine().iterate(expiry_position(0), expiry_position(1), nullptr);

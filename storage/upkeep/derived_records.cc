@@ -9,6 +9,7 @@
 #include "storage/keyspace/commit/tick_commit.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/store_home.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
@@ -44,13 +45,13 @@ class Making {
     for (const auto& [db, counts] : made_.databases) {
       batch_->put(count_record_key(db), encode_counts(counts));
     }
-    for (const std::string& key : {writer_record_key(), clean_record_key(), commits_record_key(),
-                                   purged_record_key(), overrun_record_key()}) {
+    for (const std::string& key : {purged_record_key(), overrun_record_key()}) {
       batch_->erase(key);
     }
     batch_->put(clock_record_key(), encode_u64(clock_));
     if (ahead_ > clock_) batch_->put(ahead_record_key(), encode_u64(ahead_));
     done = write();
+    if (done.ok()) done = forget_writer_id(engine_);
     if (!done.ok()) return done;
     return std::move(made_);
   }

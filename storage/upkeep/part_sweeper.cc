@@ -146,7 +146,8 @@ std::optional<uint64_t> expiry_of_head(Keyspace& keyspace, const PartOwner& owne
 
 bool PartSweeper::has_work() const {
   const SharedState& shared = keyspace_.shared();
-  return shared.parts.any && shared.parts.unswept && !shared.has_log();
+  return shared.parts.any && shared.parts.unswept && !shared.has_log() &&
+         shared.moves.imports == 0 && shared.writer.check().ok();
 }
 
 Result<bool> PartSweeper::step() {
@@ -180,7 +181,7 @@ Status PartSweeper::remove_some(Tick& tick) {
   if (Status fetched = fetch_rows(shared.engine, row_keys, shared.cache); !fetched.ok())
     return fetched;
   if (!row_keys.empty()) tick.begin_background_write();
-  if (shared.has_log()) return {};
+  if (shared.has_log() || shared.moves.imports != 0) return {};
   remove_those_dead(tick.store(), row_keys);
   if (found_.is_done()) {
     for (const std::string& record : found_.finished)

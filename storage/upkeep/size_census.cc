@@ -87,6 +87,11 @@ SizeCensus::~SizeCensus() = default;
 
 Result<bool> SizeCensus::advance(uint64_t rows) {
   SizeLedger& ledger = *keyspace_.shared().sizes;
+  // A follower's commits tell the ledger nothing, so its counts would be wrong at once.
+  if (keyspace_.is_follower()) {
+    open_.reset();
+    return false;
+  }
   if (!open_) {
     if (ledger.state() != SizeLedger::State::kCounting) return false;
     std::optional<SizeLedger::Step> step;

@@ -215,13 +215,13 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const Bli
   if (way == nullptr) {
     ++shard.misses;
     shard.evicted.note_miss(hash);
-    return {RowRef(), false, stripe.generation};
+    return {RowRef(), false, stripe.generation + replays_.load()};
   }
   RowRef row = way->block()->share_if_shown();
   if (!row) {
     ++shard.misses;
     // A change in place moves no generation on, so this reader gets one that is over.
-    return {RowRef(), false, stripe.generation - 1};
+    return {RowRef(), false, stripe.generation + replays_.load() - 1};
   }
   ++shard.hits;
   way->set_used(true);
@@ -266,7 +266,38 @@ RowRef RowCache::peek_shown(uint64_t hash) {
   return {};
 }
 
-void RowCache::begin_empty() {
+void RowCache::begin_empty() { drop_all(/*is_store_empty=*/true); }
+
+void RowCache::clear() {
+  may_hold_ = false;
+  drop_all(/*is_store_empty=*/false);
+}
+
+// Either the replay sees that a reader has come, or that reader sees the replay.
+bool RowCache::begin_replay() {
+  [[maybe_unused]] const uint32_t before = replays_++;
+  assert(before % 2 == 0);
+  return may_hold_;
+}
+
+void RowCache::end_replay() { ++replays_; }
+
+// With the lock of the row's shard.
+bool RowCache::may_fill(uint32_t generation, uint32_t of_stripe) {
+  if (!may_hold_) may_hold_ = true;
+  const uint32_t replays = replays_;
+  return replays % 2 == 0 && generation == of_stripe + replays;
+}
+
+void RowCache::erase(uint64_t hash, std::string_view key) {
+  Shard& shard = shard_of(hash);
+  RowRef erased;  // freed after the lock
+  const std::lock_guard lock(shard.mutex);
+  if (Way* const way = shard.rows != 0 ? shard.find(hash, key) : nullptr) erased = shard.remove(*way);
+  shard.erase_ghost(hash, key);
+}
+
+void RowCache::drop_all(bool is_store_empty) {
   for (size_t i = 0; i < kShards; ++i) {
     Shard& shard = shards_[i];
     std::lock_guard lock(shard.mutex);
@@ -275,7 +306,8 @@ void RowCache::begin_empty() {
         if (!way.empty()) (void)shard.remove(way);
       }
     }
-    shard.uncached.clear();
+    shard.uncached = {};
+    if (is_store_empty) shard.uncached.clear();
     shard.ghosts.clear();
     for (Stripe& stripe : shard.stripes) ++stripe.generation;
   }
@@ -297,7 +329,7 @@ void RowCache::fill(const RowRef& row, uint32_t generation) {
   shard.ghosts.note_read(*row.get());
   ++shard.fills;
   const Stripe& stripe = shard.stripe_of(row->hash());
-  if (stripe.generation != generation || stripe.committing != 0) return;
+  if (!may_fill(generation, stripe.generation) || stripe.committing != 0) return;
   // Another reader may have been faster, with the same row.
   if (shard.find(row->hash(), row->key()) != nullptr) return;
   shard.erase_ghost(row->hash(), row->key());
@@ -309,7 +341,7 @@ RowCache::Generations RowCache::generations() const {
   all.reserve(kShards * kStripes);
   for (size_t i = 0; i < kShards; ++i) {
     const std::lock_guard lock(shards_[i].mutex);
-    for (const Stripe& stripe : shards_[i].stripes) all.push_back(stripe.generation_of_passes());
+    for (const Stripe& stripe : shards_[i].stripes) all.push_back(stripe.generation_of_passes() + replays_.load());
   }
   return all;
 }
@@ -322,7 +354,7 @@ void RowCache::offer(std::string_view key, std::string_view value, const Generat
   const std::lock_guard lock(shard.mutex);
   const Stripe& stripe = shard.stripe_of(hash);
   const uint32_t generation = before[hash % kShards * kStripes + stripe_number(hash)];
-  if (stripe.committing != 0 || stripe.generation_of_passes() != generation) return;
+  if (stripe.committing != 0 || !may_fill(generation, stripe.generation_of_passes())) return;
   if (shard.find(hash, key) != nullptr) return;
   shard.erase_ghost(hash, key);
   if (row) return shard.insert(row);

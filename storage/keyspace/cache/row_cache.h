@@ -14,6 +14,8 @@
 //   3. A pass over many rows notes the generations of all stripes before it reads. Rule 2 holds for
 //      each row that it offers, and nothing may have been evicted from the stripe either: the row may
 //      have been held, and changed in place, which moves no generation on.
+//   4. A follower's engine replays without the cache. It erases each changed row before readers see the commit,
+//      and nothing is filled in that was missed before the replay has ended.
 //
 // A block says itself whether it is held (RowBlock::Cached), so a commit that has the held block hides
 // it, and shows it again after a change in place, without a search or a lock:
@@ -118,6 +120,15 @@ class RowCache {
 
   /// The store has no rows. No commit is under way.
   void begin_empty();
+  /// Forgets all rows and ghosts, and which rows are absent. No commit is under way.
+  void clear();
+
+  /// See rule 4. False: the cache holds nothing, so erase() is not needed until end_replay(). The cache must not
+  /// know which rows are absent.
+  bool begin_replay();
+  void end_replay();
+  /// Drops the row or the ghost of the key.
+  void erase(uint64_t hash, std::string_view key);
 
   /// Takes in what the engine gave for a miss; drops it when a commit came between.
   void fill(const RowRef& row, uint32_t generation);
@@ -172,9 +183,13 @@ class RowCache {
   static constexpr uint32_t kAdmissionsPerMiss = 8;
 
   Shard& shard_of(uint64_t hash) const;
+  void drop_all(bool is_store_empty);
+  bool may_fill(uint32_t generation, uint32_t of_stripe);
 
   std::unique_ptr<Shard[]> shards_;
   std::atomic<size_t> capacity_{0};  // of all shards, for those who hold no shard's lock
+  std::atomic<uint32_t> replays_{0};  // odd during a replay; a part of each generation
+  std::atomic<bool> may_hold_{true};  // false: nothing has come in since clear()
 };
 
 }  // namespace syntropy

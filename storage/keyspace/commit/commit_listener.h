@@ -28,6 +28,7 @@ class CommitListener {
   virtual void committing(const CommitView& /*commit*/) {}
   /// If `written`, the changes are visible. Otherwise nothing has changed. This is also called, maybe
   /// without the lock, for a tick that has written nothing but has key changes, such as a key miss.
+  /// A follower calls it in that way for each commit that it replays, while KeyInterest asks for key changes.
   virtual void committed(const CommitView& /*commit*/, bool /*written*/) {}
   virtual void log_moved() {}
   /// The covered rows have changed outside any commit. kSome: they all have to be read again.

@@ -8,7 +8,7 @@
 namespace syntropy {
 
 const RowChanges& CommitView::row_changes() const {
-  assert(number_ == store_.shared().commits + 1);  // it has a number, and is not written yet
+  assert(has_writes());
   return report_->collect();
 }
 

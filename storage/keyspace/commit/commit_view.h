@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/keyspace/commit/change_record.h"
@@ -20,20 +21,25 @@ class Tick;
 
 class CommitView {
  public:
-  /// All must outlive this. `report` is null if the tick has written nothing. `tick` is null only
-  /// where there is no Keyspace, and so no listener.
-  CommitView(Tick* tick, TickStore& store, ChangeReport* report, uint64_t number)
-      : tick_(tick), store_(store), report_(report), number_(number) {}
+  /// All must outlive this. `tick` is null only where there is no Keyspace, and so no listener.
+  CommitView(Tick* tick, TickStore& store, ChangeReport* report, EngineBatch* batch,
+             uint64_t number)
+      : tick_(tick), store_(store), report_(report), batch_(batch), number_(number) {}
+  /// Of key changes without writes. `tick` is null for a commit that a follower has replayed.
+  CommitView(Tick* tick, TickStore& store) : CommitView(tick, store, nullptr, nullptr, 0) {}
 
   bool has_writes() const { return report_ != nullptr; }
   /// Gives the order of the commits that change covered rows or key counts: each has the number of
   /// the one before, plus 1. The number of a failed commit is used again. All other commits have 0.
-  /// See also Keyspace::store_commit_numbers().
   uint64_t number() const { return number_; }
 
   // --- for committing() --------------------------------------------------------------------------
 
-  /// The commit must have a number. May read the disk. Valid until the next call of any function here.
+  /// EngineBatch::attach(). The batch has the rows in the order of row_changes().
+  void attach(AttachmentTag tag, Attacher attacher) const {
+    batch_->attach(tag, std::move(attacher));
+  }
+  /// May read the disk. Valid until the next call of any function here.
   const RowChanges& row_changes() const;
   /// The databases after the commit, with its flushes and swaps.
   const TickDatabases& databases() const { return store_.databases(); }
@@ -79,6 +85,7 @@ class CommitView {
   Tick* const tick_;
   TickStore& store_;
   ChangeReport* const report_;
+  EngineBatch* const batch_;
   const uint64_t number_;
   mutable bool has_derived_keys_ = false;
 };

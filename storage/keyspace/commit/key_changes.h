@@ -42,7 +42,7 @@ struct KeyInterest {
   std::atomic<uint32_t> in_fills{0};           // how many want `filled`
   std::atomic<bool> in_transient_keys{false};  // that one tick makes and deletes again
   std::atomic<uint32_t> in_whole_commands{0};  // how many need all of a command in one commit
-  std::atomic<uint32_t> in_lone_patches{0};    // how many need LogApplier::append() to split
+  std::atomic<uint32_t> in_archive{0};         // how many readers of the log need archive_note.h
 };
 
 }  // namespace syntropy

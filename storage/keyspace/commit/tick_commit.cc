@@ -13,6 +13,7 @@
 #include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
+#include "storage/keyspace/follow/leader_note.h"
 #include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/library_row.h"
@@ -65,7 +66,7 @@ bool TickCommit::has_writes() const {
 
 void TickCommit::drop_transient_writes() {
   const bool is_heard = shared_.has_log() || shared_.interest.in_transient_keys ||
-                        shared_.interest.in_events != 0 || store_.feeds().is_active();
+                        shared_.interest.in_events != 0 || shared_.interest.in_archive != 0 || store_.feeds().is_active();
   if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
   bool lasts = false;
   rows_.overlay().for_each_as_written([&](const Overlay::Entry& entry) {
@@ -75,6 +76,12 @@ void TickCommit::drop_transient_writes() {
 }
 
 Result<bool> TickCommit::write() {
+  WriterRole& role = shared_.writer;
+  if (shared_.is_follower) {
+    forget_writes();
+    return role.check(generation_);
+  }
+  const uint64_t deleted_before = shared_.dead_space.deleted_bytes();
   rows_.overlay().prefetch();
   rows_.release_rows();
   rows_.overlay().join_splices();
@@ -85,12 +92,20 @@ Result<bool> TickCommit::write() {
   if (shared_.fields) fields = shared_.fields->measure(store_, std::move(hashes));
   ReplicationLog* const log = shared_.log.load();
   Status written = log != nullptr ? apply_database_order(store_) : Status();
+  archive_.begin(shared_.interest.in_archive != 0);
   fill_batch(*batch_);
+  batch_->set_time_ms(shared_.clock.wall_ms());
+  if (shared_.member_log != nullptr) {
+    const LeaderNote note{shared_.versions.last(), shared_.dead_space.deleted_bytes() - deleted_before};
+    batch_->attach(AttachmentTag::kKeyspace,
+                   [note](auto /*changes*/, std::string* out) { encode_leader_note(note, out); });
+  }
   if (written.ok() && log != nullptr) written = stage_log(*log);
+  if (log == nullptr && needs_writer()) written = role.check(generation_);
   // Another tick may have stored the record, or the role may have changed, before this one got the lock.
-  notes_early_reply_ =
-      notes_early_reply_ && log != nullptr && log->lacks_early_reply_record() && !log_change_;
-  if (notes_early_reply_) log->stage_early_reply(*batch_);
+  notes_early_reply_ = notes_early_reply_ && role.lacks_early_reply_record() && !log_change_;
+  if (notes_early_reply_) role.stage_early_reply(*batch_);
+  archive_.attach(store_, *batch_);
   if (written.ok()) written = write_and_notify();
   if (written.ok() && shared_.fields) shared_.fields->publish(fields);
   const bool logged = log_staged_;
@@ -125,8 +140,7 @@ Status TickCommit::write_and_notify() {
   if (shared_.sizes && shared_.sizes->state() != SizeLedger::State::kOff)
     sizes = measure_size_changes(store_);
   const uint64_t number = changes_covered_rows() ? shared_.commits + 1 : 0;
-  if (number != 0 && shared_.stores_commits) batch_->put(commits_record_key(), encode_u64(number));
-  const CommitView view(tick_, store_, &report_, number);
+  const CommitView view(tick_, store_, &report_, batch_.get(), number);
   view.complete_key_changes(OldRows::kIntact);
   shared_.listeners.for_each([&](CommitListener& listener) { listener.committing(view); });
   const Status written = write_batch();
@@ -146,7 +160,7 @@ Status TickCommit::write_batch() {
   const bool changes_databases =
       databases_.rearranged() || expiry_.overrun() != shared_.expiry.overrun;
   if (changes_databases) shared_.databases.epoch.fetch_add(1);
-  const Status written = shared_.engine.write(*batch_);
+  const Status written = write_to_engine();
   if (written.ok()) {
     pass_stop_point(StopPoint::kBatchWritten);
     publish();
@@ -157,6 +171,23 @@ Status TickCommit::write_batch() {
   }
   if (changes_databases) shared_.databases.epoch.fetch_add(1);
   return written;
+}
+
+Status TickCommit::write_to_engine() {
+  const CommitLog* const member_log = shared_.member_log.load();
+  if (member_log == nullptr || !needs_writer()) return shared_.engine.write(*batch_);
+  SlotOffsets& offsets = shared_.writer.slot_offsets();
+  offsets.begin_commit(*member_log);
+  note_slots(offsets);
+  const Status written = shared_.engine.write(*batch_);
+  offsets.begin_record(member_log->state().end);
+  note_slots(offsets);
+  return written;
+}
+
+// Whether it changes what clients read. A drain doesn't, because expired keys are absent already.
+bool TickCommit::needs_writer() const {
+  return !sorted_.empty() || databases_.changed() || !spool_records_.empty();
 }
 
 void TickCommit::fill_batch(EngineBatch& batch) {
@@ -240,6 +271,7 @@ void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
     entry.is_base_cold =
         entry.base->log_sequence() == 0 && !shared_.cache.is_half_empty(entry.base->hash());
   }
+  archive_.add(store_, entry, batch.changes());
   const bool is_edited = entry.base && is_collection(row->kind);
   put_entry(batch, entry, is_edited ? PriorValue::kSimilar : prior);
 }
@@ -261,7 +293,10 @@ Status TickCommit::stage_log(ReplicationLog& log) {
   }
   const Status staged = log.stage(log_change_ ? &*log_change_ : nullptr, generation_, *batch_);
   log_staged_ = staged.ok();
-  if (log_staged_ && !log_change_) note_slots(log.slot_offsets());
+  if (log_staged_ && !log_change_ && shared_.member_log == nullptr) {
+    log.slot_offsets().begin_record(log.offset() + log.staged_records().size());
+    note_slots(log.slot_offsets());
+  }
   return staged;
 }
 
@@ -318,7 +353,7 @@ void TickCommit::publish() {
   expiry_.publish();
   shared_.versions.saved();
   // Whoever sees the record in the log also sees that it may have been answered early.
-  if (notes_early_reply_) shared_.log.load()->publish_early_reply();
+  if (notes_early_reply_) shared_.writer.publish_early_reply();
   if (log_staged_) shared_.log.load()->publish();
   if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
     shared_.expiry.role = log_change_->writer ? ExpiryRole::kWriter : ExpiryRole::kFollower;

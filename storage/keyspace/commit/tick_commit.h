@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "storage/keyspace/commit/archive_note.h"
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/commit/row_logger.h"
 #include "storage/keyspace/key_counts.h"
@@ -40,7 +41,9 @@ class TickCommit {
   void fill_batch(EngineBatch& batch);
   void fill_row(EngineBatch& batch, Overlay::Entry& entry);
   Status stage_log(ReplicationLog& log);
+  bool needs_writer() const;
   void note_slots(SlotOffsets& offsets) const;
+  Status write_to_engine();
   bool changes_covered_rows() const;
   Status write_and_notify();
   Status write_batch();
@@ -64,6 +67,7 @@ class TickCommit {
   KeyCounts counts_{store_};
   ChangeReport report_{store_, sorted_};
   RowLogger logger_{store_};
+  ArchiveNoter archive_;
   uint64_t generation_ = UINT64_MAX;
   std::optional<LogChange> log_change_;
   bool log_staged_ = false;

@@ -51,15 +51,9 @@ const FeedTable& TickFeeds::table() {
   return *tables_.back();
 }
 
-bool TickFeeds::is_writer() const {
-  const ReplicationLog* const log = shared_.log.load();
-  return !rows_.follows_log() && (log == nullptr || log->writer());
-}
+bool TickFeeds::is_writer() const { return !rows_.follows_log() && shared_.writer.is_writer(); }
 
-bool TickFeeds::may_append() const {
-  const ReplicationLog* const log = shared_.log.load();
-  return !rows_.follows_log() && (log == nullptr || log->check_writer(UINT64_MAX).ok());
-}
+bool TickFeeds::may_append() const { return !rows_.follows_log() && shared_.writer.check().ok(); }
 
 bool TickFeeds::watches_row(uint16_t physical_db, std::string_view row_key) {
   if (physical_db >= shared_.databases.count) return false;  // so no feed feeds a feed

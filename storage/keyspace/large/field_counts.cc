@@ -206,7 +206,7 @@ FieldCounts::FieldCounts(uint32_t databases) : hashes_(databases) {}
 
 FieldCounts::Hashes FieldCounts::hashes(uint16_t physical_db) const {
   const std::lock_guard lock(mutex_);
-  return hashes_[physical_db];
+  return shown_.empty() ? hashes_[physical_db] : shown_[physical_db];
 }
 
 FieldCounts::Expired FieldCounts::expired() const {
@@ -315,9 +315,23 @@ void FieldCounts::clear() {
   counted_to_ = kCensusEnd;
 }
 
+void FieldCounts::count_again() {
+  const std::lock_guard lock(mutex_);
+  std::ranges::fill(hashes_, Hashes{});
+  shown_.clear();
+  counted_to_.clear();
+  has_counted_ = is_outdated_ = false;
+}
+
+void FieldCounts::note_replay(bool changes_expiry) {
+  const std::lock_guard lock(mutex_);
+  is_outdated_ = is_outdated_ || changes_expiry || has_counted_;
+}
+
 void FieldCounts::add(const CountedHash& counted) {
   assert(counted.db < hashes_.size());
   if (counted.record_key >= counted_to_) return;
+  has_counted_ = true;
   ++hashes_[counted.db].expiring;
   if (counted.without_key_expiry) ++hashes_[counted.db].without_key_expiry;
 }
@@ -335,9 +349,14 @@ void FieldCounts::remove(const CountedHash& counted) {
 void FieldCounts::count_some(SharedState& shared) {
   const auto position = [this] {
     const std::lock_guard lock(mutex_);
+    if (counted_to_ == kCensusEnd && std::exchange(is_outdated_, false)) {
+      shown_ = std::exchange(hashes_, std::vector<Hashes>(hashes_.size()));
+      counted_to_.clear();
+      has_counted_ = false;
+    }
     return counted_to_;
   };
-  if (position() == kCensusEnd) return;
+  if (shared.records != RecordsState::kLoaded || position() == kCensusEnd) return;
   // No writer waits while the rows come from the disk.
   if (shared.parts.any) fetch_hashes(shared, position());
   const std::lock_guard keyspace_lock(shared.lock);
@@ -348,6 +367,7 @@ void FieldCounts::count_some(SharedState& shared) {
   assert(next >= counted_to_);
   counted_to_ = std::move(next);
   for (const CountedHash& counted : found) add(counted);
+  if (counted_to_ == kCensusEnd) shown_.clear();
 }
 
 }  // namespace syntropy

@@ -10,6 +10,8 @@
 //
 // So the counts are too low until the census has ended, and exact from then on.
 //
+// A follower compares nothing. It repeats the census while such hashes may change, and shows the last result.
+//
 // Thread safety: any thread. The keyspace's lock comes before the mutex.
 #pragma once
 
@@ -69,6 +71,10 @@ class FieldCounts {
   void publish(const Changes& changes);
   /// The store has discarded all rows. The caller holds the keyspace's lock.
   void clear();
+  /// Any hash may have changed. The caller holds the keyspace's lock.
+  void count_again();
+  /// A follower has replayed commits. `changes_expiry`: one has changed the expiry record of a field.
+  void note_replay(bool changes_expiry);
 
   /// One step of the census; nothing once that has ended. Reads the disk, and takes the keyspace's lock.
   /// What can't be read is left out.
@@ -84,6 +90,9 @@ class FieldCounts {
 
   mutable std::mutex mutex_;    // guards all below
   std::vector<Hashes> hashes_;  // by physical database
+  std::vector<Hashes> shown_;   // by a follower, until its census has ended; empty: hashes_ are
+  bool has_counted_ = false;    // hashes_ may have a count above 0
+  bool is_outdated_ = false;    // a follower has to repeat the census
   Expired expired_;
   std::string counted_to_;  // the census has passed the part records below this key
 };

@@ -60,6 +60,8 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   const SharedState& shared = store.shared();
   if (shared.parts.has_locks && shared.spools->is_locked(key.key, /*for_writing=*/false))
     return;  // its spool has more fields
+  if (shared.moves.imports != 0 && !shared.feeds.table()->slots.contains(key.slot))
+    return;  // a slot move may bring more fields
   // Compaction takes no head that is merely empty.
   RowPlace first = store.rows().find(key.db, owner_of(key).head_key());
   const Result<RowView> head = first.row ? decode_row(first.row->value()) : RowView{};

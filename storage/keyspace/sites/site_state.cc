@@ -29,20 +29,24 @@ HlcStamp floor_of_site(const SiteList* list, bool is_loading) {
 
 Status SiteState::load(Engine& engine) {
   for (const std::string* const row_key : {&site_marks_row_key(), &site_list_row_key()}) {
-    const Result<std::optional<std::string>> row = read_record(engine, *row_key);
-    if (!row.ok()) return row.status();
-    const std::optional<std::string>& stored = *row;
-    if (!stored) continue;
-    // The site has left its group.
-    if (const Result<RowView> dead = decode_row(*stored);
-        dead.ok() && dead->kind == RowKind::kTombstone)
-      continue;
-    const std::string_view payload = site_row_payload(*stored).value_or("");
-    Status sound = row_key == &site_list_row_key() ? decode_site_list(payload).status()
-                                                   : decode_site_marks(payload).status();
-    if (!sound.ok()) return sound;
-    note_row(*row_key, *stored);
+    if (Status loaded = load_row(engine, *row_key); !loaded.ok()) return loaded;
   }
+  return {};
+}
+
+Status SiteState::load_row(Engine& engine, const std::string& row_key) {
+  const Result<std::optional<std::string>> row = read_record(engine, row_key);
+  if (!row.ok()) return row.status();
+  const std::string stored = row->value_or("");
+  // With a tombstone, the site has left its group.
+  const Result<RowView> dead = decode_row(stored);
+  if (row->has_value() && !(dead.ok() && dead->kind == RowKind::kTombstone)) {
+    const std::string_view payload = site_row_payload(stored).value_or("");
+    Status sound = row_key == site_list_row_key() ? decode_site_list(payload).status()
+                                                  : decode_site_marks(payload).status();
+    if (!sound.ok()) return sound;
+  }
+  note_row(row_key, stored);
   return {};
 }
 

@@ -3,7 +3,7 @@
 //
 // Invariant: the watermark of a slot is that of the stored marks, and 0 without them.
 //
-// Thread safety: any thread, but load() and note_row() need the keyspace's lock, held exclusively.
+// Thread safety: any thread, but loading and note_row() need the keyspace's lock, held exclusively.
 #pragma once
 
 #include <array>
@@ -22,6 +22,8 @@ class SiteState {
  public:
   /// Errors are the engine's, or kCorruption.
   Status load(Engine& engine);
+  /// Loads one of the two rows.
+  Status load_row(Engine& engine, const std::string& row_key);
   /// A commit has written that row. `row` is checked; empty: the row is gone.
   void note_row(std::string_view row_key, std::string_view row);
 

@@ -102,6 +102,14 @@ void DatabaseSlots::forget() {
   for (Walk* const walk : walks_) walk->written_.set();
 }
 
+void DatabaseSlots::begin_empty() {
+  const std::lock_guard lock(mutex_);
+  for (Database& database : databases_) {
+    database.keys.fill(false);
+    database.rows.fill(false);
+  }
+}
+
 DatabaseSlots::Slots DatabaseSlots::rows(uint16_t db) const {
   const std::lock_guard lock(mutex_);
   return databases_[db].rows.get();

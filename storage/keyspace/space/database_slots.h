@@ -72,6 +72,8 @@ class DatabaseSlots {
   void end_commit();
   /// Rows have changed outside a commit, so any slot may have some.
   void forget();
+  /// The store has no rows.
+  void begin_empty();
 
   Slots rows(uint16_t db) const;
   /// The slots in which flushes have killed rows since forget_flushed().

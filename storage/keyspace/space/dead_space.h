@@ -21,6 +21,8 @@ class DeadSpace {
   /// A commit has deleted rows of so many bytes, before compression. Expired rows count as deleted
   /// once a compaction may take them.
   void note_deleted(uint64_t bytes) { deleted_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
+  /// Since the start.
+  uint64_t deleted_bytes() const { return deleted_bytes_.load(std::memory_order_relaxed); }
 
   /// To be called about once a second. `now_ms` is monotonic. True: the caller compacts, and counting
   /// begins anew. `store_bytes` is asked only when the answer depends on it.

@@ -118,11 +118,8 @@ class FlushedRowReader {
   }
 
   void move_to(RowChanges* changes, std::vector<RowRef>* kept) {
-    std::vector<RowChange> deaths;
-    deaths.reserve(rows_.size());
-    for (const RowRef& row : rows_) deaths.push_back({row.get(), nullptr});
+    for (const RowRef& row : rows_) changes->dropped.push_back(row.get());
     // The commit may write to the same keys after its flush.
-    changes->rows.insert(changes->rows.begin(), deaths.begin(), deaths.end());
     changes->keys.insert(changes->keys.begin(), keys_.begin(), keys_.end());
     std::ranges::move(rows_, std::back_inserter(*kept));
   }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cassert>
 
+#include "storage/engine/commit_log.h"
+
 namespace syntropy {
 
 void UnsettledPurge::wait_for(EngineSnapshot& snapshot) {
@@ -37,27 +39,73 @@ void UnsettledPurge::forget_flushes() {
   ++discards_;
 }
 
+void UnsettledPurge::forget_all() {
+  const std::scoped_lock lock(mutex_);
+  forget_unsettled();
+  policy_.forget_flush_stamps();
+  policy_.limit_drained_watermark(0);
+  settled_offset_ = 0;
+}
+
+void UnsettledPurge::forget_unsettled() {
+  // Marks that are noted again must still wait for the snapshots that held these back.
+  if (next_) abandoned_.push_back(next_->older_snapshots);
+  next_.reset();
+  watermark_ms_ = 0;
+  flush_stamps_.clear();
+  flushed_keys_.clear();
+}
+
+uint64_t UnsettledPurge::settled_offset() const {
+  const std::scoped_lock lock(mutex_);
+  return settled_offset_;
+}
+
+void UnsettledPurge::note_settled(uint64_t offset) {
+  const std::scoped_lock lock(mutex_);
+  settled_offset_ = std::max(settled_offset_, offset);
+}
+
+bool UnsettledPurge::take_back_beyond(uint64_t offset) {
+  const std::scoped_lock lock(mutex_);
+  if (offset < settled_offset_) return false;
+  forget_unsettled();
+  return true;
+}
+
 Result<UnsettledPurge::Settled> UnsettledPurge::settle(Engine& engine) {
   std::unique_lock lock(mutex_);
-  if (!next_) choose_next();
+  CommitLog* const log = engine.log();
+  if (!next_) choose_next(log);
   if (!next_) return Settled::kNoFlush;
   if (!next_->older_snapshots.expired()) return Settled::kNotYet;
+  std::erase_if(abandoned_, [](const auto& snapshots) { return snapshots.expired(); });
+  if (!abandoned_.empty()) return Settled::kNotYet;
+  // A truncation must be able to bring back the rows that an uncommitted flush or drain has killed.
+  const LogState state = log != nullptr ? log->state() : LogState();
+  const bool is_member = state.role != LogRole::kAlone;
+  if (is_member && state.committed < next_->offset) return Settled::kNotYet;
   lock.unlock();
-  const Status synced = engine.sync();
+  // A member must not start again with an earlier state, in which the dropped rows were alive.
+  const Status synced = is_member ? log->sync_committed() : engine.sync();
   if (!synced.ok()) return synced;
   lock.lock();
+  if (!next_) return Settled::kNotYet;  // a truncation or an install has come between
   return tell_policy(*std::exchange(next_, std::nullopt));
 }
 
 // Later snapshots don't hold these marks back, so a node that always has one still gets on.
-void UnsettledPurge::choose_next() {
+void UnsettledPurge::choose_next(const CommitLog* log) {
   if (watermark_ms_ == 0 && flush_stamps_.empty()) return;
-  next_ = {watermark_ms_, flush_stamps_, discards_,
+  // A mark is noted once its commit is applied.
+  const uint64_t offset = log != nullptr ? log->state().applied : 0;
+  next_ = {watermark_ms_, flush_stamps_, discards_, offset,
            std::exchange(snapshots_, std::make_shared<char>())};
 }
 
 UnsettledPurge::Settled UnsettledPurge::tell_policy(const Marks& marks) {
   assert(marks.older_snapshots.expired());
+  settled_offset_ = std::max(settled_offset_, marks.offset);
   policy_.set_drained_watermark(marks.watermark_ms);
   if (marks.discards != discards_) return Settled::kNoFlush;
   for (const auto& [db, stamp] : marks.flush_stamps) policy_.set_flush_stamp(db, stamp);

@@ -1,7 +1,9 @@
 // UnsettledPurge: the flush stamps and the expiry watermark that the purge policy doesn't know yet.
 //
 // A compaction removes rows for good, and from snapshots too. So the policy learns a mark only when
-// the mark is durable, and every snapshot that is older has ended.
+// the mark is durable, its shard has committed it, and every snapshot that is older has ended.
+//
+// Invariant: the policy knows no mark of a commit behind settled_offset().
 //
 // Thread safety: any thread; settle() from one at a time.
 #pragma once
@@ -37,9 +39,19 @@ class UnsettledPurge {
   void note_flush(uint16_t db, HlcStamp stamp, uint64_t killed_keys);
   /// The store has forgotten its rows. All flush stamps are void, also the settled ones.
   void forget_flushes();
+  /// The store's records are about to be replaced. All marks are void, also the settled ones.
+  void forget_all();
+
+  /// An offset of the engine's log.
+  uint64_t settled_offset() const;
+  /// For a start: the policy of an earlier process may have known the marks up to that offset.
+  void note_settled(uint64_t offset);
+  /// Before a truncation: forgets the marks that the policy doesn't know. The caller notes those again that
+  /// stay. False, and no change: `offset` is below settled_offset().
+  bool take_back_beyond(uint64_t offset);
 
   enum class Settled : uint8_t {
-    kNotYet,  // an older snapshot is open
+    kNotYet,  // an older snapshot is open, or the shard has yet to commit the marks
     kNoFlush,
     kFlush,
   };
@@ -57,11 +69,13 @@ class UnsettledPurge {
     uint64_t watermark_ms = 0;
     FlushStamps flush_stamps;
     uint64_t discards = 0;
+    uint64_t offset = 0;  // the commits that have set them end here, or earlier
     std::weak_ptr<const void> older_snapshots;  // expires when all have ended
   };
 
   // With mutex_ held.
-  void choose_next();
+  void choose_next(const CommitLog* log);
+  void forget_unsettled();
   Settled tell_policy(const Marks& marks);
 
   PurgePolicy& policy_;
@@ -69,10 +83,12 @@ class UnsettledPurge {
   std::optional<Marks> next_;
   /// Each snapshot holds it that was taken since the moment of the last `next_`.
   std::shared_ptr<const void> snapshots_ = std::make_shared<char>();
-  uint64_t watermark_ms_ = 0;  // 0: nothing new
+  std::vector<std::weak_ptr<const void>> abandoned_;  // the older_snapshots of forgotten marks
+  uint64_t watermark_ms_ = 0;                         // 0: nothing new
   FlushStamps flush_stamps_;
   FlushedKeys flushed_keys_;
   uint64_t discards_ = 0;  // calls of forget_flushes()
+  uint64_t settled_offset_ = 0;
 };
 
 }  // namespace syntropy

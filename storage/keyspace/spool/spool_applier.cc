@@ -100,8 +100,7 @@ SpoolApplier::SpoolApplier(Keyspace& keyspace, std::optional<LogChange> change)
     : keyspace_(keyspace), table_(keyspace.spools()), change_(std::move(change)) {}
 
 bool SpoolApplier::may_write() const {
-  const ReplicationLog* const log = keyspace_.replication_log();
-  return log == nullptr || log->check_writer(kSpoolGeneration).ok();
+  return keyspace_.writer_role().check(kSpoolGeneration).ok();
 }
 
 bool SpoolApplier::has_work() const {
@@ -109,6 +108,8 @@ bool SpoolApplier::has_work() const {
 }
 
 bool SpoolApplier::is_ahead_of_replicas() const {
+  if (const CommitLog* const member_log = keyspace_.shared().member_log.load())
+    return member_log->state().committed < table_.earlier_step();
   const ReplicationLog* const log = keyspace_.replication_log();
   return log != nullptr && log->least_applied().value_or(UINT64_MAX) < table_.earlier_step();
 }
@@ -130,8 +131,11 @@ Result<bool> SpoolApplier::step() {
   if (!done.ok() && !may_write()) return false;
   table_.set_failure(done);
   if (!done.ok()) return done;
-  if (const ReplicationLog* const log = keyspace_.replication_log())
+  if (const CommitLog* const member_log = keyspace_.shared().member_log.load()) {
+    table_.note_step(member_log->state().end);
+  } else if (const ReplicationLog* const log = keyspace_.replication_log()) {
     table_.note_step(log->offset());
+  }
   return true;
 }
 

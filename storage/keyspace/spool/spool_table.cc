@@ -22,6 +22,7 @@ std::string_view locked_name(const SpoolHeader& header) {
 Status SpoolTable::load(Engine& engine) {
   const std::lock_guard lock(mutex_);
   pending_.clear();
+  steps_.clear();
   const std::unique_ptr<EngineIterator> at =
       engine.iterate(kSpoolRecordsBegin, kSpoolRecordsEnd, nullptr);
   for (at->seek(kSpoolRecordsBegin); at->valid();) {
@@ -37,7 +38,8 @@ Status SpoolTable::load(Engine& engine) {
     last_id_ = std::max(last_id_, key->id);
     at->seek(encode_spool_key({key->prefix, key->id, UINT32_MAX}) + '\0');
   }
-  std::erase_if(sources_, [this](const auto& source) { return !has_spool(source.first); });
+  // Another leader may have given the id of a truncated spool to one of its own.
+  sources_.clear();
   note_release();
   return at->status();
 }

@@ -43,7 +43,7 @@ class SpoolTable {
   /// Keeps `has_locks` true while any key is locked. It must outlive this.
   explicit SpoolTable(std::atomic<bool>& has_locks) : has_locks_(has_locks) {}
 
-  /// Finds the spools in the store, and forgets all other pending ones. Errors are the engine's, or
+  /// Finds the spools in the store, and forgets all other pending ones and all sources. Errors are the engine's, or
   /// kCorruption.
   Status load(Engine& engine);
 

@@ -76,19 +76,6 @@ TEST_F(CommitListenerTest, NumbersHaveNoGaps) {
   EXPECT_EQ(put("b"), "committing 2 of 1; committed");
 }
 
-TEST_F(CommitListenerTest, StoredNumbersGoOnAfterARestartUntilTheyAreForgotten) {
-  EXPECT_EQ(*keyspace_->store_commit_numbers(), 0U);
-  put("a");
-  open();
-  EXPECT_EQ(*keyspace_->store_commit_numbers(), 1U);
-  EXPECT_EQ(put("b"), "committing 2 of 1; committed");
-  open();
-  ASSERT_TRUE(keyspace_->forget_commit_numbers().ok());
-  put("c");
-  open();
-  EXPECT_EQ(*keyspace_->store_commit_numbers(), 0U);
-}
-
 TEST_F(CommitListenerTest, KeyChangesAreDerivedOnceAndOnlyIfWanted) {
   EXPECT_EQ(put("a"), "committing 1 of 1; committed");
   ++keyspace_->interest().in_events;

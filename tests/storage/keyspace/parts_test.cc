@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "storage/merge/moves/restamp.h"
 #include "storage/merge/row_purger.h"
 #include "storage/row/long_string.h"
 #include "storage/types/collection_reader.h"
@@ -324,14 +325,14 @@ TEST_F(PartsOfTwo, IncrementsAddUpThoughOneSideHasSpreadTheHash) {
 }
 
 TEST_F(PartsOfTwo, ANodeThatHasNotHeardOfTheSpreadingPurgesNoPart) {
-  b_.merge(fill(a_, 0, 3));
+  link();
+  fill(a_, 0, 3);
+  later(a_, [](Tick& tick) { drop_fields(tick, 0, 1); });
   const HlcStamp watermark = a_.keyspace().latest_stamp();
-  const Change spread = fill(b_, 3, 10);
-  b_.run([&](Tick& tick) {
-    for (const auto& [key, value] : spread.rows) {
-      EXPECT_FALSE(
-          *RowPurger(tick).purge_row(key, watermark, RowPurger::LiveRow::kRemoveUnlessSpread));
-    }
+  const Change spread = fill(a_, 3, 10);
+  a_.run([&](Tick& tick) {
+    for (const auto& [key, value] : spread.rows)
+      EXPECT_FALSE(*RowPurger(tick).purge_row(key, watermark));
   });
 }
 
@@ -384,7 +385,7 @@ TEST_F(PartsOfTwo, RestampedValuesSurviveTheFlushOfWhoGetsThem) {
   const HlcStamp flushed = later(b_, [](Tick& tick) { tick.flush_db(0); }).flushes[0];
   const Result<PurgeScan> old =
       scan_rows(a_.keyspace(), 0, kSlotCount - 1, flushed, {}, UINT64_MAX);
-  ASSERT_TRUE(LogApplier(a_.keyspace()).restamp(old->rows, flushed).ok());
+  ASSERT_TRUE(restamp_rows(a_.keyspace(), old->rows, flushed).ok());
   b_.merge({a_.rows(), {}});
   EXPECT_TRUE(a_.rows() == b_.rows());
   EXPECT_EQ(fields_of(b_).size(), 1000u);
