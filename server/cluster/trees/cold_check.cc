@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/cluster/trees/covered_rows.h"
+#include "server/cluster/trees/mend_index.h"
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/coding.h"

@@ -1,4 +1,5 @@
-// Checking and mending the index records of large values, of which the trees have one sum for each slot.
+#include "server/cluster/trees/mend_index.h"
+
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -43,11 +44,12 @@ Status walk_index_records(const FrozenRows& rows, const SlotRange& range, std::s
   return {};
 }
 
-Result<std::vector<ReconcileRow>> TreeVerifier::read_index(uint16_t slot, std::string_view after) {
+Result<std::vector<ReconcileRow>> read_slot_index(Keyspace& keyspace, uint16_t slot,
+                                                  std::string_view after) {
   std::vector<ReconcileRow> records;
   size_t bytes = 0;
-  const Status read = walk_index_records(
-      trees_.keyspace().freeze({}), {slot, slot}, after, [&](const IndexRecord& record) {
+  const Status read =
+      walk_index_records(keyspace.freeze({}), {slot, slot}, after, [&](const IndexRecord& record) {
         records.push_back({std::string(record.key), std::string(record.value)});
         bytes += record.key.size() + record.value.size();
         return bytes < kIndexPageBytes && records.size() < kMostItems;
@@ -56,11 +58,11 @@ Result<std::vector<ReconcileRow>> TreeVerifier::read_index(uint16_t slot, std::s
   return records;
 }
 
-Result<std::vector<uint16_t>> TreeVerifier::find_wrong_indexes(const SlotRange& range) {
-  const Result<RowTrees::Frozen> frozen = trees_.freeze({range}, {});
+Result<std::vector<uint16_t>> find_wrong_indexes(RowTrees& trees, const SlotRange& range) {
+  const Result<RowTrees::Frozen> frozen = trees.freeze({range}, {});
   if (!frozen.ok()) return frozen.status();
   std::vector<uint64_t> differences;
-  const Status read = read_around_damage(trees_.keyspace().engine(), [&] {
+  const Status read = read_around_damage(trees.keyspace().engine(), [&] {
     differences = frozen->index_sums;
     return walk_index_records(frozen->rows, range, {}, [&](const IndexRecord& record) {
       differences[record.slot] ^= record.check;
@@ -75,10 +77,11 @@ Result<std::vector<uint16_t>> TreeVerifier::find_wrong_indexes(const SlotRange& 
   return slots;
 }
 
-Result<uint64_t> TreeVerifier::mend_index(uint16_t slot, std::span<const ReconcileRow> theirs) {
-  auto paused = trees_.pause_upkeep();
+Result<uint64_t> mend_slot_index(RowTrees& trees, uint16_t slot,
+                                 std::span<const ReconcileRow> theirs) {
+  auto paused = trees.pause_upkeep();
   const ReadAroundDamage around;
-  const Result<RowTrees::FrozenLeaves> frozen = trees_.freeze_leaves({slot, slot});
+  const Result<RowTrees::FrozenLeaves> frozen = trees.freeze_leaves({slot, slot});
   if (!frozen.ok()) return frozen.status();
   std::map<std::string, IndexCopies> records;
   uint64_t their_sum = 0;
@@ -103,13 +106,13 @@ Result<uint64_t> TreeVerifier::mend_index(uint16_t slot, std::span<const Reconci
       return Status::invalid_argument("these are not the index records that the trees miss");
     // Two disks agree, so the sum is wrong. That is so after the writer has rebuilt an index that was damaged.
     paused.unlock();
-    if (Status summed = trees_.read_slots({slot, slot}); !summed.ok()) return summed;
+    if (Status summed = trees.read_slots({slot, slot}); !summed.ok()) return summed;
     return uint64_t{0};
   }
   uint64_t mended = 0;
   for (const auto& [key, copies] : records) {
     if (copies.ours == copies.theirs) continue;
-    const Status written = mend_row(trees_.keyspace(), key, copies.ours, copies.theirs);
+    const Status written = mend_row(trees.keyspace(), key, copies.ours, copies.theirs);
     // A record that was written meanwhile needs no mending.
     if (!written.ok() && !written.is(StatusCode::kUnavailable)) return written;
     mended += written.ok() ? 1 : 0;
@@ -117,10 +120,10 @@ Result<uint64_t> TreeVerifier::mend_index(uint16_t slot, std::span<const Reconci
   return mended;
 }
 
-Status TreeVerifier::rebuild_index(uint16_t slot) {
+Status rebuild_slot_index(RowTrees& trees, uint16_t slot) {
   const ReadAroundDamage around;
-  if (Status rebuilt = settle_lost_parts(trees_.keyspace(), slot); !rebuilt.ok()) return rebuilt;
-  return trees_.read_slots({slot, slot});
+  if (Status rebuilt = settle_lost_parts(trees.keyspace(), slot); !rebuilt.ok()) return rebuilt;
+  return trees.read_slots({slot, slot});
 }
 
 }  // namespace syntropy

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "server/cluster/trees/mend_index.h"
 #include "server/system/logger.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -191,7 +192,7 @@ Status StoreMender::mend_slots_of(const DamagedFile& file, Count* count) {
     }
   }
   if (file.last_key < kPartRecordsBegin || file.first_key >= index_records_end()) return {};
-  const Result<std::vector<uint16_t>> slots = verifier_->find_wrong_indexes({0, kSlotCount - 1});
+  const Result<std::vector<uint16_t>> slots = find_wrong_indexes(*trees_, {0, kSlotCount - 1});
   if (!slots.ok()) return slots.status();
   for (const uint16_t slot : *slots) {
     if (stopping_) break;
@@ -283,8 +284,8 @@ void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
 void StoreMender::mend_index(uint16_t slot, Count* count) {
   for (const std::string& peer : peers_.list()) {
     const Result<std::vector<ReconcileRow>> records = peers_.index_of(peer, slot);
-    const Result<uint64_t> mended =
-        records.ok() ? verifier_->mend_index(slot, *records) : Result<uint64_t>(records.status());
+    const Result<uint64_t> mended = records.ok() ? mend_slot_index(*trees_, slot, *records)
+                                                 : Result<uint64_t>(records.status());
     if (mended.ok()) {
       count->mended += *mended;
       return;
@@ -292,7 +293,7 @@ void StoreMender::mend_index(uint16_t slot, Count* count) {
     logger().debug("cannot repair an index from {}: {}", peer, mended.status().message());
   }
   if (trees_->keyspace().is_follower()) return;
-  const Status rebuilt = verifier_->rebuild_index(slot);
+  const Status rebuilt = rebuild_slot_index(*trees_, slot);
   if (!rebuilt.ok())
     logger().debug("cannot rebuild the index of slot {}: {}", slot, rebuilt.message());
 }

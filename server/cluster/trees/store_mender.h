@@ -2,7 +2,7 @@
 //
 //   Engine::damaged_files() ──┬─> slots ──> TreeVerifier::verify(): which leaves and indexes are wrong?
 //   ColdCheck (cold_check.h) ─┘                     │              │
-//   TreeVerifier::mend_leaf(), mend_index() <── records of a peer  └─ none ──> the file is replaced
+//   TreeVerifier::mend_leaf(), mend_index.h <── records of a peer  └─ none ──> the file is replaced
 //
 // It works in the same way on a primary and on a follower, because mended records go to the tables.
 //

@@ -27,7 +27,6 @@ namespace syntropy {
 
 class Engine;
 class RowTrees;
-struct FrozenRows;
 
 /// A node of the tree that has no others below it (merkle/tree.h).
 struct TreeLeaf {
@@ -43,7 +42,7 @@ struct TreeVerdict {
   std::vector<uint64_t> lost;          // the positions of rows that were written and aren't there
   uint64_t unnamed_leaves = 0;         // in which too many rows are wrong to name them
   std::vector<TreeLeaf> wrong_leaves;  // all, ascending
-  /// Of the wrong slots: those whose rows are right, and whose index records are still wrong.
+  /// Of the wrong slots: those whose rows are right, and whose index records are still wrong (mend_index.h).
   std::vector<uint16_t> wrong_indexes;
 };
 
@@ -67,17 +66,6 @@ class TreeVerifier {
   /// or changed here, and removes rows that have come back. kInvalidArgument: there is no such leaf.
   Result<MendedLeaf> mend_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs);
 
-  /// Reads only the index records of the slots, and names the slots whose sums are wrong.
-  Result<std::vector<uint16_t>> find_wrong_indexes(const SlotRange& range);
-  /// For another node: about a megabyte of the slot's index records, ascending, with keys above `after`.
-  /// Empty: none is left.
-  Result<std::vector<ReconcileRow>> read_index(uint16_t slot, std::string_view after);
-  /// `theirs` are all index records that another node has in a slot of TreeVerdict::wrong_indexes. Returns how
-  /// many records it has replaced or erased. kInvalidArgument: they are not those that the trees miss.
-  Result<uint64_t> mend_index(uint16_t slot, std::span<const ReconcileRow> theirs);
-  /// On a writer, for such a slot: derives its index records anew from its rows, in a commit.
-  Status rebuild_index(uint16_t slot);
-
   /// For a replica, where mend_leaf() isn't enough. A replica follows its primary's log even over rows
   /// that it can't read (TickRows::load()), and these rows then stay in the leaf's sums. This merges
   /// `theirs`, which are the primary's rows in the leaf, and sets the sums to what is stored then.
@@ -95,17 +83,5 @@ class TreeVerifier {
 /// Calls `read` under a ReadAroundDamage. A read learns of a damaged block by failing at it, so `read` is
 /// called again as long as its failures make more damaged places known. Returns its last result.
 Status read_around_damage(const Engine& engine, const std::function<Status()>& read);
-
-/// The views live until the visitor returns.
-struct IndexRecord {
-  uint16_t slot = 0;
-  uint64_t check = 0;  // what it adds to its slot's sum
-  std::string_view key;
-  std::string_view value;
-};
-/// Shows the covered index records of the slots whose keys are above `after`, ascending, until `visit` returns
-/// false. Errors are the engine's.
-Status walk_index_records(const FrozenRows& rows, const SlotRange& range, std::string_view after,
-                          const std::function<bool(const IndexRecord& record)>& visit);
 
 }  // namespace syntropy

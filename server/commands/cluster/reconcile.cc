@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/cluster/cluster.h"
+#include "server/cluster/trees/mend_index.h"
 #include "server/cluster/trees/reconcile_conversation.h"
 #include "server/cluster/trees/store_mender.h"
 #include "server/cluster/trees/tree_verifier.h"
@@ -196,12 +197,10 @@ void reconcile_values_command(Call& call) {
 
 // RECONCILE INDEX slot after
 void reconcile_index_command(Call& call) {
-  RowTrees* const trees = trees_of(call);
-  if (trees == nullptr) return;
   const std::optional<SlotRange> slot = parse_range(call, call.args[2], call.args[2]);
   if (!slot) return;
   Result<std::vector<ReconcileRow>> records =
-      TreeVerifier(*trees).read_index(slot->first, call.args[3]);
+      read_slot_index(call.server.keyspace, slot->first, call.args[3]);
   if (!records.ok()) return reply_status(call, records.status());
   call.reply.bulk(encode_reply(FetchReply{.values = true, .rows = *std::move(records), .marks = {}}));
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/cluster/trees/covered_rows.h"
+#include "server/cluster/trees/mend_index.h"
 #include "server/cluster/trees/store_mender.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -27,7 +28,7 @@ StoreMender::Peers only_peer(SnapshotMember& peer) {
   };
   return {[] { return std::vector<std::string>{"peer"}; }, rows_of,
           [&peer](const std::string&, uint16_t slot) {
-            return TreeVerifier(peer.trees()).read_index(slot, {});
+            return read_slot_index(peer.keyspace(), slot, {});
           }};
 }
 

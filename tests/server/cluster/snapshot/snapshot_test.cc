@@ -295,7 +295,6 @@ void draw_past(SeededRandom& random, SnapshotMember& primary, SnapshotMember& me
   if (!must_lead && random.one_in(2)) return;
   member.clock().set_wall_ms(primary.clock().wall_ms() + (random.one_in(2) ? 3000 : 0));
   member.lead();
-  if (random.one_in(8)) member.keep_tombstones();
   member.write_randomly(static_cast<int>(random.below(150)));
 }
 
@@ -327,6 +326,9 @@ void run_snapshot_seed(uint64_t seed) {
   if (!random.one_in(5)) {
     ASSERT_TRUE(follower.trees().make_ready().ok());
   }
+  // A store that has kept tombstones never stops doing so. So both primaries keep them, or neither does.
+  if (random.one_in(8)) primary.keep_tombstones();
+  if (primary.keyspace().covers_dead_rows()) other.keep_tombstones();
   primary.write_randomly(static_cast<int>(random.below(200)));
   for (uint64_t left = random.below(3); left > 0; --left) {
     ASSERT_NO_FATAL_FAILURE(
