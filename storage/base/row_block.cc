@@ -176,14 +176,6 @@ uint8_t RowBlock::count_scan() const {
   return scans;
 }
 
-uint64_t RowBlock::tag() const { return has(kHasTag) ? annex().tag : 0; }
-
-void RowBlock::set_tag(uint64_t tag) const {
-  assert(value_bytes_ >= kMinPartialBytes && !is_partial());
-  annex().tag = tag;
-  set(kHasTag, true);
-}
-
 void RowBlock::set_log_place(uint64_t sequence, uint32_t number) const {
   assert(sequence >> 48 == 0);  // a hundred thousand commits a second, for 89 years
   log_sequence_low_ = static_cast<uint32_t>(sequence);
@@ -195,7 +187,6 @@ void RowBlock::set_log_place(uint64_t sequence, uint32_t number) const {
 void RowBlock::set_value_bytes(size_t value_bytes, std::optional<RowDigest> digest) const {
   value_bytes_ = static_cast<uint32_t>(value_bytes);
   set(kHasDigest, digest.has_value());
-  if (value_bytes < kMinPartialBytes) set(kHasTag, false);
   if (!has_annex()) return;
   if (digest) annex().digest = *digest;
   annex().memo_bytes.store(0, std::memory_order_relaxed);

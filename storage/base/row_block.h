@@ -153,14 +153,6 @@ class RowBlock {
   /// The count stops at 255, and is 0 in a short value. Readers at the same moment may count as one.
   uint8_t count_scan() const;
 
-  // --- for the trees -------------------------------------------------------------------------------
-
-  /// A number that stays with the block over changes in place. 0: none, as in a short or partial block.
-  /// For who holds the keyspace's lock exclusively.
-  uint64_t tag() const;
-  /// The block is not partial, and has at least kMinPartialBytes.
-  void set_tag(uint64_t tag) const;
-
   // --- for the row cache ---------------------------------------------------------------------------
 
   /// row_cache.h says what moves it on.
@@ -212,14 +204,12 @@ class RowBlock {
     kPartial = 1,
     kChecked = 2,
     kHasDigest = 4,
-    kHasTag = 8,
     kGhost = 16,
     kHasGap = 32,  // changes only with the value
     kSlides = 64,  // the block has an annex and kMinSlidingFootprint; never changes
   };
   struct alignas(kAlignment) Annex {
     RowDigest digest;  // with kHasDigest
-    uint64_t tag = 0;  // with kHasTag
     uint16_t memo_room = 0;
     std::atomic<uint16_t> memo_bytes{0};  // with kMemoGrows while a thread appends
     uint16_t gap = 0;                     // with kHasGap

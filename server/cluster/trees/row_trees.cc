@@ -7,11 +7,13 @@
 #include <chrono>
 #include <filesystem>
 
-#include "server/cluster/trees/covered_rows.h"
+#include "server/cluster/trees/lost_bases.h"
+#include "server/cluster/trees/migrate/old_tree_file.h"
 #include "server/cluster/trees/tree_file.h"
 #include "server/system/logger.h"
-#include "storage/base/coding.h"
 #include "storage/base/stop_point.h"
+#include "storage/base/thread_role.h"
+#include "storage/engine/private_files.h"
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
@@ -19,33 +21,73 @@
 namespace syntropy {
 namespace {
 
-constexpr auto kUpkeepInterval = std::chrono::milliseconds(20);
-constexpr auto kMostIdleInterval = std::chrono::milliseconds(160);  // while nothing changes
-// Unhashed rows are hashed so often, while they are still in memory.
-constexpr auto kHashingInterval = std::chrono::seconds(10);
-constexpr auto kRetryInterval = std::chrono::milliseconds(5000);    // after a failure
-// Changes that wait for the tree before writers have to help.
-constexpr size_t kMostNoted = size_t{1} << 21;
-// Room for so many is used again. Fresh memory would cost writers a page fault for every 128 changes.
-constexpr size_t kMostSpare = size_t{1} << 16;
+constexpr auto kUpkeepInterval = std::chrono::milliseconds(160);
+constexpr auto kRestInterval = std::chrono::milliseconds(5000);  // while nothing changes
+constexpr int kIdleRoundsBeforeRest = 30;
+constexpr auto kRetryInterval = std::chrono::milliseconds(5000);  // after a failure
 constexpr const char* kBeingBuilt = "the trees are being built: try again later";
+constexpr const char* kInstalling = "the trees wait for a snapshot: try again later";
 
-bool in(const SlotRange& range, const MarkChange& change) {
-  const uint16_t slot = change.slot();
-  return slot >= range.first && slot <= range.last;
+bool holds_between(Engine& engine, const std::string& lower, const std::string& upper) {
+  const auto at = engine.iterate(lower, upper, nullptr);
+  at->seek(lower);
+  return at->valid() || !at->status().ok();
+}
+
+bool holds_marked_records(Engine& engine) {
+  return holds_between(engine, {}, kRowKeysEnd) ||
+         holds_between(engine, kPartRecordsBegin, std::string(1, kPartExpiryPrefix));
+}
+
+Status refuse_stale(uint64_t slots) {
+  if (slots == 0) return {};
+  return Status::unavailable(fmt::format(
+      "the trees are being built: the rows of {} slots are still to be read; try again later",
+      slots));
+}
+
+Status check_ready(const TreeSlots& stale, const SlotRanges& slots) {
+  if (stale.none()) return {};
+  uint64_t count = 0;
+  for (const SlotRange& range : slots.ranges()) {
+    for (size_t slot = range.first; slot <= range.last; ++slot) count += stale[slot] ? 1 : 0;
+  }
+  return refuse_stale(count);
 }
 
 }  // namespace
 
+// --- start and end -------------------------------------------------------------------------------
+
 RowTrees::RowTrees(Keyspace& keyspace, const RowTreesOptions& options)
     : keyspace_(keyspace),
+      log_(keyspace.engine().log()),
       options_(options),
-      tree_(std::make_unique<Tree>()),
-      keys_(kSlotCount),
-      stale_(kSlotCount),
-      outgrown_(kSlotCount),
-      journal_(options.dir) {
+      pending_(log_ != nullptr),
+      recover_(std::bind_front(recover_marks, std::ref(keyspace), std::cref(pending_))),
+      journal_(options.dir),
+      sums_(pending_, log_, recover_, /*shrinks_at_once=*/!options.background) {
   keyspace_.listeners().add(this);
+}
+
+Result<std::unique_ptr<RowTrees>> RowTrees::open(Keyspace& keyspace,
+                                                 const RowTreesOptions& options) {
+  if (!options.dir.empty()) {
+    if (const std::error_code error = create_private_folder(options.dir)) {
+      return Status::io_error("cannot create the directory " + options.dir + ": " +
+                              error.message());
+    }
+  }
+  std::unique_ptr<RowTrees> trees(new RowTrees(keyspace, options));
+  if (Status loaded = trees->load(); !loaded.ok()) return loaded;
+  if (options.background) {
+    trees->thread_ = std::thread([&made = *trees] {
+      name_this_thread("trees");
+      run_in_background();
+      made.run();
+    });
+  }
+  return trees;
 }
 
 RowTrees::~RowTrees() {
@@ -56,302 +98,247 @@ RowTrees::~RowTrees() {
   }
   wake_.notify_all();
   if (thread_.joinable()) thread_.join();
+  if (is_listening_) log_->remove_listener(this);
+}
+
+// It names the lineage of the bytes before the offset. One that begins there may still be truncated.
+LogPoint RowTrees::point_at(uint64_t offset) const {
+  LogPoint point{{}, offset};
+  const LogPosition position = log_->position();
+  for (const Lineage& lineage : position.history) {
+    if (lineage.start < offset) point.lineage = lineage.id;
+  }
+  return point;
+}
+
+LogPoint RowTrees::checkpoint() const {
+  return log_ != nullptr ? point_at(log_->state().written_back) : LogPoint();
+}
+
+Status RowTrees::load() {
+  std::optional<StoredTree> stored = load_files();
+  const bool has_files = stored.has_value();
+  has_files ? start_from(*std::move(stored)) : forget_all();
+  if (log_ != nullptr) {
+    if (Status added = log_->add_listener(this, /*replays=*/true); !added.ok()) return added;
+    is_listening_ = true;
+    pending_.expect_end(log_->state().applied);
+  }
+  pending_.set_dead_rows(keyspace_.covers_dead_rows());
+  if (pending_.stale().none() || is_installing()) return {};
+  if (holds_marked_records(keyspace_.engine())) {
+    if (options_.background)
+      logger().info("rebuilding the Merkle trees in the background; clients are served meanwhile");
+    return {};
+  }
+  {
+    const std::lock_guard lock(tree_mutex_);
+    (void)sums_.catch_up();  // it has no value to read
+    sums_.set_empty();
+    pending_.set_empty();
+  }
+  // Without a file that says so, nobody would know that the journal is all there is.
+  if (const Status saved = save(); !saved.ok())
+    logger().warn("cannot save the Merkle trees: {}", saved.message());
+  return {};
+}
+
+// nullopt: there are no files, or they don't lead to the checkpoint.
+std::optional<StoredTree> RowTrees::load_files() {
+  if (!keeps_files() || is_installing()) return std::nullopt;
+  const Result<std::string> bytes = read_tree_file(file());
+  if (bytes.ok() && is_old_tree_file(*bytes)) {
+    rows_of_old_trees_ = count_old_tree_rows(*bytes, options_.dir);
+    return std::nullopt;
+  }
+  Result<StoredTree> stored = bytes.ok() ? decode_tree(*bytes) : bytes.status();
+  const Status loaded = stored.ok() ? journal_.replay(checkpoint(), &*stored) : stored.status();
+  if (loaded.ok()) return *std::move(stored);
+  if (!loaded.is(StatusCode::kNotFound)) logger().warn("{}: {}", file(), loaded.message());
+  return std::nullopt;
+}
+
+// Files that come back after a loss of power do no harm, because they name their point of the log.
+void RowTrees::forget_all() {
+  if (keeps_files()) {
+    std::error_code ignored;
+    std::filesystem::remove(file(), ignored);
+    journal_.forget(UINT64_MAX);
+  }
+  start_from({.point = checkpoint(),
+              .totals = {.dead_rows = keyspace_.covers_dead_rows(), .stale = TreeSlots().set()}});
+  wants_save_ = true;
+}
+
+void RowTrees::start_from(StoredTree stored) {
+  const std::lock_guard lock(tree_mutex_);
+  pending_.reset(stored.point, std::move(stored.totals), stored.sums.tree->rows());
+  sums_.reset(std::move(stored.sums));
+  tree_bytes_ = sums_.count_bytes();
+}
+
+void RowTrees::begin_install() {
+  const std::lock_guard one(read_mutex_);
+  forget_all();
+}
+
+Status RowTrees::finish_install(Installed installed) {
+  assert(installed.keys.size() == kSlotCount && installed.index_sums.size() == kSlotCount);
+  TreeTotals totals{.dead_rows = keyspace_.covers_dead_rows(), .keys = std::move(installed.keys)};
+  for (const uint16_t db : installed.databases) totals.databases |= database_bit(db);
+  const std::lock_guard one(read_mutex_);
+  start_from({checkpoint(),
+              std::move(totals),
+              {std::move(installed.tree), std::move(installed.index_sums)}});
+  wants_save_ = true;
+  wake();
+  return save_now();
 }
 
 // --- what commits say ----------------------------------------------------------------------------
 
 void RowTrees::committing(const CommitView& commit) {
-  if (commit.number() == 0) return;
-  const auto& [killed, changes, keys] = commit.row_changes();
-  killed_ = killed;
-  marks_.clear();
-  const bool may_defer = hashers_ == 0 && killed == KilledRows::kNone;
-  for (const RowChange& change : changes) {
-    if (const auto mark = unhashed_.stage(change, may_defer)) marks_.push_back(*mark);
+  const RowChanges& rows = commit.row_changes();
+  if (log_ == nullptr) {
+    unlogged_ = mark_unlogged_commit(rows, keyspace_.covers_dead_rows());
+    return;
   }
-  for (const SlotKeys& slot : keys) marks_.push_back(MarkChange::of_keys(slot));
-  const std::lock_guard lock(noted_mutex_);
-  uint64_t databases = 0;
-  for (const RowChange& change : changes) {
-    databases |= database_bit(load_be<uint16_t>(change.row_key().data() + sizeof(uint16_t)));
-  }
-  databases_ |= databases;
-  if (!options_.dir.empty()) journal_.append({commit.number(), killed, databases, marks_});
-}
-
-std::vector<uint16_t> RowTrees::databases() const {
-  const std::lock_guard lock(noted_mutex_);
-  std::vector<uint16_t> found;
-  for (uint32_t db = 0; db < std::min<uint32_t>(keyspace_.databases(), kPartsArea); ++db) {
-    if ((databases_ & database_bit(static_cast<uint16_t>(db))) != 0) {
-      found.push_back(static_cast<uint16_t>(db));
-    }
-  }
-  if (keyspace_.databases() <= kLibraryDb && (databases_ & database_bit(kLibraryDb)) != 0) {
-    found.push_back(kLibraryDb);
-  }
-  if ((databases_ & database_bit(kPartsArea)) != 0) found.push_back(kPartsArea);
-  return found;
-}
-
-void RowTrees::committed(const CommitView& commit, bool stored) {
-  if (commit.number() == 0) return;
-  if (is_resting_.load() && is_resting_.exchange(false)) {
-    const std::lock_guard lock(thread_mutex_);
-    wake_.notify_all();
-  }
-  bool help = false;
-  {
-    const std::lock_guard lock(noted_mutex_);
-    stored ? unhashed_.commit() : unhashed_.abort();
-    if (!stored) return journal_.undo();
-    if (killed_ != KilledRows::kNone) {
-      unhashed_.clear();
-      noted_.changes.clear();
-      noted_.killed = killed_;
-      if (reading_) reading_->spoiled = true;
-    }
-    note(marks_);
-    noted_.commit = commit.number();
-    help = noted_.changes.size() > kMostNoted;
-  }
-  if (!help) return;
-  catch_up();
-}
-
-// With noted_mutex_.
-void RowTrees::note(std::span<const MarkChange> changes) {
-  noted_.changes.insert(noted_.changes.end(), changes.begin(), changes.end());
-  if (!reading_) return;
-  for (const MarkChange& change : changes) {
-    if (in(reading_->range, change)) reading_->changes.push_back(change);
-  }
-}
-
-// What is on disk says nothing any more.
-void RowTrees::rows_reset(KilledRows killed) {
-  const std::lock_guard lock(noted_mutex_);
-  if (!options_.dir.empty()) {
-    std::error_code ignored;
-    std::filesystem::remove(file(), ignored);
-    journal_.clear();
-  }
-  has_file_ = false;
-  unhashed_.clear();
-  noted_.changes.clear();
-  noted_.killed = killed;
-  if (reading_) reading_->spoiled = true;
-}
-
-// --- unhashed rows -------------------------------------------------------------------------------
-
-RowTrees::AllHashed::AllHashed(RowTrees& trees) : trees_(trees) {
-  ++trees.hashers_;
-  trees.hash_rows();
-}
-
-// Commits hash what they change by now. So a row that is still listed after it was read has not changed
-// meanwhile, and writers needn't wait while it is read and hashed.
-void RowTrees::hash_rows() {
-  constexpr size_t kRowsPerStep = 1024;  // writers wait for some tenths of a millisecond
-  const std::lock_guard one(hashing_mutex_);
-  std::vector<std::string> keys;
-  do {
-    std::vector<Result<RowMark>> marks;
-    marks.reserve(keys.size());
-    for (const std::string& key : keys) {
-      const Result<RowRef> row = keyspace_.committed_row(key);
-      marks.push_back(row.ok() && *row ? mark_of_row(key, (*row)->value())
-                                       : Status::unavailable("the row cannot be read"));
-    }
-    keyspace_.between_commits([&] {
-      for (size_t i = 0; i < keys.size(); ++i) note_hashed(keys[i], marks[i]);
-      keys = unhashed_.some_keys(kRowsPerStep);
-    });
-  } while (!keys.empty());
-}
-
-// The journal isn't told. It has the row's position, for which a start reads the leaf.
-void RowTrees::note_hashed(const std::string& row_key, const Result<RowMark>& mark) {
-  // Whoever sees that no row is listed finds the last change noted.
-  std::unique_lock noted(noted_mutex_);
-  const std::optional<RowMark> listed = unhashed_.remove(row_key);
-  if (!listed) return;
-  const MarkChange change{*listed, mark.ok() ? *mark : *listed};
-  note({&change, 1});
-  if (mark.ok()) return;
-  if (reading_) reading_->spoiled = true;
-  noted.unlock();
-  const auto lock = catch_up();
-  make_stale(change.slot());
-}
-
-FrozenRows RowTrees::freeze_rows(const std::function<void()>& at_that_moment) {
-  const AllHashed hashed(*this);
-  return keyspace_.freeze([&](uint64_t) {
-    assert(unhashed_.size() == 0);
-    at_that_moment();
+  unattached_ = &rows;
+  commit.attach(AttachmentTag::kTrees, [this](std::span<const CommitChange> changes,
+                                              std::string* out) {
+    pending_.attach(*std::exchange(unattached_, nullptr), keyspace_.covers_dead_rows(), changes, out);
   });
 }
 
-// --- the tree ------------------------------------------------------------------------------------
-
-RowTrees::Noted RowTrees::take_noted() {
-  const std::lock_guard lock(noted_mutex_);
-  Noted taken = std::exchange(noted_, {});
-  noted_.changes.swap(spare_changes_);
-  return taken;
+void RowTrees::committed(const CommitView& commit, bool written) {
+  if (!commit.has_writes()) return;
+  // The engine shows the log of another one, and keeps its own writes from it.
+  if (const RowChanges* const rows = std::exchange(unattached_, nullptr); rows != nullptr && written)
+    unlogged_ = mark_unlogged_commit(*rows, keyspace_.covers_dead_rows());
+  if (!unlogged_) return;
+  if (written) pending_.apply_unlogged(*unlogged_);
+  unlogged_.reset();
+  wake();
 }
 
-std::unique_lock<std::mutex> RowTrees::catch_up() {
-  std::unique_lock lock(tree_mutex_);
-  catch_up(take_noted());
-  return lock;
+void RowTrees::rows_reset(KilledRows killed) {
+  pending_.set_dead_rows(keyspace_.covers_dead_rows());
+  // The log shows which slots have changed.
+  if (killed == KilledRows::kAll || log_ == nullptr) pending_.kill(killed);
+  wake();
 }
 
-void RowTrees::catch_up(Noted noted) {
-  if (noted.killed != KilledRows::kNone) clear(noted.killed == KilledRows::kSome);
-  apply(noted.changes);
-  changes_since_save_ += noted.changes.size();
-  applied_ = std::max(applied_, noted.commit);
-  noted.changes.clear();
-  if (noted.changes.capacity() <= kMostSpare) spare_changes_ = std::move(noted.changes);
+void RowTrees::applied(const AppliedCommit& commit) {
+  pending_.apply(commit);
+  wake();
 }
 
-void RowTrees::clear(bool stale) {
-  ++clears_;
-  tree_ = std::make_unique<Tree>();
-  tree_rows_ = 0;
-  keys_.assign(kSlotCount, 0);
-  stale_.assign(kSlotCount, stale);
-  stale_slots_ = stale ? kSlotCount : 0;
-  outgrown_.assign(kSlotCount, false);
-  outgrown_slots_ = 0;
-  count_bytes();
+void RowTrees::rewound(uint64_t segment) {
+  pending_.rewind(segment);
+  wake();
 }
 
-// With the tree's lock. The levels above the leaves have a third as many nodes.
-void RowTrees::count_bytes() {
-  uint64_t leaves = kSlotCount;
-  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
-    if (tree_->depth(slot) != 0) leaves += nodes_of_level(tree_->depth(slot));
+void RowTrees::writing_back(uint64_t segment, uint32_t number, std::string_view key,
+                            std::optional<std::string_view> value) {
+  pending_.write_back(segment, number, key, value);
+}
+
+void RowTrees::checkpointing(uint64_t segment, const LogPoint& end) {
+  constexpr uint64_t kMaxFinishedSegments = 4;
+  const std::shared_ptr<const TreeChanges> changes = pending_.finish(segment, point_at(end.offset), recover_);
+  if (changes == nullptr) return;
+  if (keeps_files()) journal_.append(*changes);
+  wake();
+  // The thread of the trees has a low priority, and finished segments must not pile up in memory.
+  if (pending_.stats().finished <= kMaxFinishedSegments) return;
+  if (const std::unique_lock lock(tree_mutex_, std::try_to_lock); lock.owns_lock())
+    sums_.add_finished();
+}
+
+// --- reading the trees ---------------------------------------------------------------------------
+
+std::vector<uint16_t> RowTrees::databases() const {
+  const uint64_t bits = pending_.databases();
+  std::vector<uint16_t> found;
+  for (uint32_t db = 0; db < std::min<uint32_t>(keyspace_.databases(), kPartsArea); ++db) {
+    if ((bits & database_bit(static_cast<uint16_t>(db))) != 0) {
+      found.push_back(static_cast<uint16_t>(db));
+    }
   }
-  tree_bytes_ = leaves * sizeof(Summary) * 4 / 3;
-}
-
-void RowTrees::make_stale(uint16_t slot) {
-  stale_slots_ += !stale_[slot];
-  stale_[slot] = true;
-}
-
-void RowTrees::apply(std::span<const MarkChange> changes) {
-  // The memory of a change lies elsewhere than that of the one before.
-  constexpr size_t kAhead = 8;
-  for (size_t i = 0; i < changes.size(); ++i) {
-    if (i + 2 * kAhead < changes.size()) tree_->prefetch_slot(changes[i + 2 * kAhead].position());
-    if (i + kAhead < changes.size()) tree_->prefetch_leaf(changes[i + kAhead].position());
-    apply(changes[i]);
+  if (keyspace_.databases() <= kLibraryDb && (bits & database_bit(kLibraryDb)) != 0) {
+    found.push_back(kLibraryDb);
   }
-  tree_rows_ = tree_->rows();
-}
-
-void RowTrees::apply(const MarkChange& change) {
-  const uint16_t slot = change.slot();
-  if (change.is_of_keys()) {
-    keys_[slot] += change.keys_delta();
-    return;
-  }
-  if (change.before.element != 0 && change.after.element != 0) {
-    return tree_->update(change.before, change.after);
-  }
-  if (change.before.element != 0) tree_->remove(change.before);
-  if (change.after.element != 0) tree_->add(change.after);
-  if (options_.background ? tree_->is_outgrown(slot) : tree_->wants_rebuild(slot))
-    note_outgrown(slot);
-}
-
-void RowTrees::note_outgrown(uint16_t slot) {
-  if (outgrown_[slot] || stale_[slot]) return;
-  outgrown_[slot] = true;
-  ++outgrown_slots_;
-}
-
-// A queue fills and drains again and again. To follow it would mean to read its rows, and to step
-// over all that were popped, several times in each round.
-void RowTrees::note_shrunk_slots() {
-  const auto now = std::chrono::steady_clock::now();
-  if (now - shrunk_at_ < options_.shrink_interval) return;
-  shrunk_at_ = now;
-  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
-    if (tree_->wants_rebuild(slot)) note_outgrown(slot);
-  }
+  if ((bits & database_bit(kPartsArea)) != 0) found.push_back(kPartsArea);
+  return found;
 }
 
 void RowTrees::Access::acquire() {
-  if (trees_->unhashed_.size() != 0) {
-    const AllHashed hashed(*trees_);
-  }
-  lock_ = trees_->catch_up();
-  trees_->tree_->sum_up();
-}
-
-bool RowTrees::at_hand() const {
-  constexpr size_t kFew = 64;  // changes, or slots to be summed up
-  const std::unique_lock tree(tree_mutex_, std::try_to_lock);
-  if (!tree.owns_lock() || tree_->unsettled() > kFew || unhashed_.size() != 0) return false;
-  const std::lock_guard noted(noted_mutex_);
-  return noted_.killed == KilledRows::kNone && noted_.changes.size() <= kFew;
+  lock_ = std::unique_lock(trees_->tree_mutex_);
+  stale_ = trees_->sums_.catch_up().wrong;
+  trees_->sums_.tree().sum_up();
 }
 
 void RowTrees::Access::release() { lock_.unlock(); }
 
+bool RowTrees::at_hand() const {
+  constexpr size_t kFewSlots = 64;  // to be summed up
+  const std::unique_lock tree(tree_mutex_, std::try_to_lock);
+  return tree.owns_lock() && sums_.tree().unsettled() <= kFewSlots && pending_.stats().untaken == 0;
+}
+
 Result<RowTrees::Access> RowTrees::access(const SlotRanges& slots) {
   Access access(*this);
-  if (const Status ready = check_ready(slots); !ready.ok()) return ready;
+  if (Status ready = check_ready(access.stale_, slots); !ready.ok()) return ready;
   return access;
 }
 
-// With the tree's lock.
-Status RowTrees::check_ready(const SlotRanges& slots) const {
-  if (stale_slots_ == 0) return {};
-  uint64_t stale = 0;
-  for (const SlotRange& range : slots.ranges()) {
-    for (unsigned slot = range.first; slot <= range.last; ++slot) stale += stale_[slot];
-  }
-  if (stale == 0) return {};
-  return Status::unavailable(fmt::format(
-      "the trees are being built: the rows of {} slots are still to be read; try again later",
-      stale));
-}
-
 Result<std::vector<uint64_t>> RowTrees::key_counts(const SlotRanges& slots) {
-  const auto lock = catch_up();
-  if (const Status ready = check_ready(slots); !ready.ok()) return ready;
+  uint64_t stale = 0;
+  const std::vector<int64_t> keys = pending_.keys(slots, &stale);
+  if (stale != 0) return refuse_stale(stale);
   std::vector<uint64_t> counts;
-  for (const SlotRange& range : slots.ranges()) {
-    for (unsigned slot = range.first; slot <= range.last; ++slot) {
-      counts.push_back(static_cast<uint64_t>(std::max<int64_t>(keys_[slot], 0)));
-    }
-  }
+  counts.reserve(keys.size());
+  for (const int64_t count : keys)
+    counts.push_back(static_cast<uint64_t>(std::max<int64_t>(count, 0)));
   return counts;
 }
 
 Result<SlotRanges> RowTrees::occupied_slots() {
-  const auto lock = catch_up();
-  if (const Status ready = check_ready(SlotRanges::all()); !ready.ok()) return ready;
-  tree_->sum_up();
+  const Result<Access> access = this->access(SlotRanges::all());
+  if (!access.ok()) return access.status();
+  const Tree& tree = access->tree();
   constexpr unsigned kLevel = 10;  // a node of it without rows saves a look at each of its slots
   constexpr unsigned kSlotsBelow = kSlotCount >> kLevel;
   SlotRanges occupied;
   for (unsigned slot = 0; slot < kSlotCount; ++slot) {
-    if (slot % kSlotsBelow == 0 && tree_->node(kLevel, slot / kSlotsBelow).rows == 0) {
+    if (slot % kSlotsBelow == 0 && tree.node(kLevel, slot / kSlotsBelow).rows == 0) {
       slot += kSlotsBelow - 1;
       continue;
     }
-    const bool rows = tree_->slot(static_cast<uint16_t>(slot)).rows != 0;
+    const bool rows = tree.slot(static_cast<uint16_t>(slot)).rows != 0;
     if (rows) occupied.add({static_cast<uint16_t>(slot), static_cast<uint16_t>(slot)});
   }
   return occupied;
+}
+
+// Writers wait while the last changes are hashed. Hashing is quicker than writing, so each round leaves fewer.
+FrozenRows RowTrees::freeze_rows(const std::function<void(const CountedSums::CaughtUp&)>& with_sums,
+                                 const std::function<void()>& at_that_moment) {
+  constexpr int kMaxRounds = 6;
+  constexpr uint64_t kFewBytes = uint64_t{1} << 20;
+  for (int round = 0; round < kMaxRounds; ++round) {
+    const std::lock_guard lock(tree_mutex_);
+    const uint64_t hashed_bytes = sums_.catch_up().hashed_bytes;
+    sums_.tree().sum_up();
+    if (hashed_bytes <= kFewBytes) break;
+  }
+  return keyspace_.freeze([&](uint64_t) {
+    {
+      const std::lock_guard lock(tree_mutex_);
+      with_sums(sums_.catch_up());
+    }
+    if (at_that_moment) at_that_moment();
+  });
 }
 
 Result<RowTrees::Frozen> RowTrees::freeze(const SlotRanges& slots,
@@ -360,68 +347,39 @@ Result<RowTrees::Frozen> RowTrees::freeze(const SlotRanges& slots,
     const Status ready = make_ready();
     if (!ready.ok()) return ready;
   }
-  const AllHashed hashed(*this);
-  {
-    const Access before(*this);  // so that there is little left to do while writers wait
-  }
   Frozen frozen;
   Status ready;
-  frozen.rows = freeze_rows([&] {
-    const Result<Access> access = this->access(slots);
-    ready = access.status();
-    if (ready.ok()) frozen.tree = std::make_unique<const Tree>(access->tree());
-    if (at_that_moment) at_that_moment();
-  });
+  const auto copy_sums = [&](const CountedSums::CaughtUp& caught_up) {
+    ready = check_ready(caught_up.wrong, slots);
+    if (!ready.ok()) return;
+    sums_.tree().sum_up();
+    frozen.tree = std::make_unique<const Tree>(sums_.tree());
+    frozen.index_sums = sums_.index_sums();
+    uint64_t stale = 0;
+    frozen.keys = pending_.keys(SlotRanges::all(), &stale);
+  };
+  frozen.rows = freeze_rows(copy_sums, at_that_moment);
   if (!ready.ok()) return ready;
   frozen.databases = databases();
   return frozen;
 }
 
-// --- reading rows --------------------------------------------------------------------------------
+// --- rebuilding slots ----------------------------------------------------------------------------
 
-std::optional<SlotRange> RowTrees::next_to_read() {
-  constexpr unsigned kMostSlots = 64;
-  const auto lock = catch_up();
-  if (!has_wanted_slots()) return std::nullopt;
-  const auto is_wanted = [&](size_t slot) { return stale_[slot] || outgrown_[slot]; };
-  size_t first = read_from_ % kSlotCount;
-  while (!is_wanted(first)) first = (first + 1) % kSlotCount;
-  size_t last = first;
-  while (last + 1 < kSlotCount && last + 1 < first + kMostSlots && is_wanted(last + 1)) ++last;
-  read_from_ = last + 1;
-  return SlotRange{static_cast<uint16_t>(first), static_cast<uint16_t>(last)};
+TreeSlots RowTrees::slots_to_read() {
+  const std::lock_guard lock(tree_mutex_);
+  return pending_.stale() | sums_.wanted();
 }
 
-// Nobody knows how many rows a stale slot has. If it has more than the guess, it is read once more.
-std::vector<RowTrees::NewSlot> RowTrees::begin_new_slots(const SlotRange& range) {
-  constexpr uint64_t kGuessedRows = 100'000;
-  const auto lock = catch_up();
-  std::vector<NewSlot> slots;
-  for (unsigned slot = range.first; slot <= range.last; ++slot) {
-    const uint64_t rows = rows_of_leaves(tree_->leaves(static_cast<uint16_t>(slot)));
-    slots.push_back({SlotSums(depth_for(stale_[slot] ? std::max(rows, kGuessedRows) : rows))});
+Status RowTrees::make_ready() {
+  while (true) {
+    {
+      const std::lock_guard lock(tree_mutex_);
+      (void)sums_.catch_up();  // it finds the slots that have outgrown their depth
+    }
+    if (slots_to_read().none()) return {};
+    if (Status read = read_next_slots(); !read.ok()) return read;
   }
-  return slots;
-}
-
-void RowTrees::add_changes(const Reading& since, std::span<NewSlot> slots) {
-  for (const MarkChange& change : since.changes) {
-    NewSlot& slot = slots[change.slot() - since.range.first];
-    if (change.is_of_keys()) slot.keys += change.keys_delta();
-    if (change.before.element != 0) slot.sums.remove(change.before);
-    if (change.after.element != 0) slot.sums.add(change.after);
-  }
-}
-
-// The slot of a large value takes many seconds to read. If changes piled up meanwhile, a writer would
-// have to move them all to a larger vector, and then to apply them.
-void RowTrees::keep_up(std::span<NewSlot> slots) {
-  catch_up();
-  std::unique_lock lock(noted_mutex_);
-  const Reading since{reading_->range, false, std::exchange(reading_->changes, {})};
-  lock.unlock();
-  add_changes(since, slots);
-  pass_stop_point(StopPoint::kSlotRowsSummed);
 }
 
 Status RowTrees::read_slots(const SlotRange& range) {
@@ -431,83 +389,102 @@ Status RowTrees::read_slots(const SlotRange& range) {
 
 // Chooses them with read_mutex_, or it might choose those that another thread is reading.
 Status RowTrees::read_next_slots() {
+  constexpr size_t kMaxSlots = 64;
   const std::lock_guard one(read_mutex_);
-  const std::optional<SlotRange> range = next_to_read();
-  return range ? rebuild_slots(*range) : Status();
+  const TreeSlots wanted = slots_to_read();
+  if (wanted.none()) return {};
+  size_t first = read_from_ % kSlotCount;
+  while (!wanted[first]) first = (first + 1) % kSlotCount;
+  size_t last = first;
+  while (last + 1 < kSlotCount && last + 1 < first + kMaxSlots && wanted[last + 1]) ++last;
+  read_from_ = last + 1;
+  return rebuild_slots({static_cast<uint16_t>(first), static_cast<uint16_t>(last)});
 }
 
-// With read_mutex_.
+// With tree_mutex_. Nobody knows how many rows a stale slot has. If it has more than the guess, it is read once
+// more. What its old leaves say means nothing.
+std::vector<SlotSums> RowTrees::begin_new_slots(const SlotRange& range) {
+  constexpr uint64_t kGuessedRows = 100'000;
+  const TreeSlots stale = pending_.stale();
+  std::vector<SlotSums> slots;
+  slots.reserve(range.count());
+  for (uint16_t slot = range.first; slot <= range.last; ++slot) {
+    const uint64_t rows = rows_of_leaves(sums_.tree().leaves(slot));
+    slots.emplace_back(depth_for(stale[slot] ? std::max(rows, kGuessedRows) : rows));
+  }
+  return slots;
+}
+
+// With read_mutex_. The rows are read as of one commit, and later changes are added as the sums get them.
 Status RowTrees::rebuild_slots(const SlotRange& range) {
   constexpr uint64_t kRowsPerCatchUp = 8192;
-  std::vector<NewSlot> slots = begin_new_slots(range);
-  const FrozenRows rows = freeze_rows([&] {
-    const std::lock_guard lock(noted_mutex_);
-    reading_ = Reading{range, false, {}};
+  if (is_installing()) return Status::unavailable(kInstalling);
+  std::vector<SlotSums> slots;
+  std::vector<int64_t> more_keys;
+  std::vector<uint64_t> index_sums;
+  Status unreadable;
+  bool was_stale = false;
+  pending_.begin_rebuild(range);
+  const FrozenRows rows = freeze_rows([&](const CountedSums::CaughtUp& caught_up) {
+    if (!check_ready(caught_up.unreadable, {range}).ok()) {
+      unreadable = caught_up.failure;
+      return;
+    }
+    uint64_t stale = 0;
+    more_keys = pending_.keys({range}, &stale);
+    was_stale = stale != 0;
+    sums_.watch(range);
+    slots = begin_new_slots(range);
+    index_sums.assign_range(std::span(sums_.index_sums()).subspan(range.first, range.count()));
   });
+  if (!unreadable.ok()) return unreadable;
   uint64_t read = 0;
   const Result<SlotFacts> facts =
       read_slot_marks(rows, range, [&](const RowMark& mark, std::string_view) {
-        slots[slot_of_position(position_of(mark.element)) - range.first].sums.add(mark);
-        if (++read % kRowsPerCatchUp == 0) keep_up(slots);
+        slots[slot_of_mark(mark) - range.first].add(mark);
+        if (++read % kRowsPerCatchUp != 0) return;
+        {
+          // The slot of a large value takes many seconds to read. Changes must not pile up meanwhile.
+          const std::lock_guard lock(tree_mutex_);
+          sums_.add_finished();
+          sums_.move_watched(slots);
+        }
+        pass_stop_point(StopPoint::kSlotRowsSummed);
       });
+
   const std::lock_guard lock(tree_mutex_);
-  Noted noted;
-  Reading since;
-  {
-    // At one moment: no change is in both, or in neither.
-    const std::lock_guard noted_lock(noted_mutex_);
-    noted = std::exchange(noted_, {});
-    since = *std::exchange(reading_, std::nullopt);
-    if (facts.ok()) databases_ |= facts->databases;
-  }
-  catch_up(std::move(noted));
-  if (!facts.ok() || since.spoiled) return facts.status();
-  add_changes(since, slots);
+  sums_.move_watched(slots);
+  sums_.watch(std::nullopt);
+  if (!facts.ok()) return facts.status();
+  for (size_t i = 0; i < slots.size(); ++i) more_keys[i] = facts->keys[i] - more_keys[i];
+  if (!pending_.end_rebuild(more_keys, facts->databases)) return {};
   for (size_t i = 0; i < slots.size(); ++i) {
-    slots[i].keys += facts->keys[i];
-    replace_slot(static_cast<uint16_t>(range.first + i), slots[i]);
+    const auto slot = static_cast<uint16_t>(range.first + i);
+    const uint64_t index_difference = index_sums[i] ^ facts->index_sums[i];
+    sums_.replace_slot(slot, slots[i], index_difference);
+    if (was_stale || more_keys[i] != 0 || index_difference != 0) wants_save_ = true;
   }
-  count_bytes();
+  tree_bytes_ = sums_.count_bytes();
   rebuilt_slots_ += slots.size();
   rows_read_ += facts->rows;
   return {};
-}
-
-// With the tree's lock.
-void RowTrees::replace_slot(uint16_t slot, NewSlot& with) {
-  with.sums.put_into(*tree_, slot);
-  tree_rows_ = tree_->rows();
-  keys_[slot] = with.keys;
-  stale_slots_ -= stale_[slot];
-  outgrown_slots_ -= outgrown_[slot];
-  stale_[slot] = false;
-  outgrown_[slot] = false;
-  if (tree_->is_outgrown(slot)) note_outgrown(slot);
-}
-
-Status RowTrees::make_ready() {
-  while (true) {
-    if (const auto lock = catch_up(); !has_wanted_slots()) return {};
-    const Status read = read_next_slots();
-    if (!read.ok()) return read;
-  }
 }
 
 // --- for TreeVerifier ----------------------------------------------------------------------------
 
 Result<RowTrees::FrozenLeaves> RowTrees::freeze_leaves(const SlotRange& range) {
   FrozenLeaves frozen;
-  bool is_stale = false;
-  frozen.rows = freeze_rows([&] {
-    const auto lock = catch_up();
-    for (unsigned slot = range.first; slot <= range.last; ++slot) {
-      const std::span<const Summary> leaves = tree_->leaves(static_cast<uint16_t>(slot));
-      frozen.slots.emplace_back(leaves.begin(), leaves.end());
-      frozen.keys.push_back(keys_[slot]);
-      is_stale = is_stale || stale_[slot];
+  bool is_ready = false;
+  frozen.rows = freeze_rows([&](const CountedSums::CaughtUp& caught_up) {
+    is_ready = check_ready(caught_up.wrong, {range}).ok();
+    uint64_t stale = 0;
+    frozen.keys = pending_.keys({range}, &stale);
+    for (uint16_t slot = range.first; slot <= range.last; ++slot) {
+      frozen.slots.emplace_back(std::from_range, sums_.tree().leaves(slot));
+      frozen.index_sums.push_back(sums_.index_sums()[slot]);
     }
   });
-  if (is_stale) return Status::unavailable(kBeingBuilt);
+  if (!is_ready) return Status::unavailable(kBeingBuilt);
   return frozen;
 }
 
@@ -515,12 +492,11 @@ Result<RowTrees::FrozenLeaf> RowTrees::freeze_leaf(const TreeLeaf& leaf) {
   const uint16_t slot = slot_of_position(first_position(leaf.level, leaf.index));
   FrozenLeaf frozen;
   bool is_there = false;
-  frozen.rows = freeze_rows([&] {
-    const auto lock = catch_up();
-    const std::span<const Summary> leaves = tree_->leaves(slot);
-    is_there = !stale_[slot] && leaves.size() == size_t{1} << (leaf.level - kSlotLevel);
+  frozen.rows = freeze_rows([&](const CountedSums::CaughtUp& caught_up) {
+    const std::span<const Summary> leaves = sums_.tree().leaves(slot);
+    is_there = !caught_up.wrong[slot] && leaves.size() == size_t{1} << (leaf.level - kSlotLevel);
     if (is_there) frozen.sum = leaves[leaf.index & (leaves.size() - 1)];
-    frozen.clears = clears_;
+    frozen.clears = sums_.clears();
   });
   if (!is_there) return Status::unavailable(kBeingBuilt);
   return frozen;
@@ -528,126 +504,154 @@ Result<RowTrees::FrozenLeaf> RowTrees::freeze_leaf(const TreeLeaf& leaf) {
 
 bool RowTrees::correct_leaf(const FrozenLeaf& frozen, uint64_t position,
                             const Summary& difference) {
-  const auto lock = catch_up();
-  if (clears_ != frozen.clears) return false;
-  tree_->correct(position, difference);
-  tree_rows_ = tree_->rows();
+  const std::lock_guard lock(tree_mutex_);
+  sums_.add_finished();  // and so hears of a commit that has cleared the trees
+  if (sums_.clears() != frozen.clears) return false;
+  sums_.tree().correct(position, difference);
+  pending_.correct_rows(static_cast<int64_t>(difference.rows));
+  wants_save_ = true;
   return true;
 }
 
 void RowTrees::rebuild_later(uint16_t slot) {
-  const auto lock = catch_up();
-  note_outgrown(slot);
+  {
+    const std::lock_guard lock(tree_mutex_);
+    sums_.want(slot);
+  }
+  wake();
+}
+
+// --- saving --------------------------------------------------------------------------------------
+
+// With read_mutex_. False: a segment is finished, and the engine has yet to move its checkpoint behind it.
+Result<bool> RowTrees::try_save() {
+  if (is_installing()) return Status::unavailable(kInstalling);
+  std::unique_lock lock(tree_mutex_);
+  const StoredTree stored = sums_.at_checkpoint();
+  lock.unlock();
+  if (stored.point.offset > log_->state().written_back) return false;
+  // Where the file has stale slots, a later commit may have cleared them. That commit must last.
+  Status saved = keyspace_.engine().sync();
+  if (saved.ok()) saved = write_tree_file(file(), encode_tree(stored));
+  if (!saved.ok()) return saved;
+  ++saves_;
+  wants_save_ = stored.totals.stale.any();
+  journal_.forget(stored.point.offset);
+  return true;
+}
+
+// With read_mutex_.
+Status RowTrees::save_now() {
+  constexpr int kMaxTries = 4;
+  if (!keeps_files()) return {};
+  bool must_flush = pending_.stats().hides_checkpoint;
+  for (int tries = 0; tries < kMaxTries; ++tries, must_flush = true) {
+    if (Status flushed = must_flush ? keyspace_.engine().flush() : Status(); !flushed.ok())
+      return flushed;
+    const Result<bool> saved = try_save();
+    if (!saved.ok() || *saved) return saved.status();
+  }
+  return Status::unavailable("the store's write-back has not come to an end");
+}
+
+Status RowTrees::save() {
+  const std::lock_guard one(read_mutex_);
+  return save_now();
+}
+
+Status RowTrees::save_if_due() {
+  constexpr uint64_t kBytesPerChange = 2 * sizeof(RowMark);
+  constexpr uint64_t kMaxJournalFiles = 256;
+  // Each flush of a large database leads to a rebuild, and they may follow each other quickly.
+  constexpr auto kWantedSaveInterval = std::chrono::seconds(10);
+  if (!keeps_files() || is_installing()) return {};
+  const PendingSegments::Stats pending = pending_.stats();
+  const TreeJournal::Stats journal = journal_.stats();
+  const auto now = std::chrono::steady_clock::now();
+  const bool is_long =
+      journal.files >= kMaxJournalFiles ||
+      journal.bytes / kBytesPerChange >= std::max(options_.save_after_changes, pending.rows / 4);
+  const bool is_wanted = wants_save_ && pending.stale_slots == 0 && now >= next_wanted_save_;
+  if (!is_long && journal.status.ok()) {
+    if (!is_wanted) return {};
+    // A start would replay the commit that has made slots stale, so its segment has to be written back first.
+    // A follower waits until its leader ends that segment.
+    if (pending.last_hides_checkpoint) (void)log_->begin_segment();
+    if (pending.hides_checkpoint) return {};
+  }
+  const std::lock_guard one(read_mutex_);
+  const Result<bool> saved = try_save();
+  if (saved.ok() && *saved && is_wanted) next_wanted_save_ = now + kWantedSaveInterval;
+  return saved.status();
 }
 
 // --- upkeep --------------------------------------------------------------------------------------
 
-Status RowTrees::save() {
-  const std::lock_guard one(read_mutex_);
-  std::string bytes;
-  uint64_t commit = 0;
-  {
-    const AllHashed hashed(*this);
-    const auto lock = catch_up();
-    commit = applied_;
-    changes_since_save_ = 0;
-    uint64_t databases = 0;
-    {
-      const std::lock_guard noted_lock(noted_mutex_);
-      journal_.begin_file();
-      databases = databases_;
-    }
-    bytes = encode_tree(commit, databases, *tree_, keys_, stale_);
-  }
-  // It must not be ahead of the store after the loss of power.
-  Status saved = keyspace_.engine().sync();
-  if (saved.ok()) saved = write_tree_file(file(), bytes);
-  if (!saved.ok()) return saved;
-  ++saves_;
-  has_file_ = true;
-  std::vector<std::string> forgotten;
-  {
-    const std::lock_guard lock(noted_mutex_);
-    if (journal_.status().ok()) {
-      forgotten = journal_.forget(commit);
-    } else {
-      journal_.clear();
-    }
-  }
-  std::error_code ignored;
-  for (const std::string& file : forgotten) std::filesystem::remove(file, ignored);
-  return {};
-}
-
-bool RowTrees::save_due() {
-  const auto caught_up = catch_up();
-  if (stale_slots_ != 0 || options_.dir.empty()) return false;
-  if (!has_file_ ||
-      changes_since_save_ >= std::max(options_.save_after_changes, tree_->rows() / 4)) {
-    return true;
-  }
-  const std::lock_guard lock(noted_mutex_);
-  return !journal_.status().ok();
-}
-
 // Returns how long to wait for the next one.
 std::chrono::milliseconds RowTrees::upkeep() {
-  if (const auto now = std::chrono::steady_clock::now(); now - hashed_at_ >= kHashingInterval) {
-    hashed_at_ = now;
-    if (unhashed_.size() != 0) {
-      const AllHashed hashed(*this);
+  const uint64_t changes = pending_.stats().changes;
+  const bool is_quiet = std::exchange(changes_at_upkeep_, changes) == changes;
+  idle_rounds_ = is_quiet ? std::min(idle_rounds_ + 1, kIdleRoundsBeforeRest) : 0;
+  {
+    const std::lock_guard lock(tree_mutex_);
+    // A quiet node has time to hash. The next reader then finds the slots at the right depth, too.
+    is_quiet ? (void)sums_.catch_up() : sums_.add_finished();
+    if (std::exchange(clears_at_upkeep_, sums_.clears()) != sums_.clears())
+      tree_bytes_ = sums_.count_bytes();
+    // A queue fills and drains again and again. To follow it would mean to read its rows, and to step
+    // over all that were popped, several times in each round.
+    if (const auto now = std::chrono::steady_clock::now();
+        now - shrunk_at_ >= options_.shrink_interval) {
+      shrunk_at_ = now;
+      sums_.note_shrunk_slots();
     }
   }
-  bool reads = false;
-  {
-    const auto lock = catch_up();
-    note_shrunk_slots();
-    // The leaves of an outgrown slot are coarse, but right. They can wait while writers have to.
-    reads = (stale_slots_ != 0 || !keyspace_.engine().is_behind()) && has_wanted_slots();
-    const bool idle = std::exchange(applied_at_upkeep_, applied_) == applied_;
-    upkeep_interval_ = idle ? std::min(2 * upkeep_interval_, kMostIdleInterval) : kUpkeepInterval;
-  }
-  Status done;
-  if (reads) {
-    done = read_next_slots();
-  } else if (save_due()) {
-    done = save();
-  }
-  if (done.ok()) return reads ? std::chrono::milliseconds(0) : upkeep_interval_;
+  const bool has_slots = slots_to_read().any() && !is_installing();
+  // The leaves of an outgrown slot are coarse, but right. They can wait while writers have to.
+  const bool reads = has_slots && (pending_.stale().any() || !keyspace_.engine().is_behind());
+  if (has_slots) idle_rounds_ = 0;
+  Status done = reads ? read_next_slots() : Status();
+  // Also between two steps, because the journal grows meanwhile.
+  const Status saved = save_if_due();
+  if (done.ok()) done = saved;
+  if (done.ok()) return reads ? std::chrono::milliseconds(0) : kUpkeepInterval;
   logger().warn("cannot update the Merkle trees, by which replicas are compared: {}",
                 done.message());
+  idle_rounds_ = 0;
   return kRetryInterval;
 }
 
+void RowTrees::wake() {
+  if (!is_resting_.load() || !is_resting_.exchange(false)) return;
+  const std::lock_guard lock(thread_mutex_);
+  wake_.notify_all();
+}
+
 void RowTrees::run() {
-  constexpr int kIdleRoundsBeforeRest = 30;
-  constexpr std::chrono::milliseconds kLongestRest{5000};
-  for (int idle_rounds = 0;;) {
+  while (true) {
     const std::chrono::milliseconds pause = upkeep();
-    idle_rounds = pause == kMostIdleInterval ? std::min(idle_rounds + 1, kIdleRoundsBeforeRest) : 0;
-    const bool rests = idle_rounds == kIdleRoundsBeforeRest;
+    const bool rests = idle_rounds_ == kIdleRoundsBeforeRest;
     std::unique_lock lock(thread_mutex_);
     if (stopping_) return;
     is_resting_ = rests;
-    wake_.wait_for(lock, rests ? kLongestRest : pause,
-                   [&] { return stopping_ || is_resting_ != rests; });
+    const bool was_woken = wake_.wait_for(lock, rests ? kRestInterval : pause,
+                                          [&] { return stopping_ || is_resting_ != rests; });
+    if (was_woken) idle_rounds_ = 0;
   }
 }
 
 RowTreesStats RowTrees::stats() const {
-  RowTreesStats stats;
-  stats.stale_slots = stale_slots_;
-  stats.rows = tree_rows_;  // afterwards, so that it has the rows of all slots that are not stale
-  stats.unhashed_rows = unhashed_.size();
-  stats.rebuilt_slots = rebuilt_slots_;
-  stats.rows_read = rows_read_;
-  stats.session_rows_read = session_rows_read_;
-  stats.saves = saves_;
-  const std::lock_guard lock(noted_mutex_);
-  stats.noted = noted_.changes.size();
-  stats.journal_bytes = journal_.bytes();
-  stats.journal_error = journal_.status().message();
-  return stats;
+  const PendingSegments::Stats pending = pending_.stats();
+  const TreeJournal::Stats journal = journal_.stats();
+  return {.rows = pending.rows,
+          .stale_slots = pending.stale_slots,
+          .noted = pending.untaken,
+          .rebuilt_slots = rebuilt_slots_,
+          .rows_read = rows_read_,
+          .session_rows_read = session_rows_read_,
+          .saves = saves_,
+          .journal_bytes = journal.bytes,
+          .journal_error = std::string(journal.status.message())};
 }
 
 }  // namespace syntropy

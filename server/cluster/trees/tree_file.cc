@@ -17,7 +17,7 @@
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kMagic = "SYNTREE2";
+constexpr std::string_view kMagic = "SYNTREE3";
 constexpr uint8_t kStale = 0xFF;
 constexpr size_t kLeafBytes = 48;
 
@@ -43,51 +43,65 @@ bool read_leaf(ByteReader* reader, Summary* leaf) {
 
 }  // namespace
 
-std::string encode_tree(uint64_t commit, uint64_t databases, const Tree& tree,
-                        const std::vector<int64_t>& keys, const std::vector<bool>& stale) {
+void append_file_check(std::string* bytes) {
+  put_fixed64_le(bytes, XXH3_64bits(bytes->data(), bytes->size()));
+}
+
+std::optional<std::string_view> checked_file_body(std::string_view bytes, std::string_view magic) {
+  if (bytes.size() < magic.size() + sizeof(uint64_t) || !bytes.starts_with(magic))
+    return std::nullopt;
+  const size_t checked = bytes.size() - sizeof(uint64_t);
+  if (load_le<uint64_t>(bytes.data() + checked) != XXH3_64bits(bytes.data(), checked))
+    return std::nullopt;
+  return bytes.substr(magic.size(), checked - magic.size());
+}
+
+std::string encode_tree(const StoredTree& stored) {
+  const Tree& tree = *stored.sums.tree;
   std::string bytes(kMagic);
-  put_fixed64_le(&bytes, commit);
-  put_fixed64_le(&bytes, databases);
-  for (unsigned slot = 0; slot < kSlotCount; ++slot) {
-    if (stale[slot]) {
+  put_log_point(stored.point, &bytes);
+  bytes.push_back(stored.totals.dead_rows ? 1 : 0);
+  put_fixed64_le(&bytes, stored.totals.databases);
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    if (stored.totals.stale[slot]) {
       bytes.push_back(static_cast<char>(kStale));
       continue;
     }
-    bytes.push_back(static_cast<char>(tree.depth(static_cast<uint16_t>(slot))));
-    put_fixed64_le(&bytes, static_cast<uint64_t>(keys[slot]));
-    for (const Summary& leaf : tree.leaves(static_cast<uint16_t>(slot))) {
+    bytes.push_back(static_cast<char>(tree.depth(slot)));
+    put_fixed64_le(&bytes, static_cast<uint64_t>(stored.totals.keys[slot]));
+    put_fixed64_le(&bytes, stored.sums.index_sums[slot]);
+    for (const Summary& leaf : tree.leaves(slot)) {
       put_fixed64_le(&bytes, leaf.rows);
       put_fixed64_le(&bytes, leaf.check);
       for (const uint64_t sum : leaf.sketch.sums) put_fixed64_le(&bytes, sum);
     }
   }
-  put_fixed64_le(&bytes, XXH3_64bits(bytes.data(), bytes.size()));
+  append_file_check(&bytes);
   return bytes;
 }
 
 Result<StoredTree> decode_tree(std::string_view bytes) {
   const Status malformed = Status::corruption("the file of the trees is damaged");
-  if (bytes.size() < kMagic.size() + 16 || !bytes.starts_with(kMagic)) return malformed;
-  const std::string_view covered = bytes.substr(0, bytes.size() - 8);
-  if (load_le<uint64_t>(bytes.data() + covered.size()) !=
-      XXH3_64bits(covered.data(), covered.size())) {
+  const std::optional<std::string_view> body = checked_file_body(bytes, kMagic);
+  if (!body) return malformed;
+  ByteReader reader(*body);
+  StoredTree stored;
+  uint8_t dead_rows = 0;
+  if (!read_log_point(&reader, &stored.point) || !reader.read_u8(&dead_rows) ||
+      !reader.read_fixed64_le(&stored.totals.databases)) {
     return malformed;
   }
-  ByteReader reader(covered.substr(kMagic.size()));
-  StoredTree stored{0, 0, std::make_unique<Tree>(), std::vector<int64_t>(kSlotCount),
-                    std::vector<bool>(kSlotCount)};
-  if (!reader.read_fixed64_le(&stored.commit) || !reader.read_fixed64_le(&stored.databases)) {
-    return malformed;
-  }
+  stored.totals.dead_rows = dead_rows != 0;
   std::vector<Summary> leaves;
-  for (unsigned slot = 0; slot < kSlotCount; ++slot) {
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
     uint8_t levels = 0;
     if (!reader.read_u8(&levels)) return malformed;
-    stored.stale[slot] = levels == kStale;
+    stored.totals.stale[slot] = levels == kStale;
     if (levels == kStale) continue;
     uint64_t keys = 0;
-    if (!reader.read_fixed64_le(&keys)) return malformed;
-    stored.keys[slot] = static_cast<int64_t>(keys);
+    if (!reader.read_fixed64_le(&keys) || !reader.read_fixed64_le(&stored.sums.index_sums[slot]))
+      return malformed;
+    stored.totals.keys[slot] = static_cast<int64_t>(keys);
     if (levels >= 32 || (uint64_t{1} << levels) > reader.rest().size() / kLeafBytes) {
       return malformed;
     }
@@ -95,7 +109,7 @@ Result<StoredTree> decode_tree(std::string_view bytes) {
     for (Summary& leaf : leaves) {
       if (!read_leaf(&reader, &leaf)) return malformed;
     }
-    if (!stored.tree->restore(static_cast<uint16_t>(slot), leaves)) return malformed;
+    if (!stored.sums.tree->restore(slot, leaves)) return malformed;
   }
   if (!reader.at_end()) return malformed;
   return stored;
@@ -108,7 +122,10 @@ Status write_tree_file(const std::string& path, std::string_view bytes) {
     const Descriptor file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
     if (file.get() < 0) return failed("make", fresh);
     const Status written = write_all(file.get(), bytes, fresh);
-    if (!written.ok()) return written;
+    if (!written.ok()) {
+      std::remove(fresh.c_str());  // the disk is probably full
+      return written;
+    }
   }
   if (std::rename(fresh.c_str(), path.c_str()) != 0) return failed("rename", fresh);
   const std::string dir = std::filesystem::path(path).parent_path().string();

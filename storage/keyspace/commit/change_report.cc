@@ -6,11 +6,19 @@
 
 #include "storage/base/coding.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/keyspace/space/database_slots.h"
 #include "storage/keyspace/space/flushed_space.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
 
 namespace syntropy {
+namespace {
+
+RowRef make_block_of(std::string_view key, std::string_view value) {
+  return RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value);
+}
+
+}  // namespace
 
 // Whether nothing that was committed survives the flushes of this tick.
 KilledRows ChangeReport::killed() const {
@@ -42,34 +50,26 @@ bool ChangeReport::was_covered(const Overlay::Entry& entry) {
          expiry_.is_indexed(row->expires_at_ms, entry.base->key());
 }
 
+// With the flushes of this tick.
+bool ChangeReport::covers_index_record(std::string_view value) const {
+  const std::optional<PartRecord> record = decode_part_record(value);
+  return record && record->stamp > databases_.flush_stamp(record->db);
+}
+
+const RowBlock* ChangeReport::keep(RowRef block) {
+  return read_.emplace_back(std::move(block)).get();
+}
+
 const RowChanges& ChangeReport::collect() {
   changes_.rows.clear();
-  const auto is_covered = [&](const Overlay::Entry& entry) {
-    const Result<RowView> row = decode_row(entry.current->leading_bytes());
-    return row.ok() && covers(*row, entry.db, entry.current->key(), expiry_.watermark());
-  };
-  const bool counts_hold = !databases_.rearranged() && !expiry_.changed() &&
-                           shared_.expiry.overrun.until_ms == 0;
-  for (const auto& [position, entry] : sorted_) {
-    if (counts_hold && entry->base_counted && entry->keys_delta == 0) {
-      changes_.rows.push_back({entry->base.get(), entry->current.get()});  // a key is covered
-      continue;
-    }
-    RowChange change;
-    if (was_covered(*entry)) change.before = entry->base.get();
-    if (!entry->removed() && is_covered(*entry)) {
-      change.after = entry->current.get();
-    }
-    if (change.before != nullptr || change.after != nullptr) changes_.rows.push_back(change);
-  }
-  drained_rows_.clear();
-  KilledRows unnamed = killed();
+  changes_.dropped.clear();
+  changes_.kept.clear();
+  read_.clear();
+  collect_rows();
+  collect_index_records();
   collect_slot_keys();
-  const TickDatabases::Changes& databases = databases_.changes();
-  if (unnamed == KilledRows::kSome && databases.survivors.empty() &&
-      name_flushed_rows(shared_, databases.flush_stamp, &changes_, &drained_rows_)) {
-    unnamed = KilledRows::kNone;
-  }
+  KilledRows unnamed = killed();
+  if (unnamed == KilledRows::kSome && add_flushed()) unnamed = KilledRows::kNone;
   if (!shared_.has_log() && !add_drained_changes() && unnamed == KilledRows::kNone) {
     unnamed = KilledRows::kSome;
   }
@@ -80,6 +80,86 @@ const RowChanges& ChangeReport::collect() {
   return changes_;
 }
 
+void ChangeReport::collect_rows() {
+  const auto is_covered = [&](const Overlay::Entry& entry) {
+    const Result<RowView> row = decode_row(entry.current->leading_bytes());
+    return row.ok() && covers(*row, entry.db, entry.current->key(), expiry_.watermark());
+  };
+  const bool counts_hold = !databases_.rearranged() && !expiry_.changed() &&
+                           shared_.expiry.overrun.until_ms == 0;
+  for (const auto& [position, entry] : sorted_) {
+    const bool stays_key = counts_hold && entry->base_counted && entry->keys_delta == 0;
+    changes_.rows.push_back({
+        .replaced = entry->base.get(),
+        .written = entry->current.get(),
+        .was_covered = stays_key || was_covered(*entry),
+        .is_covered = stays_key || (!entry->removed() && is_covered(*entry)),
+    });
+  }
+}
+
+void ChangeReport::collect_index_records() {
+  std::string stored;
+  rows_.records().for_each_as_written([&](const Overlay::Entry& entry) {
+    const std::string_view key = entry.current->key();
+    if (!is_index_record(key)) return;
+    const RowBlock* replaced = entry.base.get();
+    // A tick may write such a record without reading it. One that is lost in a damaged file stays in its
+    // slot's sum, where the next verification finds it.
+    if (replaced == nullptr && shared_.engine.get(key, ReadTier::kDisk, &stored).ok())
+      replaced = keep(RowBlock::make(entry.current->hash(), key, stored));
+    changes_.rows.push_back({
+        .replaced = replaced,
+        .written = entry.current.get(),
+        .was_covered = replaced != nullptr && covers_index_record(replaced->value()),
+        .is_covered = !entry.removed() && covers_index_record(entry.current->leading_bytes()),
+    });
+  });
+}
+
+// Names what the flushes of small databases kill. False: that is too much, or can't be read.
+bool ChangeReport::add_flushed() {
+  const TickDatabases::Changes& databases = databases_.changes();
+  if (!databases.survivors.empty()) return false;
+  if (!name_flushed_rows(shared_, databases.flush_stamp, &changes_, &read_)) return false;
+  for (size_t db = 0; db < databases.flush_stamp.size() && shared_.parts.any; ++db) {
+    if (databases.flush_stamp[db] != 0 && !add_flushed_index_records(static_cast<uint16_t>(db)))
+      return false;
+  }
+  return true;
+}
+
+// These take no more bytes than the rows that they list, which were few enough. But earlier flushes may
+// have left many void records between them. False: there are too many of those, or a read has failed.
+bool ChangeReport::add_flushed_index_records(uint16_t db) {
+  constexpr size_t kMaxVoidRecords = 16'384;
+  const DatabaseSlots::Slots slots = shared_.slots->rows(db);
+  const HlcStamp flushed_before = shared_.databases.at[db].flush_stamp.load();
+  size_t void_records = 0;
+  for (const char prefix : kIndexPrefixes) {
+    const std::string end = part_records_of_slot(prefix, kSlotCount);
+    const auto at = shared_.engine.iterate(part_records_of_slot(prefix, 0), end, nullptr);
+    at->seek(part_records_of_slot(prefix, 0));
+    for (uint32_t slot = 0; slot < kSlotCount && at->valid(); ++slot) {
+      if (!slots[slot]) continue;
+      std::string first(1, prefix);
+      put_fixed16_be(&first, static_cast<uint16_t>(slot));
+      put_fixed16_be(&first, db);
+      if (at->key() < first) at->seek(first);
+      for (; at->valid() && at->key().starts_with(first); at->next()) {
+        const std::optional<PartRecord> record = decode_part_record(at->value());
+        if (record && record->stamp > flushed_before && !covers_index_record(at->value())) {
+          changes_.dropped.push_back(keep(make_block_of(at->key(), at->value())));
+        } else if (++void_records > kMaxVoidRecords) {
+          return false;
+        }
+      }
+    }
+    if (!at->status().ok()) return false;
+  }
+  return true;
+}
+
 // No flush kills libraries, so a listener that forgets all rows is told of them anew. False: they
 // could not be read, or they are the many rows of a feed.
 bool ChangeReport::add_libraries() {
@@ -87,16 +167,15 @@ bool ChangeReport::add_libraries() {
   std::vector<RowRef> libraries;
   walk_library_rows(rows_, [&](std::string_view key, std::string_view value) {
     const Result<RowView> row = decode_row(value);
-    if (row.ok() && covers(*row, kLibraryDb, key, expiry_.watermark())) {
-      libraries.push_back(RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value));
-    }
+    if (row.ok() && covers(*row, kLibraryDb, key, expiry_.watermark()))
+      libraries.push_back(make_block_of(key, value));
     return true;
   });
   if (!rows_.error().ok()) return false;
-  std::erase_if(changes_.rows, [](const RowChange& row) { return is_library_row(row.row_key()); });
+  for (RowChange& change : changes_.rows) change.was_covered = false;
   for (RowRef& row : libraries) {
-    changes_.rows.push_back({nullptr, row.get()});
-    drained_rows_.push_back(std::move(row));  // keeps it alive
+    const bool is_written = rows_.overlay().find(row->hash(), row->key()) != nullptr;
+    if (!is_written) changes_.kept.push_back(keep(std::move(row)));
   }
   return true;
 }
@@ -130,8 +209,7 @@ bool ChangeReport::add_drained_changes() {
     if (!row) continue;
     const Result<RowView> view = decode_row(row->value());
     if (!view.ok() || view->expires_at_ms != due.expires_at_ms) continue;
-    drained_rows_.push_back(row);
-    changes_.rows.push_back({row.get(), nullptr});
+    changes_.dropped.push_back(keep(std::move(row)));
   }
   return all_known;
 }

@@ -30,8 +30,14 @@ class ChangeReport {
   bool covers(const RowView& row, uint16_t physical_db, std::string_view row_key,
               const ExpiryWatermark& watermark) const;
   bool was_covered(const Overlay::Entry& entry);
+  bool covers_index_record(std::string_view value) const;
+  void collect_rows();
+  void collect_index_records();
+  bool add_flushed();
+  bool add_flushed_index_records(uint16_t db);
   bool add_drained_changes();
   bool add_libraries();
+  const RowBlock* keep(RowRef block);
   void collect_slot_keys();
 
   TickStore& store_;
@@ -41,7 +47,7 @@ class ChangeReport {
   TickExpiry& expiry_ = store_.expiry();
   const SortedRows& sorted_;
   RowChanges changes_;
-  std::vector<RowRef> drained_rows_;  // that changes_ points to
+  std::vector<RowRef> read_;  // what changes_ points to, beside the blocks of the tick
 };
 
 }  // namespace syntropy

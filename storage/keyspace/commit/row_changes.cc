@@ -55,6 +55,11 @@ bool RowCoverage::covers(const RowKeyView& key, const RowView& row,
   return is_covered(life_of(row, flush_stamp(key.db), is_drained), dead_rows, row_key);
 }
 
+bool RowCoverage::covers_index_record(std::string_view value) const {
+  const std::optional<PartRecord> record = decode_part_record(value);
+  return record && record->stamp > flush_stamp(record->db);
+}
+
 bool RowCoverage::counts(const RowView& row, std::string_view row_key) const {
   const auto is_drained = [&] { return was_drained(row, row_key); };
   return !has_subkey(row_key) && life_of(row, 0, is_drained) == Life::kCounted &&

@@ -5,9 +5,15 @@
 // rows whose expiry was drained) are covered where other nodes may have to hear of them, which is
 // in a replicated store; where they may be purged at once, they aren't.
 //
+// Index records are the summaries, directories, order indexes and sweep records of large values
+// (storage/row/part_records.h). They belong to a slot, and depend on the order in which its rows were
+// written. They are covered unless a flush has made them void.
+//
 // Thread safety: plain values.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <string_view>
@@ -17,17 +23,28 @@
 #include "storage/engine/engine.h"
 #include "storage/keyspace/cache/row_cache.h"
 #include "storage/row/local_records.h"
+#include "storage/row/part_records.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
 
-/// A covered row before and after; null: there was, or is, none. Not both. `after` may be partial, and
-/// `before` a ghost.
-struct RowChange {
-  const RowBlock* before = nullptr;
-  const RowBlock* after = nullptr;
+/// The first bytes of the keys of index records. The rest of such a key begins with the key of a row.
+inline constexpr std::array kIndexPrefixes = {kPartSummaryPrefix, kPartPagePrefix,
+                                              kPartSweepPrefix};
 
-  std::string_view row_key() const { return (after != nullptr ? after : before)->key(); }
+/// The bytes with which a row's key begins: its slot, its database and its hash.
+inline constexpr size_t kRowPositionBytes = 8;
+
+inline bool is_index_record(std::string_view key) {
+  return key.size() > kRowPositionBytes && std::ranges::contains(kIndexPrefixes, key.front());
+}
+
+/// A row or an index record that a commit writes or removes.
+struct RowChange {
+  const RowBlock* replaced = nullptr;  // null: there was none. It may be a ghost
+  const RowBlock* written = nullptr;   // it may be partial; if it is removed, only its key counts
+  bool was_covered = false;            // `replaced` was, and no flush of this commit has killed it
+  bool is_covered = false;             // `written` is
 };
 
 /// By how much a commit changes the number of a slot's keys, as Keyspace::key_count() counts them.
@@ -41,7 +58,11 @@ enum class KilledRows : uint8_t { kNone, kSome, kAll };
 
 struct RowChanges {
   KilledRows killed = KilledRows::kNone;  // before the changes below
-  std::vector<RowChange> rows;
+  std::vector<RowChange> rows;            // all of the batch, in its order
+  /// Rows and index records that a flush or a drained expiry takes out of the covered ones.
+  std::vector<const RowBlock*> dropped;
+  /// After KilledRows::kAll: the rows that stay covered, and that the commit doesn't write.
+  std::vector<const RowBlock*> kept;
   std::vector<SlotKeys> keys;  // may name a slot more than once
 };
 
@@ -62,6 +83,8 @@ struct RowCoverage {
   /// Whether the row was drained before its time (storage/keyspace/keyspace.h).
   bool drained_early(const RowView& row, std::string_view row_key) const;
   bool covers(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
+  /// Whether the index record with that value is covered.
+  bool covers_index_record(std::string_view value) const;
   /// False of a spread collection of which no element is alive at that time; 0: or not drained yet.
   bool has_elements(const RowView& row, std::string_view row_key, uint64_t now_ms) const;
   /// Whether a covered row is counted as a key.

@@ -43,18 +43,21 @@ inline std::string encoded(const RowView& row) {
 class CoveredRows final : public CommitListener {
  public:
   void committing(const CommitView& commit) override {
-    if (commit.number() == 0) return;
-    for (const RowChange& change : commit.row_changes().rows) {
-      const auto at = rows.find(change.row_key());
-      if (change.before != nullptr) {
-        ASSERT_NE(at, rows.end()) << "a row that was never told of goes";
-        EXPECT_EQ(at->second, change.before->value());
-      }
-      if (change.after != nullptr) {
-        staged[std::string(change.row_key())] = change.after->value();
-      } else {
-        staged[std::string(change.row_key())] = std::nullopt;
-      }
+    const RowChanges& changes = commit.row_changes();
+    const auto remove = [this](const RowBlock& row) {
+      const auto at = rows.find(row.key());
+      ASSERT_NE(at, rows.end()) << "a row that was never told of goes";
+      EXPECT_EQ(at->second, row.value());
+      staged[at->first] = std::nullopt;
+    };
+    for (const RowBlock* const row : changes.dropped) {
+      if (is_row_key(row->key())) remove(*row);
+    }
+    for (const RowBlock* const row : changes.kept) staged[std::string(row->key())] = row->value();
+    for (const RowChange& change : changes.rows) {
+      if (!is_row_key(change.written->key())) continue;
+      if (change.was_covered) remove(*change.replaced);
+      if (change.is_covered) staged[std::string(change.written->key())] = change.written->value();
     }
   }
   void committed(const CommitView&, bool stored) override {
@@ -99,7 +102,6 @@ class PurgeStore {
     for (auto& [key, value] : rows()) covered.rows[key] = value;
     covered.prune(flush_stamps(engine_));
     keyspace_->listeners().add(&covered);
-    ASSERT_TRUE(keyspace_->store_commit_numbers().ok());
   }
 
   void lose_power() {

@@ -137,6 +137,7 @@ Result<std::unique_ptr<DirectoryStore>> DirectoryStore::open_for_writing(const s
   RocksOptions options;
   options.dir = dir;
   options.block_cache_bytes = kCacheBytes;
+  options.awaits_listener = true;
   Result<std::unique_ptr<Engine>> engine = open_rocks_engine(options, &store->purge_);
   if (!engine.ok()) return engine.status();
   store->engine_ = std::move(*engine);

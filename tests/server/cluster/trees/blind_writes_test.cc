@@ -95,8 +95,8 @@ void compare_with_plain_path(TreeNode& blind, TreeNode& plain) {
 }
 
 TEST(BlindWrites, LeaveWhatThePlainPathLeavesOnAStandaloneNode) {
-  TreeNode blind{TreeNode::Logged{}};
-  TreeNode plain{TreeNode::Logged{}};
+  TreeNode blind(/*replicated=*/false);
+  TreeNode plain(/*replicated=*/false);
   compare_with_plain_path(blind, plain);
 }
 
@@ -106,18 +106,17 @@ TEST(BlindWrites, LeaveWhatThePlainPathLeavesOnAPrimary) {
   compare_with_plain_path(blind, plain);
 }
 
-TEST(BlindWrites, RowThatTheTreeHasNotHashedLeavesWithItsListedMark) {
-  TreeNode node{TreeNode::Logged{}};
+TEST(BlindWrites, GhostGivesTheMarkOfTheRowThatItStandsFor) {
+  TreeNode node(/*replicated=*/false);
   make_ghost(node, "key");
   node.keyspace().set_row_cache_bytes(size_t{128} << 20);
   node.put("key", std::string(3000, 'v'));
   ASSERT_TRUE(node.run([](Tick& tick) { tick.set_expiry(0, "key", tick.now_ms() + 500); }));
-  ASSERT_EQ(node.trees().stats().unhashed_rows, 1U);
+  ASSERT_TRUE(node.engine().flush().ok());
   node.keyspace().set_row_cache_bytes(size_t{64} << 10);
   const uint64_t hits = ghost_hits(node);
   node.put("key", "new");
   EXPECT_EQ(ghost_hits(node), hits + 1);
-  EXPECT_EQ(node.trees().stats().unhashed_rows, 0U);
   EXPECT_EQ(node.expect_right(), 1U);
 }
 
@@ -161,7 +160,7 @@ TEST(BlindWrites, RowThatAReplicaHasGivenUpLeavesNoGhost) {
   make_ghost(node, "key");
   std::string row_key;
   encode_row_key(0, "key", {}, &row_key);
-  ASSERT_TRUE(erase(node.engine(), row_key).ok());
+  node.rot({{row_key, std::nullopt}});
   LogApplier applier(node.keyspace());
   const LogPosition position = node.keyspace().replication_log()->position();
   ASSERT_TRUE(applier.stop_writing().ok());

@@ -17,6 +17,7 @@
 
 #include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/random.h"
+#include "storage/row/local_keys.h"
 #include "storage/upkeep/discard.h"
 #include "tests/server/cluster/trees/tree_node.h"
 #include "tests/support/engine_helpers.h"
@@ -70,6 +71,7 @@ void do_something(TreeNode& node, SeededRandom& random) {
 }
 
 TEST_P(RowTreesOf, AreTheSumsOverTheRows) {
+  node_.set_buffer_bytes(32'768);
   SeededRandom random(1);
   for (int round = 0; round < 20; ++round) {
     for (int i = 0; i < 100; ++i) do_something(node_, random);
@@ -82,6 +84,7 @@ TEST_P(RowTreesOf, AreTheSumsOverTheRows) {
 }
 
 TEST_P(RowTreesOf, AreThereAfterEveryEnd) {
+  node_.set_buffer_bytes(8192);
   SeededRandom random(2);
   for (int round = 0; round < 60; ++round) {
     for (int i = 0; i < 30; ++i) do_something(node_, random);
@@ -183,10 +186,11 @@ TEST_P(RowTreesOf, AreMadeAnewWhenTheirFilesAreGone) {
 
 TEST_P(RowTreesOf, AreMadeAnewWhenTheJournalHasAHole) {
   for (int i = 0; i < 100; ++i) node_.put("key" + std::to_string(i), "value");
+  ASSERT_TRUE(node_.engine().flush().ok());
   node_.close();
   for (const auto& entry : std::filesystem::directory_iterator(node_.dir())) {
     if (entry.path().filename().string().starts_with("journal-")) {
-      std::filesystem::resize_file(entry.path(), 500);
+      std::filesystem::resize_file(entry.path(), entry.file_size() / 2);
     }
   }
   node_.open();
@@ -223,12 +227,9 @@ TEST(RowTrees, NameTheRowThatIsRotten) {
   std::string row;
   ASSERT_TRUE(node.engine().get(row_key, ReadTier::kDisk, &row).ok());
   row.back() ^= 1;
-  const auto batch = node.engine().new_batch();
-  batch->put(row_key, row);
   std::string lost_key;
   encode_row_key(0, "key8", {}, &lost_key);
-  batch->erase(lost_key);
-  ASSERT_TRUE(node.engine().write(*batch).ok());
+  node.rot({{row_key, row}, {lost_key, std::nullopt}});
   std::vector<std::string> rotten;
   std::vector<uint64_t> lost;
   for (const char* key : {"key7", "key8"}) {
@@ -261,10 +262,7 @@ TEST(RowTrees, TakeTheRowInPlaceOfARottenOne) {
                   .is(StatusCode::kInvalidArgument));
   std::string rotten = rows[0].second;
   rotten.back() ^= 1;
-  const auto batch = node.engine().new_batch();
-  batch->put(rows[0].first, rotten);
-  batch->erase(rows[1].first);
-  ASSERT_TRUE(node.engine().write(*batch).ok());
+  node.rot({{rows[0].first, rotten}, {rows[1].first, std::nullopt}});
 
   std::string forged = rows[0].second;
   forged.back() ^= 2;
@@ -303,14 +301,16 @@ class LostRows : public ::testing::Test {
   static std::string key(int i) { return "{t}" + std::to_string(i); }
 
   void lose(const std::vector<ReconcileRow>& rows) {
-    const auto batch = node_.engine().new_batch();
-    for (const ReconcileRow& row : rows) batch->erase(row.key);
-    ASSERT_TRUE(node_.engine().write(*batch).ok());
+    std::vector<TableRecord> records;
+    records.reserve(rows.size());
+    for (const ReconcileRow& row : rows) records.push_back({row.key, std::nullopt});
+    node_.rot(records);
   }
   void bring_back(const std::vector<ReconcileRow>& rows) {
-    const auto batch = node_.engine().new_batch();
-    for (const ReconcileRow& row : rows) batch->put(row.key, row.value);
-    ASSERT_TRUE(node_.engine().write(*batch).ok());
+    std::vector<TableRecord> records;
+    records.reserve(rows.size());
+    for (const ReconcileRow& row : rows) records.push_back({row.key, row.value});
+    node_.rot(records);
   }
 
   MendedLeaf mend() {
@@ -453,12 +453,16 @@ TEST(RowTrees, KeepUpWithWritersWhileALargeSlotIsRead) {
       }
     }));
   };
-  node.engine().before_next_walk([&] { change_keys_from(0); });
+  node.engine().before_next_walk([&] {
+    change_keys_from(0);
+    EXPECT_TRUE(node.engine().flush().ok());
+  });
   ThreadStop stop(StopPoint::kSlotRowsSummed);
   const uint16_t slot = slot_of("{t}");
   stop.start([&] { EXPECT_TRUE(node.trees().read_slots({slot, slot}).ok()); });
   EXPECT_EQ(node.trees().stats().noted, 0U);
   change_keys_from(2);
+  EXPECT_TRUE(node.trees().access({}).ok());  // a reader hashes these changes
   change_keys_from(4);
   stop.finish();
   EXPECT_EQ(node.expect_right(), static_cast<uint64_t>(kKeys));
@@ -556,7 +560,37 @@ TEST_P(RowTreesOf, KnowThatTheyWereOffSinceTheStoreWasEmpty) {
   EXPECT_EQ(node_.expect_right(), 1u);
 }
 
-// Commits are counted anew then, up to the number for which the old file stands, and beyond.
+TEST_P(RowTreesOf, LoseOnlyTheSlotsOfCommitsWithoutMarksThatAreStillInTheLog) {
+  for (int i = 0; i < 100; ++i) node_.put("key" + std::to_string(i), "value");
+  EXPECT_TRUE(node_.run(
+      [](Tick& tick) { tick.put(0, "brief", RowKind::kString, "v", tick.now_ms() + 1); }));
+  node_.clock().advance_ms(10);
+  node_.run_without_trees(
+      [](Tick& tick) {
+        EXPECT_EQ(tick.drain_expired(10), 1U);
+        tick.put(0, "key1", RowKind::kString, "other", 0);
+      },
+      /*is_killed=*/true);
+  EXPECT_EQ(node_.trees().stats().stale_slots, 2U);
+  EXPECT_EQ(node_.expect_right(), GetParam() ? 101U : 100U);
+}
+
+TEST_P(RowTreesOf, KnowOfAFlushWithoutMarks) {
+  node_.put("key", "value");
+  node_.run_without_trees([](Tick& tick) { tick.flush_db(0); }, /*is_killed=*/true);
+  EXPECT_EQ(node_.expect_right(), 0U);
+}
+
+TEST(RowTrees, CoverDeadRowsOnceTheStoreIsReplicated) {
+  TreeNode node(/*replicated=*/false);
+  node.put("key", "value");
+  EXPECT_TRUE(node.run([](Tick& tick) { tick.erase(0, "key"); }));
+  node.options().replicated = true;
+  node.restart();
+  EXPECT_EQ(node.expect_right(), scan(node.engine(), {}, kRowKeysEnd).size());
+  EXPECT_EQ(node.trees().stats().rebuilt_slots, kSlotCount);
+}
+
 TEST_P(RowTreesOf, LeaveNoFileOfTheTimeBeforeTheyWereOff) {
   for (int i = 0; i < 3; ++i) node_.put("key" + std::to_string(i), "before");
   node_.run_without_trees([](Tick& tick) { tick.put(0, "k", RowKind::kString, "v", 0); });

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "server/cluster/trees/migrate/old_tree_file.h"
+#include "storage/base/coding.h"
 #include "storage/base/random.h"
 #include "tests/support/temp_dir.h"
 
@@ -27,32 +29,63 @@ Tree tree_of(uint64_t rows) {
   return tree;
 }
 
+StoredTree stored_tree_of(uint64_t rows) {
+  SeededRandom random(1);
+  StoredTree stored{.point = {LineageId::random(random), 42}};
+  stored.sums.tree = std::make_unique<Tree>(tree_of(rows));
+  return stored;
+}
+
 TEST(TreeFile, GivesTheSameTreeBack) {
-  const Tree tree = tree_of(1000);
-  std::vector<bool> stale(kSlotCount);
-  stale[9] = true;
-  std::vector<int64_t> keys(kSlotCount);
-  keys[7] = 12;
-  Result<StoredTree> stored = decode_tree(encode_tree(42, 5, tree, keys, stale));
+  StoredTree given = stored_tree_of(1000);
+  given.totals.dead_rows = true;
+  given.totals.databases = 5;
+  given.totals.stale.set(9);
+  given.totals.keys[7] = 12;
+  given.sums.index_sums[8] = 77;
+  Result<StoredTree> stored = decode_tree(encode_tree(given));
   ASSERT_TRUE(stored.ok());
-  EXPECT_EQ(stored->commit, 42u);
-  EXPECT_EQ(stored->databases, 5u);
-  EXPECT_EQ(stored->stale, stale);
-  EXPECT_EQ(stored->keys, keys);
-  stored->tree->sum_up();
-  EXPECT_EQ(stored->tree->depth(5), tree.depth(5));
+  EXPECT_TRUE(stored->point == given.point);
+  EXPECT_TRUE(stored->totals.dead_rows);
+  EXPECT_EQ(stored->totals.databases, 5u);
+  EXPECT_TRUE(stored->totals.stale == given.totals.stale);
+  EXPECT_EQ(stored->totals.keys, given.totals.keys);
+  EXPECT_EQ(stored->sums.index_sums, given.sums.index_sums);
+  const Tree& tree = *given.sums.tree;
+  Tree& read = *stored->sums.tree;
+  read.sum_up();
+  EXPECT_EQ(read.depth(5), tree.depth(5));
   EXPECT_GT(tree.depth(5), 0u);
   for (uint64_t i = 0; i < nodes_of_level(kSlotLevel + 2); ++i) {
     if (i >> 2 == 9 || !tree.reaches(kSlotLevel + 2, i)) continue;
-    ASSERT_EQ(stored->tree->node(kSlotLevel + 2, i), tree.node(kSlotLevel + 2, i)) << i;
+    ASSERT_EQ(read.node(kSlotLevel + 2, i), tree.node(kSlotLevel + 2, i)) << i;
   }
   const SlotRanges all = SlotRanges::all().difference(SlotRanges{{9, 9}});
-  EXPECT_EQ(stored->tree->root(all), tree.root(all));
+  EXPECT_EQ(read.root(all), tree.root(all));
+}
+
+TEST(TreeFile, OfAnOlderVersionTellsItsRowsAfterACleanStop) {
+  std::string bytes = "SYNTREE2" + std::string(16, '\0');
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    const bool is_deep = slot == 5;
+    bytes.push_back(is_deep ? 2 : 0);
+    put_fixed64_le(&bytes, 1);
+    for (int leaf = 0; leaf < (is_deep ? 4 : 1); ++leaf) {
+      put_fixed64_le(&bytes, 3);
+      bytes.append(40, 'x');
+    }
+  }
+  append_file_check(&bytes);
+  const TempDir dir;
+  EXPECT_TRUE(is_old_tree_file(bytes));
+  EXPECT_FALSE(decode_tree(bytes).ok());
+  EXPECT_EQ(count_old_tree_rows(bytes, dir / "."), 3U * (kSlotCount + 3));
+  ASSERT_TRUE(write_tree_file(dir / "journal-0000000000000007", "changes").ok());
+  EXPECT_EQ(count_old_tree_rows(bytes, dir / "."), std::nullopt);
 }
 
 TEST(TreeFile, RefusesWhatIsNotOne) {
-  const std::string bytes = encode_tree(1, 1, tree_of(50), std::vector<int64_t>(kSlotCount),
-                                        std::vector<bool>(kSlotCount));
+  const std::string bytes = encode_tree(stored_tree_of(50));
   SeededRandom random(3);
   for (int i = 0; i < 200; ++i) {
     std::string damaged = bytes;

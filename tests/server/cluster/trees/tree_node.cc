@@ -10,31 +10,45 @@
 
 namespace syntropy::testing {
 
+void expect_sums_of_records(RowTrees& trees) {
+  const Result<RowTrees::Frozen> frozen = trees.freeze(SlotRanges::all(), {});
+  ASSERT_TRUE(frozen.ok()) << frozen.status().message();
+  Summary sum;
+  const Result<SlotFacts> facts =
+      read_slot_marks(frozen->rows, {0, kSlotCount - 1},
+                      [&](const RowMark& mark, std::string_view) { sum.add(mark); });
+  ASSERT_TRUE(facts.ok()) << facts.status().message();
+  EXPECT_EQ(frozen->tree->rows(), sum.rows);
+  EXPECT_TRUE(frozen->tree->node(0, 0) == sum);
+  EXPECT_TRUE(frozen->keys == facts->keys);
+  EXPECT_TRUE(frozen->index_sums == facts->index_sums);
+  uint64_t databases = 0;
+  for (const uint16_t db : frozen->databases) databases |= database_bit(db);
+  EXPECT_EQ(facts->databases & ~databases, 0U);
+}
+
 TreeNode::TreeNode(bool replicated, std::optional<std::chrono::milliseconds> shrink_interval)
-    : replicated_(replicated), shrink_interval_(shrink_interval) {
+    : shrink_interval_(shrink_interval) {
+  options_.databases = 4;
+  options_.replicated = replicated;
+  engine_.disk().options().awaits_listener = true;
   open();
 }
 
-TreeNode::TreeNode(Logged) : replicated_(false), disk_(std::in_place, 1, nullptr) {
-  disk_->options().buffer_bytes = uint64_t{4} << 20;
-  open();
+void TreeNode::set_buffer_bytes(uint64_t bytes) {
+  engine_.disk().options().buffer_bytes = bytes;
+  restart();
 }
 
 void TreeNode::open_keyspace() {
-  if (disk_) {
-    disk_->kill();
-    ASSERT_TRUE(disk_->open().ok());
-  }
-  Engine& engine = disk_ ? static_cast<Engine&>(disk_->engine()) : engine_;
-  KeyspaceOptions options;
-  options.databases = 4;
-  options.new_writer_id = next_writer_++;
-  options.replicated = replicated_;
-  purge_ = std::make_unique<PurgePolicy>(replicated_ ? PurgePolicy::Mode::kNever
-                                                     : PurgePolicy::Mode::kImmediate);
-  keyspace_ = std::move(*Keyspace::open(engine, clock_, *purge_, options));
-  if (replicated_) {
-    SeededRandom random(next_writer_);
+  engine_.disk().kill();
+  ASSERT_TRUE(engine_.disk().open().ok());
+  ++options_.new_writer_id;
+  purge_ = std::make_unique<PurgePolicy>(options_.replicated ? PurgePolicy::Mode::kNever
+                                                             : PurgePolicy::Mode::kImmediate);
+  keyspace_ = std::move(*Keyspace::open(engine_, clock_, *purge_, options_));
+  if (options_.replicated) {
+    SeededRandom random(options_.new_writer_id);
     ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
   }
 }
@@ -68,6 +82,7 @@ void TreeNode::lose_power() {
 
 void TreeNode::restart() {
   ASSERT_TRUE(trees_->save().ok());
+  ASSERT_TRUE(engine_.disk().engine().close().ok());
   close();
   open();
 }
@@ -80,12 +95,12 @@ bool TreeNode::run(const std::function<void(Tick&)>& body) {
   return tick.commit().ok();
 }
 
-void TreeNode::run_without_trees(const std::function<void(Tick&)>& body) {
+void TreeNode::run_without_trees(const std::function<void(Tick&)>& body, bool is_killed) {
   restart();
   close();
   open_keyspace();
-  ASSERT_TRUE(keyspace_->forget_commit_numbers().ok());
   EXPECT_TRUE(run(body));
+  EXPECT_TRUE(is_killed || engine_.disk().engine().close().ok());
   close();
   open();
 }
@@ -94,8 +109,14 @@ void TreeNode::put(const std::string& key, const std::string& value) {
   EXPECT_TRUE(run([&](Tick& tick) { tick.put(0, key, RowKind::kString, value, 0); }));
 }
 
+void TreeNode::rot(const std::vector<TableRecord>& records) {
+  ASSERT_TRUE(engine_.flush().ok());
+  ASSERT_TRUE(engine_.log()->write_to_tables(records).ok());
+}
+
 uint64_t TreeNode::expect_right() {
   EXPECT_TRUE(trees_->make_ready().ok());
+  expect_sums_of_records(*trees_);
   uint64_t rows = 0;
   for (unsigned slot = 0; slot < kSlotCount; slot += 256) {
     const auto verdict = TreeVerifier(*trees_).verify(
