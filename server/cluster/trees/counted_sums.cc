@@ -116,17 +116,18 @@ bool CountedSums::count_news(const PendingSegments::News& news, CaughtUp* caught
   return is_pending;
 }
 
-CountedSums::CaughtUp CountedSums::catch_up() {
+CountedSums::CaughtUp CountedSums::catch_up(const SlotRange& slots) {
   // Before and after: a commit that clears the trees meanwhile leaves no slot stale, and the sums as they are.
   CaughtUp caught_up{.wrong = pending_.stale()};
   while (true) {
-    const PendingSegments::Taken taken = pending_.take(PendingSegments::Scope::kAll);
+    const PendingSegments::Taken taken = pending_.take(PendingSegments::Scope::kAll, slots);
     take_in(taken);
     bool is_whole = true;
     for (const PendingSegments::News& news : taken.pending)
       is_whole = count_news(news, &caught_up) && is_whole;
     // Stale slots count rows that mean nothing, so the two numbers may have drifted apart.
-    if (is_whole) pending_.correct_rows(static_cast<int64_t>(tree().rows() - taken.rows));
+    if (is_whole && slots == kAllTreeSlots)
+      pending_.correct_rows(static_cast<int64_t>(tree().rows() - taken.rows));
     // A segment is finished before the engine lets go of it. One that is being truncated is void anyway.
     if (is_whole || pending_.stats().finished == 0) break;
   }

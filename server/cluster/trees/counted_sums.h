@@ -46,8 +46,8 @@ class CountedSums {
     TreeSlots unreadable = {};  // only the latter
     Status failure = {};        // why
   };
-  /// Counts all that was committed before. It may wait for the disk.
-  CaughtUp catch_up();
+  /// Counts all that was committed to these slots before. It may wait for the disk.
+  CaughtUp catch_up(const SlotRange& slots = kAllTreeSlots);
   /// Counts the segments that are written back. It reads nothing.
   void add_finished();
   /// A copy that shares the nodes of the tree.

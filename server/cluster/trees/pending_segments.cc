@@ -19,9 +19,17 @@ void subtract_keys(const TreeChanges& changes, std::vector<int64_t>* keys) {
   for (size_t slot = 0; slot < changes.keys.size(); ++slot) (*keys)[slot] -= changes.keys[slot];
 }
 
-std::vector<RowMark> take_rest(const std::vector<RowMark>& marks, size_t* taken) {
-  const auto first = static_cast<ptrdiff_t>(std::exchange(*taken, marks.size()));
-  return {marks.begin() + first, marks.end()};
+bool is_among(const SlotRange& slots, uint16_t slot) {
+  return slot >= slots.first && slot <= slots.last;
+}
+
+// The first `*taken` marks are taken. Those of the slots join them, and are returned.
+std::vector<RowMark> take_marks(std::span<RowMark> marks, const SlotRange& slots, size_t* taken) {
+  const size_t first = *taken;
+  for (RowMark& mark : marks.subspan(first)) {
+    if (is_among(slots, slot_of_mark(mark))) std::swap(mark, marks[(*taken)++]);
+  }
+  return {std::from_range, marks.subspan(first, *taken - first)};
 }
 
 }  // namespace
@@ -162,8 +170,7 @@ void PendingSegments::count_rows(Segment& segment, int64_t more) {
 void PendingSegments::make_stale(Segment& segment, uint16_t slot) {
   segment.changes.stale.set(slot);
   totals_.stale.set(slot);
-  if (rebuilding_ && slot >= rebuilding_->first && slot <= rebuilding_->last)
-    is_rebuild_spoiled_ = true;
+  if (rebuilding_ && is_among(*rebuilding_, slot)) is_rebuild_spoiled_ = true;
 }
 
 void PendingSegments::make_stale(const TreeSlots& slots) {
@@ -310,7 +317,7 @@ std::shared_ptr<const TreeChanges> PendingSegments::finish(uint64_t offset, cons
   return changes;
 }
 
-// Two rows at one position are rare. If the other one's mark is taken, the row is reported as lost.
+// A segment seldom removes two marks at one position. If the other one is taken, the row is reported as lost.
 void PendingSegments::find_replaced_after(uint64_t segment,
                                           std::map<uint64_t, RowMark>* marks) const {
   if (marks->empty()) return;
@@ -327,22 +334,26 @@ void PendingSegments::find_replaced_after(uint64_t segment,
 
 // --- for the sums --------------------------------------------------------------------------------
 
-PendingSegments::News PendingSegments::take_news(Segment& segment) {
+PendingSegments::News PendingSegments::take_news(Segment& segment, const SlotRange& slots) {
   News news{.id = segment.id,
             .offset = segment.offset,
-            .removed = take_rest(segment.changes.removed, &segment.taken_removed),
-            .added = take_rest(segment.changes.added, &segment.taken_added)};
-  news.records.reserve(segment.untaken.size());
+            .removed = take_marks(segment.changes.removed, slots, &segment.taken_removed),
+            .added = take_marks(segment.changes.added, slots, &segment.taken_added)};
+  size_t left = 0;
   for (const uint32_t number : segment.untaken) {
     Record& record = segment.records[number];
+    if (!is_among(slots, record.slot)) {
+      segment.untaken[left++] = number;
+      continue;
+    }
     record.is_untaken = false;
     news.records.push_back({number, record.slot, record.is_owed});
   }
-  segment.untaken.clear();
+  segment.untaken.resize(left);
   return news;
 }
 
-PendingSegments::Taken PendingSegments::take(Scope scope) {
+PendingSegments::Taken PendingSegments::take(Scope scope, const SlotRange& slots) {
   const std::lock_guard lock(mutex_);
   if (!has_log_ && !segments_.empty()) {
     finished_.push_back(std::make_shared<TreeChanges>(std::move(segments_.back().changes)));
@@ -356,7 +367,7 @@ PendingSegments::Taken PendingSegments::take(Scope scope) {
   has_rewound_ = false;
   for (Segment& segment : segments_) {
     if (segment.is_superseded) continue;
-    taken.pending.push_back(scope == Scope::kAll ? take_news(segment)
+    taken.pending.push_back(scope == Scope::kAll ? take_news(segment, slots)
                                                  : News{segment.id, segment.offset});
   }
   if (scope == Scope::kCheckpoint) taken.totals = totals_at_checkpoint();

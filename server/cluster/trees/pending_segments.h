@@ -108,7 +108,8 @@ class PendingSegments {
     kCheckpoint,  // the same, with `totals`
     kAll,
   };
-  Taken take(Scope scope);
+  /// The news of other slots than `slots` are left for a later call.
+  Taken take(Scope scope, const SlotRange& slots = kAllTreeSlots);
   /// The record's value could not be read. The next take() has it again.
   void put_back(uint64_t id, uint32_t number);
   /// The sums have so many more rows than commits account for.
@@ -185,7 +186,7 @@ class PendingSegments {
   void clear(Segment& segment);
   void clear_sums();
   static void mark_untaken(Segment& segment, uint32_t number);
-  static News take_news(Segment& segment);
+  static News take_news(Segment& segment, const SlotRange& slots);
   TreeTotals totals_at_checkpoint() const;
 
   const bool has_log_;

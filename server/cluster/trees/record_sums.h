@@ -15,6 +15,7 @@
 namespace syntropy {
 
 using TreeSlots = std::bitset<kSlotCount>;
+inline constexpr SlotRange kAllTreeSlots{0, kSlotCount - 1};
 
 /// The sums over marks (slot_marks.h). A mark may be removed before it is added. An empty mark is none.
 struct RecordSums {

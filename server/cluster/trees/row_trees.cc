@@ -322,20 +322,21 @@ Result<SlotRanges> RowTrees::occupied_slots() {
 }
 
 // Writers wait while the last changes are hashed. Hashing is quicker than writing, so each round leaves fewer.
-FrozenRows RowTrees::freeze_rows(const std::function<void(const CountedSums::CaughtUp&)>& with_sums,
+FrozenRows RowTrees::freeze_rows(const SlotRange& range,
+                                 const std::function<void(const CountedSums::CaughtUp&)>& with_sums,
                                  const std::function<void()>& at_that_moment) {
   constexpr int kMaxRounds = 6;
   constexpr uint64_t kFewBytes = uint64_t{1} << 20;
   for (int round = 0; round < kMaxRounds; ++round) {
     const std::lock_guard lock(tree_mutex_);
-    const uint64_t hashed_bytes = sums_.catch_up().hashed_bytes;
-    sums_.tree().sum_up();
+    const uint64_t hashed_bytes = sums_.catch_up(range).hashed_bytes;
+    if (range == kAllTreeSlots) sums_.tree().sum_up();
     if (hashed_bytes <= kFewBytes) break;
   }
   return keyspace_.freeze([&](uint64_t) {
     {
       const std::lock_guard lock(tree_mutex_);
-      with_sums(sums_.catch_up());
+      with_sums(sums_.catch_up(range));
     }
     if (at_that_moment) at_that_moment();
   });
@@ -358,7 +359,7 @@ Result<RowTrees::Frozen> RowTrees::freeze(const SlotRanges& slots,
     uint64_t stale = 0;
     frozen.keys = pending_.keys(SlotRanges::all(), &stale);
   };
-  frozen.rows = freeze_rows(copy_sums, at_that_moment);
+  frozen.rows = freeze_rows(kAllTreeSlots, copy_sums, at_that_moment);
   if (!ready.ok()) return ready;
   frozen.databases = databases();
   return frozen;
@@ -425,7 +426,7 @@ Status RowTrees::rebuild_slots(const SlotRange& range) {
   Status unreadable;
   bool was_stale = false;
   pending_.begin_rebuild(range);
-  const FrozenRows rows = freeze_rows([&](const CountedSums::CaughtUp& caught_up) {
+  const FrozenRows rows = freeze_rows(range, [&](const CountedSums::CaughtUp& caught_up) {
     if (!check_ready(caught_up.unreadable, {range}).ok()) {
       unreadable = caught_up.failure;
       return;
@@ -475,7 +476,7 @@ Status RowTrees::rebuild_slots(const SlotRange& range) {
 Result<RowTrees::FrozenLeaves> RowTrees::freeze_leaves(const SlotRange& range) {
   FrozenLeaves frozen;
   bool is_ready = false;
-  frozen.rows = freeze_rows([&](const CountedSums::CaughtUp& caught_up) {
+  frozen.rows = freeze_rows(range, [&](const CountedSums::CaughtUp& caught_up) {
     is_ready = check_ready(caught_up.wrong, {range}).ok();
     uint64_t stale = 0;
     frozen.keys = pending_.keys({range}, &stale);
@@ -492,7 +493,7 @@ Result<RowTrees::FrozenLeaf> RowTrees::freeze_leaf(const TreeLeaf& leaf) {
   const uint16_t slot = slot_of_position(first_position(leaf.level, leaf.index));
   FrozenLeaf frozen;
   bool is_there = false;
-  frozen.rows = freeze_rows([&](const CountedSums::CaughtUp& caught_up) {
+  frozen.rows = freeze_rows({slot, slot}, [&](const CountedSums::CaughtUp& caught_up) {
     const std::span<const Summary> leaves = sums_.tree().leaves(slot);
     is_there = !caught_up.wrong[slot] && leaves.size() == size_t{1} << (leaf.level - kSlotLevel);
     if (is_there) frozen.sum = leaves[leaf.index & (leaves.size() - 1)];
@@ -576,7 +577,8 @@ Status RowTrees::save_if_due() {
     if (!is_wanted) return {};
     // A start would replay the commit that has made slots stale, so its segment has to be written back first.
     // A follower waits until its leader ends that segment.
-    if (pending.last_hides_checkpoint) (void)log_->begin_segment();
+    if (pending.last_hides_checkpoint && now >= next_segment_cut_ && log_->begin_segment().ok())
+      next_segment_cut_ = now + kWantedSaveInterval;
     if (pending.hides_checkpoint) return {};
   }
   const std::lock_guard one(read_mutex_);

@@ -219,8 +219,10 @@ class RowTrees final : private CommitListener, private LogListener {
   void forget_all();
   void start_from(StoredTree stored);
 
-  /// Keyspace::freeze(). `with_sums` is called at that moment with tree_mutex_, when the sums have caught up.
-  FrozenRows freeze_rows(const std::function<void(const CountedSums::CaughtUp&)>& with_sums,
+  /// Keyspace::freeze(). `with_sums` is called at that moment with tree_mutex_, when the sums of `range`
+  /// have caught up.
+  FrozenRows freeze_rows(const SlotRange& range,
+                         const std::function<void(const CountedSums::CaughtUp&)>& with_sums,
                          const std::function<void()>& at_that_moment = {});
   TreeSlots slots_to_read();
   Status read_next_slots();
@@ -266,6 +268,7 @@ class RowTrees final : private CommitListener, private LogListener {
   uint64_t clears_at_upkeep_ = 0;
   std::chrono::steady_clock::time_point shrunk_at_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point next_wanted_save_;
+  std::chrono::steady_clock::time_point next_segment_cut_;
 
   std::mutex thread_mutex_;
   std::condition_variable wake_;

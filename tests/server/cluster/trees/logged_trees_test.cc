@@ -101,6 +101,20 @@ TEST_F(LoggedTrees, AReaderHashesOnlyWhatHasChangedSinceTheLastOne) {
   EXPECT_EQ(node_.root(), after);
 }
 
+TEST_F(LoggedTrees, AVerificationHashesOnlyInItsSlots) {
+  for (const char* value : {"one", "two"}) {
+    write_back();
+    (void)node_.root();
+    for (int i = 0; i < 20; ++i) node_.put(key_of(i), value);
+    node_.put("other", value);
+  }
+  const uint16_t slot = slot_of("other");
+  EXPECT_EQ(node_.trees().stats().noted, 2 * 21U);
+  EXPECT_TRUE(TreeVerifier(node_.trees()).verify({slot, slot})->wrong_slots.empty());
+  EXPECT_EQ(node_.trees().stats().noted, 2 * 20U);
+  expect_ready(21);
+}
+
 TEST_F(LoggedTrees, KeysAreCountedWithoutHashingAndWhileTheTreeIsInUse) {
   const Result<RowTrees::Access> access = node_.trees().access(SlotRanges::all());
   const uint16_t slot = slot_of("{tag}");
