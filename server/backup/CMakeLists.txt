@@ -11,7 +11,6 @@ add_library(
   backup_folder.cc
   backup_reader.cc
   backup_run.cc
-  journal_files.cc
   local_store.cc
   row_copier.cc
   s3_client.cc
@@ -23,8 +22,7 @@ target_link_libraries(
 syntropy_use_precompiled(syntropy_backup_files precompiled_common)
 syntropy_lump(syntropy_backup_files 15)
 
-add_library(syntropy_node_archiver STATIC commit_journal.cc folder_place.cc node_archiver.cc
-                                          node_source.cc)
+add_library(syntropy_node_archiver STATIC folder_place.cc node_archiver.cc node_source.cc)
 target_link_libraries(syntropy_node_archiver PUBLIC syntropy_backup_files syntropy_node_calls)
 syntropy_use_precompiled(syntropy_node_archiver precompiled_logging)
 syntropy_lump(syntropy_node_archiver 4)

@@ -40,7 +40,7 @@ struct ArchiveCoverage {
   uint64_t archived_ms = 0;    // all changes up to then are archived; 0: none are
   uint64_t changes_bytes = 0;  // of the newest part
   std::vector<ArchiveEvent> events = {};
-  /// In the replication log, behind those bytes. Unset: no other writer can go on with the archive.
+  /// In the log of the node or set, behind those bytes. Unset: no other writer can go on with the archive.
   std::optional<LogPoint> point = {};
 };
 

@@ -5,13 +5,12 @@
 #include <filesystem>
 
 #include "storage/base/coding.h"
-#include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
 
 // record := folder_inode:u64 parent_inode:u64 location
-std::string folder_place_key() { return meta_key("backup/place"); }
+constexpr std::string_view kFolderPlaceRecord = "backup/place";
 
 uint64_t inode_of(const std::filesystem::path& path) {
   struct stat about {};
@@ -30,9 +29,9 @@ FolderPlace::FolderPlace(Engine& engine, const BackupLocation& location)
     : engine_(engine),
       is_url_(location.is_url()),
       folder_(is_url_ ? location.folder : absolute_folder(location.folder)) {
-  std::string record;
-  if (!engine_.get(folder_place_key(), ReadTier::kDisk, &record).ok()) return;
-  ByteReader in(record);
+  const auto record = engine_.get_own(kFolderPlaceRecord);
+  if (!record.ok() || !*record) return;
+  ByteReader in(**record);
   Inodes inodes;
   if (in.read_fixed64_le(&inodes.folder) && in.read_fixed64_le(&inodes.parent) &&
       in.rest() == folder_)
@@ -56,9 +55,7 @@ void FolderPlace::remember() {
   std::string record;
   put_fixed64_le(&record, now.folder);
   put_fixed64_le(&record, now.parent);
-  const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-  batch->put(folder_place_key(), record + folder_);
-  (void)engine_.write(*batch);
+  (void)engine_.put_own(kFolderPlaceRecord, record + folder_);
 }
 
 }  // namespace syntropy

@@ -3,7 +3,7 @@
 //
 // The node's store keeps it, because a volume is most often missing after a restart.
 //
-// Thread safety: one thread that may read the disk.
+// Thread safety: one thread that may wait for the disk.
 #pragma once
 
 #include <cstdint>

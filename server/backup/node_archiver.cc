@@ -6,7 +6,7 @@
 #include <array>
 #include <filesystem>
 
-#include "server/cluster/cluster.h"
+#include "server/backup/migrate/old_journal.h"
 #include "server/commands/server/backup_session.h"
 #include "server/config/config_store.h"
 #include "server/config/paths.h"
@@ -17,7 +17,6 @@
 #include "storage/base/clock.h"
 #include "storage/base/shell_quote.h"
 #include "storage/base/thread_role.h"
-#include "storage/engine/private_files.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -63,30 +62,25 @@ Status NodeArchiver::check_options(const Config& config) {
 
 Result<std::unique_ptr<NodeArchiver>> NodeArchiver::open(ServerContext& server) {
   const auto config = server.config.current();
-  const std::string folder = config->storage.dir + "/backup-journal";
-  if (config->backup.to.empty() || config->cluster.is_witness) {
-    std::error_code ignored;
-    std::filesystem::remove_all(folder, ignored);
+  if (const std::string removed = remove_old_journal(config->storage.dir); !removed.empty())
+    logger().info("backup: {}", removed);
+  if (config->backup.to.empty() || config->cluster.is_witness)
     return std::unique_ptr<NodeArchiver>();
-  }
   if (Status usable = check_options(*config); !usable.ok()) return usable;
-  if (const std::error_code error = create_private_folder(folder))
-    return Status::io_error(fmt::format("cannot create {}: {}", folder, error.message()));
-  std::shared_ptr<CommitJournal> journal;
+  // Until the archive's end is known, any commit of the log may be needed.
+  CommitLog& log = *server.engine.log();
+  const auto kept = std::make_shared<KeptLog>(server, log.state().begin);
+  log.set_backlog_bytes(0);
+  // The feed tends the kept log also while this thread waits for the folder, and keeps it until the store is closed.
   const auto owner = std::make_shared<Client>();
   owner->id = UINT64_MAX;  // no connection gets that far
-  server.keyspace.between_commits([&] {
-    journal = std::make_shared<CommitJournal>(server, folder);
-    server.feed->set_tap(owner, journal);
-    // A successor may go on behind any record that has a patch (row_recorder.h).
-    ++server.keyspace.interest().in_lone_patches;
-  });
-  return std::make_unique<NodeArchiver>(server, std::move(journal));
+  server.feed->set_tap(owner, kept);
+  return std::make_unique<NodeArchiver>(server, kept);
 }
 
-NodeArchiver::NodeArchiver(ServerContext& server, std::shared_ptr<CommitJournal> journal)
+NodeArchiver::NodeArchiver(ServerContext& server, std::shared_ptr<KeptLog> kept)
     : server_(server),
-      journal_(std::move(journal)),
+      kept_(std::move(kept)),
       location_(location_of(*server.config.current())),
       place_(server.engine, location_) {
   server_.health->archive().note_progress(ArchiveRole::kWaiting, now_ms());
@@ -116,7 +110,7 @@ void NodeArchiver::run() {
   ArchiveBoard& board = server_.health->archive();
   std::string logged;
   for (uint64_t retry_ms = 0; !stopping_;) {
-    board.set_journal_bytes(journal_->bytes());
+    board.set_journal_bytes(kept_->bytes());
     if (!is_archiving_primary(server_)) {
       stand_by();
       retry_ms = 0;
@@ -150,9 +144,10 @@ void NodeArchiver::stand_by() {
   source_.reset();
   wants_full_ = has_failed_ = false;
   const ArchiveBoard::State told = board.state();
-  if (told.end) journal_->discard_up_to(told.end->offset);
-  const bool can_go_on =
-      told.end && told.sharing == FolderSharing::kProved && journal_->cursor_at(*told.end).ok();
+  const Result<uint64_t> offset = told.end ? kept_->find(told.end->offset) : Status::not_found("");
+  if (offset.ok()) kept_->keep_from(*offset);
+  const bool can_go_on = offset.ok() && told.sharing == FolderSharing::kProved &&
+                         archive_position(server_.keyspace).contains(*told.end);
   board.note_progress(can_go_on ? ArchiveRole::kStandby : ArchiveRole::kWaiting, now_ms());
   if (told.is_newest_lost) {
     first_missed_ms_ = 0;  // the primary doesn't find the archive either
@@ -167,10 +162,9 @@ Status NodeArchiver::find_announced(const ArchiveBoard::State& told,
                                     const BackupLocation& location) const {
   const Result<Backup> newest = BackupFolder::read_newest(location, told.end_ms);
   if (!newest.ok()) return newest.status();
-  const ReplicationLog* const log = server_.keyspace.replication_log();
   const std::optional<LogPoint>& end = newest->point;
   if (end &&
-      (end->lineage == told.end->lineage || (log != nullptr && log->position().contains(*end))))
+      (end->lineage == told.end->lineage || archive_position(server_.keyspace).contains(*end)))
     return {};
   return Status::corruption(location.folder + " has the backups of another writer");
 }
@@ -214,8 +208,7 @@ Status NodeArchiver::check_owner(const BackupLocation& location) const {
   if (!folder.ok()) return folder.status().is(StatusCode::kNotFound) ? Status() : folder.status();
   // The first primary may have failed before it could tell this member.
   const std::optional<LogPoint>& end = folder->catalog().rbegin()->second.point;
-  const ReplicationLog* const log = server_.keyspace.replication_log();
-  if (end && log != nullptr && log->position().contains(*end)) return {};
+  if (end && archive_position(server_.keyspace).contains(*end)) return {};
   return Status::invalid_argument(
       location.folder +
       " has the backups of another store. Restore from it first. Then name a new folder in "
@@ -248,7 +241,7 @@ Status NodeArchiver::archive() {
   if (!served.ok()) return served;
   const auto config = server_.config.current();
   ArchiveBoard& board = server_.health->archive();
-  if (!source_) source_.emplace(server_, *journal_, stopping_);
+  if (!source_) source_.emplace(server_, *kept_, stopping_);
   BackupOptions options{.location = location_,
                         .full = wants_full_,
                         .archives = true,
@@ -261,13 +254,12 @@ Status NodeArchiver::archive() {
   std::optional<uint64_t> deadline_ms;
   const auto watch = [&](std::string_view failure) {
     if (!failure.empty()) board.note_error(std::string(failure));
-    board.set_journal_bytes(journal_->bytes());
+    board.set_journal_bytes(kept_->bytes());
     if (!deadline_ms && must_end()) deadline_ms = now_ms() + kEndingMs;
     return !deadline_ms || now_ms() < *deadline_ms;
   };
-  const Cluster* const cluster = server_.cluster;
-  options.location.writer = {writer_group(*config),
-                             cluster != nullptr ? cluster->replication().term : 0, watch};
+  const uint64_t term = archiving_term(server_);
+  options.location.writer = {writer_group(*config), term, watch};
   if (Status usable = check_folder(options.location); !usable.ok()) return usable;
   uint64_t end_ms = board.state().end_ms;
   bool has_announced = false;
@@ -282,8 +274,10 @@ Status NodeArchiver::archive() {
     }
     // Beside the first backup, no archive shows progress. But a backup that fails again and again is none.
     if (!work.empty() && !has_failed_) board.note_progress(ArchiveRole::kArchiving, now_ms());
-    board.set_journal_bytes(journal_->bytes());
-    return must_end() ? Status::unavailable("this node no longer archives") : Status();
+    board.set_journal_bytes(kept_->bytes());
+    // In a new term, the next run checks anew that the log leads on from the archive.
+    const bool has_ended = must_end() || archiving_term(server_) != term;
+    return has_ended ? Status::unavailable("this node no longer archives") : Status();
   };
   return run_backup(options, *source_, pulse,
                     [](const std::string& event) { logger().info("backup: {}", event); });

@@ -1,6 +1,6 @@
 // NodeArchiver: the option `backup-to`. While the node is the primary, a thread runs the archiver of
-// `syntropy backup archive` on the node's own rows and journal (commit_journal.h). While it is a replica, the
-// thread drops from the journal what the primary has archived, and proves that this member sees the same folder: it
+// `syntropy backup archive` on the node's own rows and log (node_source.h). While it is a replica, the
+// thread lets go of the log that the primary has archived, and proves that this member sees the same folder: it
 // must find there the moment that the primary has announced.
 //
 // After any error the archiver begins again from what the folder holds. The ArchiveBoard has its state.
@@ -17,7 +17,6 @@
 #include <thread>
 
 #include "server/backup/backup_run.h"
-#include "server/backup/commit_journal.h"
 #include "server/backup/folder_place.h"
 #include "server/backup/node_source.h"
 #include "server/config/config.h"
@@ -29,12 +28,12 @@ class NodeArchiver {
  public:
   /// kInvalidArgument says why the options or the credentials can't be used. Doesn't touch the folder.
   static Status check_options(const Config& config);
-  /// Begins the journal, so call it before the node serves. Null: the node archives nothing. `server` must
+  /// Takes over the log that the start has kept, so call it before the node serves. Null: the node archives nothing. `server` must
   /// outlive the result.
   static Result<std::unique_ptr<NodeArchiver>> open(ServerContext& server);
 
-  NodeArchiver(ServerContext& server, std::shared_ptr<CommitJournal> journal);
-  /// Archives the last changes, for a few seconds at most. The journal goes on until the node has stopped.
+  NodeArchiver(ServerContext& server, std::shared_ptr<KeptLog> kept);
+  /// Archives the last changes, for a few seconds at most. The log stays on disk for the next start.
   ~NodeArchiver();
   NodeArchiver(const NodeArchiver&) = delete;
   NodeArchiver& operator=(const NodeArchiver&) = delete;
@@ -54,7 +53,7 @@ class NodeArchiver {
   uint64_t now_ms() const;
 
   ServerContext& server_;
-  const std::shared_ptr<CommitJournal> journal_;
+  const std::shared_ptr<KeptLog> kept_;
   const BackupLocation location_;
   // Only for the thread.
   FolderPlace place_;

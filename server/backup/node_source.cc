@@ -43,29 +43,38 @@ class OwnRows final : public FrozenShard {
   NodeCalls& calls_;
 };
 
-class JournalChanges final : public ChangeSource {
+class LogChanges final : public ChangeSource {
  public:
   /// A mass deletion from before `begun_ms` is no event of this archive.
-  JournalChanges(const ServerContext& server, CommitJournal& journal,
-                 std::shared_ptr<CommitJournal::Cursor> cursor, uint64_t begun_ms)
-      : server_(server), journal_(journal), cursor_(std::move(cursor)), begun_ms_(begun_ms) {}
+  LogChanges(const ServerContext& server, ArchiveReader::Start start, uint64_t begun_ms)
+      : server_(server),
+        term_(archiving_term(server)),
+        begun_ms_(begun_ms),
+        offset_(std::make_shared<uint64_t>(start.offset)),
+        point_(start.point),
+        reader_(server.keyspace, std::move(start)) {}
 
-  std::vector<Commits> poll(Round /*round*/, ArchiveEvents& events) override {
+  std::vector<Commits> poll(Round round, ArchiveEvents& events) override {
     is_behind_ = false;
-    if (!trouble_.empty() || !is_archiving_primary(server_)) return {};
-    Result<CommitJournal::Chunk> chunk = journal_.read(cursor_.get(), committed());
+    if (!trouble_.empty() || !is_in_term()) return {};
+    Result<ArchiveReader::Chunk> chunk = reader_.read(bounds(round));
+    // The commit point may have been that of another primary's log.
+    if (!is_in_term()) {
+      trouble_ = "this node is no longer the primary";
+      return {};
+    }
     if (!chunk.ok()) {
       trouble_ = chunk.status().message();
       return {};
     }
     is_behind_ = chunk->has_more;
-    // If this node was replaced, another one takes writes that the journal lacks.
+    *offset_ = reader_.offset();
+    point_ = reader_.point();
+    // If this node was replaced, another one takes writes that this log lacks.
     const Cluster* const cluster = server_.cluster;
     if (cluster == nullptr ||
-        (cluster->gate().may_serve(server_.clock.lease_ms(), server_.clock.wall_ms()) &&
-         is_archiving_primary(server_))) {
+        cluster->gate().may_serve(server_.clock.lease_ms(), server_.clock.wall_ms()))
       reach_ms_ = std::max(reach_ms_, chunk->complete_ms);
-    }
     const MassDeletion deletion = server_.health->deletions().last_mass_deletion();
     if (deletion.before_ms >= begun_ms_)
       events.note_mass_deletion(0, deletion.before_ms, deletion.keys);
@@ -73,23 +82,57 @@ class JournalChanges final : public ChangeSource {
   }
   bool is_behind() const override { return is_behind_; }
   uint64_t reach_ms() const override { return reach_ms_; }
-  std::optional<LogPoint> point() const override { return cursor_->point; }
+  std::optional<LogPoint> point() const override { return point_; }
   std::string trouble() const override { return trouble_; }
+  /// Of the log, behind the commits that the polls have given.
+  std::weak_ptr<const uint64_t> offset() const { return offset_; }
 
  private:
-  // The archive takes nothing that a failover could still discard.
-  uint64_t committed() const {
-    return server_.cluster == nullptr ? UINT64_MAX : server_.cluster->replication().committed;
+  bool is_in_term() const {
+    return is_archiving_primary(server_) && archiving_term(server_) == term_;
+  }
+
+  // The archive takes nothing that a power cut or a failover could still discard.
+  ArchiveReader::Bounds bounds(Round round) {
+    constexpr uint64_t kSyncEveryUs = 500'000;
+    const CommitLog& log = *server_.engine.log();
+    const uint64_t now_ms = server_.clock.wall_ms();
+    LogState state = log.state();
+    const uint64_t end = state.applied;
+    // With `appendfsync no`, nothing else would sync these commits.
+    const uint64_t now_us = server_.clock.monotonic_us();
+    if (state.synced < end && (round != Round::kUsual || now_us >= next_sync_us_)) {
+      next_sync_us_ = now_us + kSyncEveryUs;
+      (void)
+          server_.engine.sync();  // after a failure, the commits wait until the disk has recovered
+      state = log.state();
+    }
+    const Cluster* const cluster = server_.cluster;
+    return {.now_ms = now_ms,
+            .end = end,
+            .max_offset = std::min(state.synced, state.committed),
+            .max_point = cluster == nullptr ? UINT64_MAX : cluster->replication().committed};
   }
 
   const ServerContext& server_;
-  CommitJournal& journal_;
-  const std::shared_ptr<CommitJournal::Cursor> cursor_;
+  const uint64_t term_;
   const uint64_t begun_ms_;
+  const std::shared_ptr<uint64_t> offset_;
+  LogPoint point_;
+  ArchiveReader reader_;
+  uint64_t next_sync_us_ = 0;  // monotonic
   uint64_t reach_ms_ = 0;
   bool is_behind_ = false;
   std::string trouble_;
 };
+
+// How many databases the archive of a backup has numbers for. A restore leaves out the rows of all others.
+size_t databases_of_backup(const Backup& backup) {
+  const Result<std::vector<BackupItem>> items = parse_backup_items(backup.shards.front().items);
+  if (!items.ok()) return 0;
+  const auto numbers = std::ranges::find(*items, BackupItem::Kind::kDatabases, &BackupItem::kind);
+  return numbers == items->end() ? 0 : numbers->value.size() / sizeof(uint16_t);
+}
 
 }  // namespace
 
@@ -97,33 +140,36 @@ bool is_archiving_primary(const ServerContext& server) {
   const Cluster* const cluster = server.cluster;
   if (cluster == nullptr) return true;
   const std::shared_ptr<const Routing> routing = cluster->gate().routing();
-  const ReplicationLog* const log = server.keyspace.replication_log();
-  return routing && routing->leads_set() && log != nullptr && log->writer();
+  return routing && routing->leads_set() && writes_own_log(server.keyspace);
 }
 
-std::unique_ptr<ChangeSource> NodeSource::changes_from(const CommitJournal::Cursor& cursor,
+uint64_t archiving_term(const ServerContext& server) {
+  return server.cluster != nullptr ? server.cluster->replication().term : 0;
+}
+
+std::unique_ptr<ChangeSource> NodeSource::changes_from(ArchiveReader::Start start,
                                                        uint64_t begun_ms) {
-  const auto shared = std::make_shared<CommitJournal::Cursor>(cursor);
-  std::erase_if(cursors_, [](const auto& listed) { return listed.expired(); });
-  cursors_.push_back(shared);
-  return std::make_unique<JournalChanges>(server_, journal_, shared, begun_ms);
+  auto changes = std::make_unique<LogChanges>(server_, std::move(start), begun_ms);
+  std::erase_if(offsets_, [](const auto& listed) { return listed.expired(); });
+  offsets_.push_back(changes->offset());
+  return changes;
 }
 
 Result<FrozenShards> NodeSource::freeze(uint64_t /*number*/) {
   const std::lock_guard lock(mutex_);
   const auto rows = std::make_shared<OwnRows>(server_, calls_);
-  CommitJournal::Cursor cursor;
+  std::unique_ptr<ChangeSource> changes;
   const Result<BackupSession::Start> start = rows->session().open_rows([&](const auto& frozen) {
     // The archive would lack the first chunks of a long write that is being spooled.
     server_.keyspace.spools().spoil_open();
-    cursor = journal_.cursor_at_end();
-    cursor.floor_ms = frozen.time_ms;
+    const uint64_t offset = server_.engine.log()->state().applied;
+    changes = changes_from({offset, frozen.point, frozen.slots, frozen.time_ms}, frozen.time_ms);
   });
   if (!start.ok()) return start.status();
   return FrozenShards{.time_ms = start->time_ms,
                       .shards = {{"this node", start->slots, start->items}},
                       .rows = {rows},
-                      .changes = changes_from(cursor, start->time_ms)};
+                      .changes = std::move(changes)};
 }
 
 Result<FrozenShards> NodeSource::resume(const Backup& backup) {
@@ -131,16 +177,21 @@ Result<FrozenShards> NodeSource::resume(const Backup& backup) {
   if (!backup.point) return Status::unavailable("'syntropy backup' has written it");
   if (backup.last_ms() > server_.clock.wall_ms() + kMaxSkewMs)
     return Status::unavailable("this node's clock is behind that moment");
+  if (!archive_position(server_.keyspace).contains(*backup.point))
+    return Status::unavailable("this node's log doesn't have the last archived write");
+  if (databases_of_backup(backup) < server_.keyspace.databases())
+    return Status::unavailable("this node has more databases than that backup");
   const std::lock_guard lock(mutex_);
-  Result<CommitJournal::Cursor> cursor = journal_.cursor_at(*backup.point);
-  if (!cursor.ok()) return cursor.status();
-  // The archive has promised that it has all commits up to that time.
-  cursor->floor_ms = backup.last_ms() + 1;
+  const Result<uint64_t> offset = kept_.find(backup.point->offset);
+  if (!offset.ok()) return offset.status();
+  kept_.keep_from(*offset);
   std::string databases;
   put_database_numbers(server_.keyspace.database_mapping(), &databases);
-  return FrozenShards{.shards = {{"this node", SlotRanges::all(), databases}},
+  // The archive has promised that it has all commits up to its last moment.
+  const ArchiveReader::Start start{*offset, *backup.point, SlotRanges::all(), backup.last_ms() + 1};
+  return FrozenShards{.shards = {{"this node", start.slots, databases}},
                       .rows = {},
-                      .changes = changes_from(*cursor, backup.last_ms())};
+                      .changes = changes_from(start, backup.last_ms())};
 }
 
 void NodeSource::announce(const Backup& newest) {
@@ -149,14 +200,13 @@ void NodeSource::announce(const Backup& newest) {
   (void)note_last_backup(server_, newest.last_ms(), end);  // the next note is stored again
   server_.health->archive().note_progress(ArchiveBoard::Role::kArchiving,
                                           server_.clock.monotonic_us() / 1000);
-  {
+  if (Result<uint64_t> offset = kept_.find(end.offset); offset.ok()) {
     // The archive of the next backup may not have read as far.
     const std::lock_guard lock(mutex_);
-    uint64_t offset = end.offset;
-    for (const auto& listed : cursors_) {
-      if (const auto cursor = listed.lock()) offset = std::min(offset, cursor->point.offset);
+    for (const auto& listed : offsets_) {
+      if (const auto read = listed.lock()) *offset = std::min(*offset, *read);
     }
-    journal_.discard_up_to(offset);
+    kept_.keep_from(*offset);
   }
   RespCommand note = {"BACKUP", "NOTE", std::to_string(newest.last_ms()), ""};
   put_log_point(end, &note.back());

@@ -88,8 +88,8 @@ syntropy_library(
     common/values.cc
     server/backup.cc
     server/backup_session.cc
-    server/commit_record.cc
-    server/row_recorder.cc
+    server/backup_kept_log.cc
+    server/backup_log_reader.cc
     server/last_backup.cc
     server/store_dump.cc
     server/health_facts.cc

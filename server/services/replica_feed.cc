@@ -193,7 +193,7 @@ void ReplicaFeed::update_interest() {
     std::atomic<uint32_t>& interest = keyspace_.interest().in_whole_commands;
     streams ? ++interest : --interest;
   }
-  set_listening(streams || !taps_.empty());
+  set_listening(streams);
 }
 
 void ReplicaFeed::set_listening(bool listens) {
@@ -203,23 +203,32 @@ void ReplicaFeed::set_listening(bool listens) {
   keyspace_.listeners().remove(this);
 }
 
-void ReplicaFeed::set_tap(const std::shared_ptr<Client>& client,
-                          std::shared_ptr<CommitListener> tap) {
+void ReplicaFeed::set_tap(const std::shared_ptr<Client>& client, std::shared_ptr<Tap> tap) {
+  OwnedTap replaced;  // it ends after the mutex is released
   const std::lock_guard lock(mutex_);
-  taps_[client->id] = {client, std::move(tap)};
-  update_interest();
+  replaced = std::exchange(taps_[client->id], {client, std::move(tap)});
 }
 
-std::shared_ptr<CommitListener> ReplicaFeed::tap_of(uint64_t client) const {
+// A tap is tended and destroyed without the mutex, for which commits wait.
+void ReplicaFeed::tend_taps() {
+  std::vector<std::shared_ptr<Tap>> taps;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [id, owned] : taps_) taps.push_back(owned.tap);
+    std::erase_if(taps_, [](const auto& tap) { return tap.second.client->shared.closing.load(); });
+  }
+  for (const std::shared_ptr<Tap>& tap : taps) tap->tend();
+}
+
+std::shared_ptr<ReplicaFeed::Tap> ReplicaFeed::tap_of(uint64_t client) const {
   const std::lock_guard lock(mutex_);
   const auto found = taps_.find(client);
-  return found == taps_.end() ? nullptr : found->second.listener;
+  return found == taps_.end() ? nullptr : found->second.tap;
 }
 
 void ReplicaFeed::committing(const CommitView& commit) {
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [id, tap] : taps_) tap.listener->committing(commit);
     if (position_.id.empty()) return;
   }
   staged_ = translate_(commit, &selected_, most_unsent_bytes());
@@ -229,7 +238,6 @@ void ReplicaFeed::committed(const CommitView& commit, bool written) {
   if (!commit.has_writes()) return;
   const std::optional<std::string> commands = std::exchange(staged_, std::nullopt);
   const std::lock_guard lock(mutex_);
-  for (const auto& [id, tap] : taps_) tap.listener->committed(commit, written);
   if (!written) return selected_.reset();
   if (!commands) return break_stream();
   append(*commands);
@@ -237,14 +245,12 @@ void ReplicaFeed::committed(const CommitView& commit, bool written) {
 
 void ReplicaFeed::rows_reset(KilledRows killed) {
   const std::lock_guard lock(mutex_);
-  for (const auto& [id, tap] : taps_) tap.listener->rows_reset(killed);
   if (killed == KilledRows::kAll) break_stream();
 }
 
 void ReplicaFeed::tend() {
+  tend_taps();
   const std::lock_guard lock(mutex_);
-  std::erase_if(taps_, [](const auto& tap) { return tap.second.client->shared.closing.load(); });
-  update_interest();
   const auto config = config_.current();
   const uint64_t now = now_ms();
   std::erase_if(announced_,

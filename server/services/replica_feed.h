@@ -4,7 +4,7 @@
 // id and offsets of its own. It begins with the first replica, and ends some minutes after the last one
 // has left. Without it, commits cost nothing more.
 //
-// The feed also passes commits on to the *taps* of backups. A tap lives as long as its client.
+// The feed also owns the *taps* of backups, which read the write-ahead log. A tap lives as long as its client.
 //
 // Invariants
 //   1. A replica gets every byte from its offset on, or is disconnected.
@@ -46,6 +46,13 @@ class ReplicaFeed final : public CommitListener {
   /// `most_bytes`. `selected` is the database that the stream has selected, if that is known.
   using Translator = std::function<std::optional<std::string>(
       const CommitView& commit, std::optional<uint16_t>* selected, uint64_t most_bytes)>;
+
+  class Tap {
+   public:
+    virtual ~Tap() = default;
+    /// Called about once a second, from any thread. It must not wait for the disk.
+    virtual void tend() = 0;
+  };
 
   struct Position {
     std::string id;       // 40 hex digits; empty: there is no stream
@@ -104,11 +111,10 @@ class ReplicaFeed final : public CommitListener {
   uint64_t request_acknowledgements();
   uint64_t replicas_at(uint64_t offset) const;
 
-  /// Tells `tap` of all later commits, until the client is gone or sets another one. Called under the
-  /// keyspace's lock.
-  void set_tap(const std::shared_ptr<Client>& client, std::shared_ptr<CommitListener> tap);
+  /// Keeps and tends `tap` until the client is gone or sets another one.
+  void set_tap(const std::shared_ptr<Client>& client, std::shared_ptr<Tap> tap);
   /// Null if the client has none.
-  std::shared_ptr<CommitListener> tap_of(uint64_t client) const;
+  std::shared_ptr<Tap> tap_of(uint64_t client) const;
 
   /// Pings, and drops who has gone. Call it about once a second.
   void tend();
@@ -127,9 +133,9 @@ class ReplicaFeed final : public CommitListener {
     std::string held = {};                  // until it is online
   };
 
-  struct Tap {
+  struct OwnedTap {
     std::shared_ptr<Client> client;
-    std::shared_ptr<CommitListener> listener;
+    std::shared_ptr<Tap> tap;
   };
 
   struct Announced {
@@ -146,6 +152,7 @@ class ReplicaFeed final : public CommitListener {
 
   static Address address_of(const Client& client);
   uint64_t now_ms() const;
+  void tend_taps();
   uint64_t pause_left_ms(const UnacknowledgedDumps& dumps) const;
   // With the mutex held.
   Replica& add(const std::shared_ptr<Client>& client);
@@ -171,7 +178,7 @@ class ReplicaFeed final : public CommitListener {
   Position position_;
   std::deque<char> backlog_;
   std::map<uint64_t, Replica> replicas_;     // by client
-  std::map<uint64_t, Tap> taps_;             // the same
+  std::map<uint64_t, OwnedTap> taps_;        // the same
   std::map<uint64_t, Announced> announced_;  // the same
   std::map<Address, UnacknowledgedDumps> unacknowledged_;
   uint64_t pinged_ms_ = 0;    // monotonic

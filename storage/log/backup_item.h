@@ -19,6 +19,9 @@ namespace syntropy {
 /// backup can hold a new kind of row or item. storage/migrate/backup_formats.h describes the lower formats.
 inline constexpr uint8_t kBackupFormat = 8;
 
+/// A node keeps at most so much of its write-ahead log for an archive that lacks it.
+inline constexpr uint64_t kMaxArchiveLagBytes = uint64_t{1} << 30;
+
 /// Owns nothing. Fields that a kind doesn't name are 0 or empty.
 struct BackupItem {
   enum class Kind : uint8_t {

@@ -12,14 +12,14 @@ from harness.cluster import SETTLE_TIMEOUT_S
 HASHES, FIELDS = 20, 100
 
 
-def fill_hashes(client):
-    for number in range(HASHES):
+def fill_hashes(client, hashes=HASHES):
+    for number in range(hashes):
         pairs = (word for field in range(FIELDS) for word in (field, os.urandom(100)))
         run(client, ["HSET", number, *pairs])
 
 
-def change_of(step):
-    return ["HSET", step % HASHES, step % FIELDS, os.urandom(step % 50)]
+def change_of(step, hashes=HASHES):
+    return ["HSET", step % hashes, step % FIELDS, os.urandom(step % 50)]
 
 
 class OneNode(BackupCase):
@@ -37,6 +37,19 @@ class OneNode(BackupCase):
         self.restore(self.target)
         self.assert_same(self.source, self.target)
         self.assertLess(self.file(1, "changes").stat().st_size / 500, 200)
+
+    def test_that_holds_over_many_segments_of_the_log(self):
+        source = self.start_server("--write-buffer-size", "1mb")
+        client = self.connect(source)
+        fill_hashes(client, hashes=200)
+        self.archive(source)
+        for turn in range(4):
+            client.text("SAVE")  # a write-back
+            run(client, *(change_of(turn * 500 + step, hashes=200) for step in range(500)))
+        self.await_archived()
+        self.restore(self.target)
+        self.assert_same(source, self.target)
+        self.assertLess(self.file(1, "changes").stat().st_size / 2000, 200)
 
     def test_a_stopped_archiver_tells_what_has_ended_its_archive_before(self):
         archiver = self.archive(self.source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,

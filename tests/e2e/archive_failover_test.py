@@ -124,7 +124,7 @@ class ArchiveFailover(BackupCase):
 
 
 class Standby(BackupCase):
-    def test_it_patches_only_while_the_archive_is_known_to_have_the_bases(self):
+    def test_it_goes_on_with_patches_only_from_a_point_and_slots_that_it_knows(self):
         members = self.new_set().start()
         primary, replicas = members.primary(), members.replicas()
         client = self.connect(primary.server)
@@ -133,27 +133,21 @@ class Standby(BackupCase):
             run(client, *(["HSET", "hash", "short", moment()] for _ in range(count)), "WAIT 2 0")
 
         run(client, ["HSET", "hash", "long", os.urandom(3000)], "WAIT 2 0")
-        slots = client.call("BACKUP", "OPEN", "FOLLOW", "FORMAT", FORMAT)[1][1][1]
-        no_slots = bytes(1)
-        # What KEEP is told: how far the archive is ahead of the standby, and its slots.
-        cases = [(0, slots), (50, slots), (0, no_slots), (0,)]
-        sessions = {one: [self.connect(one.server) for _ in cases] for one in replicas}
-        for links in sessions.values():
-            for link, (ahead, *told) in zip(links, cases):
-                run(link, f"BACKUP OPEN STANDBY FORMAT {FORMAT}")
-                offset = int(link.call("BACKUP", "KEEP", 0)[1][0][1])
-                run(link, ["BACKUP", "KEEP", offset + ahead, *told])
+        _, (_, slots), _, (_, too_early), _ = client.call("BACKUP", "OPEN", "FOLLOW", "FORMAT",
+                                                          FORMAT)[1]
+        change(1)
+        links = {one: self.connect(one.server) for one in replicas}
+        for link in links.values():
+            run(link, f"BACKUP OPEN STANDBY FORMAT {FORMAT}")
         change(3)
         point = client.call("BACKUP", "CHANGES")[1][3][1]
         change(10)
         members.demote(primary)
-        sizes = []
-        for link in sessions[members.primary()]:
-            run(link, ["BACKUP", "RESUME", point, slots])
-            sizes.append(len(link.call("BACKUP", "CHANGES")[1][0][1]))
-        self.assertEqual([size < 3000 for size in sizes], [True, False, False, False], sizes)
-        self.assert_error(client, ["BACKUP", "KEEP", 0, b"\xff"], "ERR expected slots")
-        self.assert_error(client, ["BACKUP", "KEEP", 0, slots, slots], "ERR syntax")
+        link = links[members.primary()]
+        for refused in ([too_early, slots], [point, bytes(1)]):
+            self.assert_error(link, ["BACKUP", "RESUME", *refused], "TRYAGAIN this node's log")
+        run(link, ["BACKUP", "RESUME", point, slots])
+        self.assertIn(len(link.call("BACKUP", "CHANGES")[1][0][1]), range(100, 3000))
 
 
 if __name__ == "__main__":

@@ -374,11 +374,12 @@ class SingleNode(BackupCase):
         run(self.client, "CLIENT UNPAUSE")
         self.assertEqual(self.client.integer("BACKUP", "RELEASE", token), 0)
 
-    @unittest.skipUnless(os.environ.get("SYNTROPY_SOAK"), "writes 300 MiB")
+    @unittest.skipUnless(os.environ.get("SYNTROPY_SOAK"), "writes 1.2 GiB")
     def test_an_archiver_that_falls_behind_leaves_a_gap(self):
         archiver = self.archive(self.source)
         archiver.send_signal(signal.SIGSTOP)
-        run(self.client, *[["SET", "large", b"x" * 200_000]] * 1600)
+        for _ in range(6500):
+            run(self.client, ["SET", "large", os.urandom(200_000)])
         missed = moment()
         archiver.send_signal(signal.SIGCONT)
         self.await_archived()

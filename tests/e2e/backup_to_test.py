@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""`backup-to`: the members archive by themselves, over failovers, restarts and outages."""
+"""`backup-to`: the members archive by themselves, over failovers, power cuts and outages."""
 
 import contextlib
 import datetime
 import http.server
 import os
+import pathlib
 import random
 import subprocess
 import threading
@@ -18,7 +19,7 @@ from harness.case import main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.quick import heavy, IS_QUICK, quick_share
 from harness.resp import Connection, ConnectionClosed
-from harness.server import server_under_test
+from harness.server import power_can_fail, server_under_test
 from harness.waiting import plain
 
 # A reply may come before the commit of the member that archives it, which dates it.
@@ -54,8 +55,11 @@ class Pusher:
 
 
 class BackupToCase(BackupCase):
-    def start_set(self):
-        self.members = self.new_set("--backup-to", self.folder).start()
+    def start_set(self, *options, environment=()):
+        self.members = self.new_set("--backup-to", self.folder, *options)
+        for one in self.members.nodes:
+            one.server.environment += environment
+        self.members.start()
         self.pusher = Pusher(self, [one.port for one in self.members.nodes])
         self.pusher.await_more()
         self.await_standbys()
@@ -111,6 +115,20 @@ class OfASet(BackupToCase):
         self.pusher.await_more()
         seconds = range(began, moment(1000), 1000)
         self.assert_restores(random.sample(seconds, 3) if IS_QUICK else seconds)
+
+    def test_a_power_cut_of_all_members_leaves_no_gap(self):
+        self.start_set("--appendfsync", "always", environment=[power_can_fail()])
+        began = moment()
+        self.pusher.await_more()
+        for one in self.members.nodes:
+            one.server.begin_power_cut()
+        for one in self.members.nodes:
+            one.server.wait_exit()
+            one.disconnect()
+        cut = now_ms()
+        self.members.start()
+        self.pusher.await_more()
+        self.assert_restores([began, cut])
 
     @heavy
     def test_a_bucket_that_is_away_gives_a_problem_and_then_no_gap(self):
@@ -208,6 +226,47 @@ class OfOneNode(BackupToCase):
         wait_until(lambda: service.forms[-1]["WebIdentityToken"] == "second", SETTLE_TIMEOUT_S,
                    "the node reads the token again")
         self.assertEqual(service.forms[0]["RoleArn"], "arn:role/a")
+        self.await_archived()
+        self.restore(target)
+        self.assert_same(source, target)
+
+    def test_a_restart_a_kill_and_a_power_cut_leave_no_gap(self):
+        source = self.start_server("--backup-to", self.folder, appendfsync="no",
+                                   environment=[power_can_fail()])
+        target, moments = self.start_server(), []
+        self.await_archived()
+        for end in (source.stop, source.kill, source.cut_power, source.cut_power):
+            client = self.connect(source)
+            run(client, *(["RPUSH", "log", number] for number in range(200)))
+            moments.append((moment(), client.integer("LLEN", "log")))
+            client.text("SAVE")  # these writes are synced, and their segment is written back
+            run(client, *(["RPUSH", "log", number] for number in range(200)))
+            end()
+            source.start()
+        self.await_archived()
+        self.assertEqual(len(self.listed()), 1, self.tool("backup", "list", self.folder))
+        copy = self.connect(target)
+        for time_ms, length in moments:
+            self.restore(target, at(time_ms), "--replace")
+            self.assertEqual(copy.integer("LLEN", "log"), length)
+        self.restore(target, "--replace")
+        self.assert_same(source, target)
+
+    def test_writes_of_a_start_without_the_option_get_a_new_backup(self):
+        source, target = self.start_server("--backup-to", self.folder), self.start_server()
+        self.await_archived()
+        source.stop()
+        without = self.start_server(directory=source.directory)
+        run(self.connect(without), "SET key value")
+        without.stop()
+        # Earlier versions kept unarchived writes there.
+        journal = pathlib.Path(source.directory, "backup-journal")
+        journal.mkdir()
+        (journal / "0000000000000000").write_bytes(b"entries")
+        source.start()
+        source.await_log("the archive of backup 1 ends at")
+        source.await_log("backup-journal of an earlier version")
+        self.assertFalse(journal.exists())
         self.await_archived()
         self.restore(target)
         self.assert_same(source, target)

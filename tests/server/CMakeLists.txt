@@ -51,6 +51,10 @@ syntropy_test(
   LINK memory_engine syntropy_dispatch)
 
 syntropy_test(
+  archive_tests SOURCES backup/node_source_test.cc ../support/test_services.cc
+  LINK memory_engine syntropy_node_archiver syntropy_node syntropy::jemalloc)
+
+syntropy_test(
   store_tests SOURCES node/disk_reserve_test.cc node/open_store_test.cc
   LINK memory_engine syntropy_node syntropy::jemalloc)
 

@@ -145,15 +145,7 @@ void backup_keep_command(Call& call) {
   const std::shared_ptr<BackupSession> session = backup_session_of(call);
   const std::optional<uint64_t> offset = session ? unsigned_argument(call, 2) : std::nullopt;
   if (!offset) return;
-  if (call.argc() > 4) return reply_syntax_error(call);
-  std::optional<SlotRanges> slots;
-  if (call.argc() == 4) {
-    ByteReader bytes(call.args[3]);
-    Result<SlotRanges> decoded = SlotRanges::decode(&bytes);
-    if (!decoded.ok()) return call.reply.error("ERR expected slots as BACKUP CHANGES gives them");
-    slots = *std::move(decoded);
-  }
-  const Result<BackupSession::Standing> standing = session->keep_from(*offset, slots);
+  const Result<BackupSession::Standing> standing = session->keep_from(*offset);
   if (!standing.ok()) return reply_backup_error(call, standing.status());
   call.server.health->machines().note_archiver(/*is_standby=*/true,
                                                call.server.clock.monotonic_us() / 1000);
@@ -210,8 +202,8 @@ constexpr CommandSpec kBackupSteps[] = {
     backup_step("copied", 2, kWorker, backup_copied_command, "Releases the frozen rows."),
     backup_step("help", 2, 0, help_command, "Lists the subcommands."),
     backup_step("hold", 2, 0, backup_hold_command, "Pauses writes for at most a second."),
-    backup_step("keep", -3, kWorker, backup_keep_command,
-                "Has a standby forget the commits up to an offset.", "offset [slots]"),
+    backup_step("keep", 3, kWorker, backup_keep_command,
+                "Lets a standby remove its log up to an offset.", "offset"),
     backup_step("note", -3, kWorker, backup_note_command,
                 "Tells the node of the newest moment that a backup holds.",
                 "unix-time-milliseconds [point]"),
@@ -220,7 +212,7 @@ constexpr CommandSpec kBackupSteps[] = {
                 "[FOLLOW|STANDBY] FORMAT format"),
     backup_step("release", 3, 0, backup_release_command, "Ends the pause of BACKUP HOLD.", "token"),
     backup_step("resume", 4, kWorker, backup_resume_command,
-                "Goes on with the record of a standby that was promoted.", "point slots"),
+                "Goes on with the log of a standby that was promoted.", "point slots"),
     backup_step("rows", 5, kWorker, backup_rows_command,
                 "Returns the next frozen rows that the client lacks.", "from to hashes",
                 "O(N) where N is the number of rows read"),

@@ -7,7 +7,6 @@
 #include "server/cluster/cluster.h"
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
-#include "server/services/replica_feed.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/log/backup_item.h"
@@ -20,7 +19,6 @@ namespace {
 
 constexpr size_t kBackupPageBytes = size_t{1} << 20;
 constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what isn't sent
-constexpr uint64_t kMostClockStepBackMs = 1000;
 
 SlotRanges slots_of_own_shard(const Routing& routing) {
   const NodeId primary = routing.primary ? routing.primary : routing.self;
@@ -40,11 +38,6 @@ bool may_be_replaced(const ServerContext& server) {
          !server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
 }
 
-bool is_log_writer(const Keyspace& keyspace) {
-  const ReplicationLog* const log = keyspace.replication_log();
-  return log == nullptr || log->writer();
-}
-
 bool is_copying_redis(const ServerContext& server) {
   return upstream_of(server) == NodeState::Upstream::kCopying;
 }
@@ -58,8 +51,7 @@ Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode
   const auto routing = server.cluster == nullptr ? nullptr : server.cluster->gate().routing();
   const bool is_replica = routing != nullptr && routing->primary;
   if (mode == Mode::kStandby) {
-    const ReplicationLog* const log = server.keyspace.replication_log();
-    if (!is_replica || !routing->has_copy || log == nullptr || log->position().owed)
+    if (!is_replica || !routing->has_copy || archive_position(server.keyspace).owed)
       return Status::unavailable("this node is no replica with a whole copy");
     return slots_of_own_shard(*routing);
   }
@@ -71,29 +63,40 @@ Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode
 }
 
 BackupSession::~BackupSession() {
-  if (needs_lone_patches_) --keyspace_.interest().in_lone_patches;
+  if (!kept_) return;
+  keyspace_.engine().log()->remove_listener(this);
+  --keyspace_.interest().in_archive;
 }
 
-// At the moment of the frozen rows, before any other thread knows the session.
+// It may wait for a write-back, so the keyspace's lock must not be held.
+Status BackupSession::listen_to_log() {
+  CommitLog& log = *server_.engine.log();
+  if (Status added = log.add_listener(this, /*replays=*/false); !added.ok()) return added;
+  kept_.emplace(server_, log.state().applied);
+  ++keyspace_.interest().in_archive;
+  return {};
+}
+
+// At the moment of the frozen rows.
 Status BackupSession::begin(Mode mode, Start* start) {
   const Result<SlotRanges> slots = served_slots(server_, mode);
   if (!slots.ok()) return slots.status();
+  const std::lock_guard lock(mutex_);
   mode_ = mode;
-  start->slots = slots_ = *slots;
-  if (const ReplicationLog* const log = keyspace_.replication_log()) position_ = log->position();
-  start->point = {position_.lineage(), position_.offset};
-  whole_from_ = start->point.offset;
-  record_.reset(*slots, start->point.offset);
-  start->time_ms = started_ms_ = taken_ms_ = now_ms_ = server_.clock.wall_ms();
+  start->slots = saved_slots_ = slots_ = *slots;
+  const LogPosition position = archive_position(keyspace_);
+  start->point = {position.lineage(), position.offset};
+  start->time_ms = started_ms_ = taken_ms_ = server_.clock.wall_ms();
   put_database_numbers(keyspace_.database_mapping(), &start->items);
   if (mode == Mode::kRows) {
     ended_ = Status::invalid_argument("send BACKUP OPEN FOLLOW first");
-  } else {
-    keyspace_.spools().spoil_open();
-    recorder_ = RowRecorder(mode == Mode::kStandby ? SlotRanges() : *slots);
-    needs_lone_patches_ = mode == Mode::kStandby;
-    if (needs_lone_patches_) ++keyspace_.interest().in_lone_patches;
+    return {};
   }
+  seen_ = taken_ = same_slots_from_ = server_.engine.log()->state().applied;
+  if (mode == Mode::kStandby) return {};
+  // The archive would lack the first chunks of a long write that is being spooled.
+  keyspace_.spools().spoil_open();
+  reader_.emplace(keyspace_, ArchiveReader::Start{seen_, start->point, *slots, start->time_ms});
   return {};
 }
 
@@ -103,11 +106,6 @@ Status BackupSession::freeze(const std::function<Status()>& begin, Start* start)
   if (!rows.ok()) return rows.status();
   if (!begun.ok()) return begun;
   rows_ = *std::move(rows);
-  {
-    const RowCoverage& coverage = rows_.coverage;
-    const std::lock_guard lock(mutex_);
-    recorder_.set_drained_ms(std::max(coverage.watermark.expires_at_ms, coverage.overrun.until_ms));
-  }
   Tick tick(keyspace_);
   tick.read_from(*rows_.snapshot, 0);
   walk_saved_library_rows(tick, [&](std::string_view key, std::string_view value) {
@@ -122,19 +120,18 @@ Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t
   const auto session = std::make_shared<BackupSession>(server, server.clients.find(client));
   if (!session->client_) return Status::unavailable("the connection is closed");
   Start start;
-  const auto begin = [&] {
-    Status begun = session->begin(mode, &start);
-    if (begun.ok()) server.feed->set_tap(session->client_, session);
-    return begun;
-  };
-  Status opened;
+  const auto begin = [&] { return session->begin(mode, &start); };
+  Status opened = mode == Mode::kRows ? Status() : session->listen_to_log();
+  if (!opened.ok()) return opened;
   // The archive has the earlier records of a pending spool from the primary.
   if (mode == Mode::kStandby) {
     server.keyspace.between_commits([&] { opened = begin(); });
   } else {
     opened = session->freeze(begin, &start);
   }
-  return opened.ok() ? Result<Start>(std::move(start)) : opened;
+  if (!opened.ok()) return opened;
+  server.feed->set_tap(session->client_, session);
+  return start;
 }
 
 Result<BackupSession::Start> BackupSession::open_rows(const std::function<void(Start&)>& frozen) {
@@ -158,7 +155,7 @@ bool BackupSession::belongs_in_backup(const RowKeyView& key, const RowView& row,
                                       std::string_view row_key) const {
   const RowCoverage& coverage = rows_.coverage;
   const bool is_key = key.db < server_.keyspace.databases() && !is_library_row(row_key);
-  if (!is_key && !RowRecorder::saves_feed_row(row_key, slots_)) return false;
+  if (!is_key && !saves_feed_row(row_key, saved_slots_)) return false;
   if (row.kind == RowKind::kTombstone || row.version.stamp <= coverage.flush_stamp(key.db))
     return false;
   return !key.subkey.empty() || row.expires_at_ms == 0 || coverage.overrun.returns ||
@@ -183,7 +180,7 @@ Result<BackupPage> BackupSession::read_rows(std::string_view from, std::string_v
     if (!key.ok() || !row.ok() || !check_row(*key, *row).ok())
       return Status::corruption("a row is damaged: run 'syntropy verify' on this node");
     if (!belongs_in_backup(*key, *row, row_key)) return Status();
-    const std::optional<std::string> plain = RowRecorder::plain_row(value);
+    const std::optional<std::string> plain = plain_backup_row(value);
     const std::string_view sent = plain ? std::string_view(*plain) : value;
     const uint64_t hash = backup_row_hash(row_key, sent);
     page.digest += hash;
@@ -208,12 +205,11 @@ Result<BackupPage> BackupSession::read_rows(std::string_view from, std::string_v
   return page;
 }
 
-void BackupSession::end_recording(std::string why) {
-  if (ended_.ok()) ended_ = Status::unavailable(std::move(why));
+Status BackupSession::end_following(Status why) {
+  if (ended_.ok()) ended_ = std::move(why);
   is_demoted_ = false;
-  record_.reset({}, 0);
-  std::string().swap(staged_);
   brake_.reset();
+  return ended_;
 }
 
 Status BackupSession::why_ended() const {
@@ -223,48 +219,37 @@ Status BackupSession::why_ended() const {
 void BackupSession::check_routing(const Routing& routing) {
   SlotRanges slots = slots_of_own_shard(routing);
   if (slots == slots_) return;
-  is_abreast_ = false;
-  // During a failover, the node that a replica takes for its primary has no slots for a moment.
-  if (mode_ == Mode::kStandby && slots.empty()) return;
+  if (mode_ == Mode::kStandby) {
+    // During a failover, the node that a replica takes for its primary has no slots for a moment.
+    if (slots.empty()) return;
+    // A replica learns of new slots by gossip, so it can't tell at which commit they have changed.
+    same_slots_from_ = seen_;
+  } else {
+    slot_changes_.push_back({seen_, server_.clock.wall_ms(), slots});
+  }
   slots_ = std::move(slots);
-  recorder_.keep_slots(slots_);
-  record_.change_slots(now_ms_, slots_);
-  // A replica learns of new slots by gossip, and may have passed over their first commits.
-  whole_from_ = record_.offset();
 }
 
 // Each commit asks, so slots that leave and return between two requests are noticed.
-bool BackupSession::is_recording() {
+bool BackupSession::is_following() {
   if (!ended_.ok() || client_->shared.closing) return false;
-  const uint64_t wall_ms = server_.clock.wall_ms();
-  if (wall_ms + kMostClockStepBackMs < now_ms_) end_recording("this node's clock was set back");
-  now_ms_ = std::max(now_ms_, wall_ms);
-  if (is_copying_redis(server_)) end_recording("this node is loading a new copy of its data");
-  if (server_.cluster == nullptr) return ended_.ok();
+  if (is_copying_redis(server_))
+    return end_following(Status::unavailable("this node is loading a new copy of its data")).ok();
+  if (server_.cluster == nullptr) return true;
   const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
-  if (ended_.ok() && mode_ != Mode::kStandby && (routing->primary || !is_log_writer(keyspace_))) {
+  if (mode_ != Mode::kStandby && (routing->primary || !writes_own_log(keyspace_))) {
     ended_ = Status::unavailable("this node is no longer a primary");
     is_demoted_ = true;
+    return false;
   }
-  if (ended_.ok() && std::exchange(checked_, routing->serial) != routing->serial) {
-    check_routing(*routing);
-  }
-  return ended_.ok();
-}
-
-void BackupSession::committing(const CommitView& commit) {
-  const std::lock_guard lock(mutex_);
-  if (!is_recording()) return;
-  if (!is_log_writer(keyspace_) && !is_abreast_) recorder_.keep_slots({});
-  const size_t room_bytes = kMostPendingBytes - std::min(kMostPendingBytes, record_.bytes());
-  if (!recorder_.add_commit(keyspace_, commit, slots_, room_bytes, &staged_))
-    end_recording("more than 256 MiB of changes were waiting for the archiver");
+  if (std::exchange(checked_, routing->serial) != routing->serial) check_routing(*routing);
+  return true;
 }
 
 // An archiver that hangs must not keep the keys of spools locked.
 void BackupSession::update_brake() {
-  const bool is_behind = mode_ != Mode::kStandby && record_.bytes() > kBrakeBytes &&
-                         now_ms_ < taken_ms_ + kBrakeTimeoutMs;
+  const bool is_behind = mode_ == Mode::kFollow && ended_.ok() && seen_ > taken_ + kBrakeBytes &&
+                         keyspace_.clock().wall_ms() < taken_ms_ + kBrakeTimeoutMs;
   if (!is_behind) {
     brake_.reset();
   } else if (!brake_) {
@@ -272,84 +257,95 @@ void BackupSession::update_brake() {
   }
 }
 
-void BackupSession::committed(const CommitView& commit, bool written) {
-  if (!commit.has_writes()) return;
+void BackupSession::applied(const AppliedCommit& commit) {
   const std::lock_guard lock(mutex_);
-  std::string items = std::exchange(staged_, {});
-  if (!ended_.ok()) brake_.reset();
-  if (!written || !ended_.ok()) return;
-  const ReplicationLog* const log = keyspace_.replication_log();
-  const uint64_t offset = log == nullptr ? 0 : log->offset();
-  // Rows that a replica copies have no place in the log, so nobody can tell which the archiver has.
-  if (mode_ == Mode::kStandby && !items.empty() && offset <= record_.offset())
-    return end_recording("this node has taken rows from outside its primary's log");
-  if (mode_ == Mode::kStandby && offset < record_.offset())
-    return end_recording("this node has writes that its primary's log lacks");
-  record_.add(now_ms_, offset, std::move(items));
+  if (mode_ == Mode::kRows) return;  // the session has yet to begin
+  if (is_following()) seen_ = commit.end;
   update_brake();
 }
 
-void BackupSession::rows_reset(KilledRows killed) {
-  if (killed != KilledRows::kAll) return;
-  const std::lock_guard lock(mutex_);
-  end_recording("this node has discarded its data");
-}
-
-// Only while this node writes the log is its history that of the recorded commits.
-LogPoint BackupSession::point_at(uint64_t offset) {
-  if (const ReplicationLog* const log = keyspace_.replication_log();
-      log != nullptr && ended_.ok()) {
-    LogPosition present = log->position();
-    if (log->writer()) position_ = std::move(present);
-  }
-  position_.offset = offset;
-  return {position_.lineage(), offset};
+void BackupSession::tend() {
+  if (!kept_) return;
+  std::unique_lock lock(mutex_);
+  update_brake();
+  const bool needs_log = ended_.ok() || is_demoted_;
+  lock.unlock();
+  needs_log ? kept_->tend() : kept_->keep_from(server_.engine.log()->state().end);
 }
 
 Result<BackupSession::Changes> BackupSession::take_changes() {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (mode_ == Mode::kStandby) return Status::invalid_argument("send BACKUP RESUME first");
-  const bool records = is_recording();
-  if (!records && (!is_demoted_ || record_.bytes() == 0)) return why_ended();
-  CommitRecord::Chunk chunk = record_.take();
-  taken_ms_ = now_ms_;
+  const uint64_t now_ms = server_.clock.wall_ms();
+  const bool follows = is_following();
+  if (!follows && (!is_demoted_ || (taken_ >= seen_ && slot_changes_.empty()))) return why_ended();
+  // All commits of one reply were made while the node had the same slots.
+  Changes changes;
+  if (!slot_changes_.empty() && slot_changes_.front().offset <= taken_) {
+    changes.items += reader_->change_slots(std::move(slot_changes_.front().slots),
+                                           slot_changes_.front().time_ms);
+    slot_changes_.pop_front();
+  }
+  const std::optional<uint64_t> change_at =
+      slot_changes_.empty() ? std::nullopt : std::optional(slot_changes_.front().offset);
+  // The archive takes nothing that a failover could still discard.
+  const uint64_t committed = server_.engine.log()->state().committed;
+  const ArchiveReader::Bounds bounds{.now_ms = now_ms,
+                                     .end = change_at ? UINT64_MAX : seen_,
+                                     .max_offset = std::min(committed, change_at.value_or(seen_))};
+  lock.unlock();
+
+  const Result<ArchiveReader::Chunk> chunk = reader_->read(bounds);
+  if (chunk.ok()) kept_->keep_from(reader_->offset());
+  lock.lock();
+  if (!chunk.ok()) return end_following(Status::unavailable(std::string(chunk.status().message())));
+  const bool is_held_up = !chunk->has_more && reader_->offset() < change_at.value_or(seen_);
+  // A former primary may never learn that its last commits count. Its successor has them if they do.
+  if (is_held_up && !follows) is_demoted_ = false;
+  // The restart of the log has joined commits from both sides of the change.
+  if (is_held_up && change_at && *change_at <= committed && server_.engine.health().ok())
+    return end_following(Status::unavailable("this node's disk has failed while slots moved"));
+  taken_ = reader_->offset();
+  taken_ms_ = now_ms;
   update_brake();
-  Changes changes{.items = std::move(chunk.items),
-                  .has_more = chunk.next_ms.has_value(),
-                  .point = point_at(chunk.offset),
-                  .slots = std::move(chunk.slots)};
-  // If it was replaced, another node takes writes that aren't recorded.
-  if (records && !may_be_replaced(server_))
-    changes.complete_ms = chunk.next_ms.value_or(now_ms_) - 1;
+  changes.items += chunk->items;
+  changes.has_more = chunk->has_more || (change_at && *change_at <= taken_);
+  changes.point = reader_->point();
+  changes.slots = reader_->slots();
+  // If it was replaced, another node takes writes that this log lacks.
+  if (follows && !may_be_replaced(server_)) changes.complete_ms = chunk->complete_ms;
   return changes;
 }
 
-Result<BackupSession::Standing> BackupSession::keep_from(uint64_t offset,
-                                                         const std::optional<SlotRanges>& slots) {
-  const std::lock_guard lock(mutex_);
-  if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
-  if (!is_recording()) return why_ended();
-  record_.discard_up_to(offset);
-  whole_from_ = std::max(whole_from_, offset);
-  // A standby that is behind may yet get rows that the primary has not archived: rows from before the
-  // backup, or of slots that were not the primary's yet.
-  is_abreast_ = slots == slots_ && record_.offset() >= offset;
-  const Result<SlotRanges> served = served_slots(server_, Mode::kRows);
-  return Standing{record_.offset(), served.ok() && is_log_writer(keyspace_)};
+Result<BackupSession::Standing> BackupSession::keep_from(uint64_t point_offset) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
+    if (!is_following()) return why_ended();
+  }
+  // If the log doesn't reach back that far, it may do so for a later point.
+  if (const Result<uint64_t> offset = kept_->find(point_offset); offset.ok())
+    kept_->keep_from(*offset);
+  const bool is_primary = served_slots(server_, Mode::kRows).ok() && writes_own_log(keyspace_);
+  return Standing{archive_position(keyspace_).offset, is_primary};
 }
 
 Status BackupSession::resume(const LogPoint& from, const SlotRanges& slots) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
-  if (!is_recording()) return why_ended();
-  if (!is_log_writer(keyspace_)) return Status::unavailable("this node is not a primary");
-  if (!keyspace_.replication_log()->position().contains(from))
+  lock.unlock();
+  if (!writes_own_log(keyspace_)) return Status::unavailable("this node is not a primary");
+  if (!archive_position(keyspace_).contains(from))
     return Status::unavailable("this node lacks writes of the former primary that are archived");
-  if (from.offset < whole_from_ || slots != slots_)
-    return Status::unavailable("this node's record does not reach back to the last archived write");
-  record_.discard_up_to(from.offset);
-  whole_from_ = from.offset;
+  const Result<uint64_t> offset = kept_->find(from.offset);
+  lock.lock();
+  if (!is_following()) return why_ended();
+  if (!offset.ok() || *offset < same_slots_from_ || slots != slots_)
+    return Status::unavailable("this node's log does not reach back to the last archived write");
   mode_ = Mode::kFollow;
+  taken_ = *offset;
+  lock.unlock();
+  reader_.emplace(keyspace_, ArchiveReader::Start{*offset, from, slots});
   return {};
 }
 

@@ -1,18 +1,21 @@
 // BackupSession: what BACKUP OPEN begins on a connection. It has the rows of the node's slots as of one
-// moment, and may record all later commits (docs/internals/backup-format.md).
+// moment, and may follow all later commits (docs/internals/backup-format.md). It reads those from the write-ahead
+// log (backup_log_reader.h), and keeps the log on disk until the client has taken them.
 //
-// A replica can stand by: it records too, and forgets what the archiver has from the primary. If it is
-// promoted, the archiver goes on with its record.
+// A replica can stand by: it keeps the log from where the archive ends. If it is promoted, the archiver goes on
+// with that log.
 //
-// The record has patches (row_recorder.h) and the records of spools.
+// The log doesn't say which slots the shard had. So the session looks at the routing with each commit, and notes
+// the offsets at which the slots change.
 //
 // Invariant: take_changes() gives every commit since that moment, in order, or fails from then on.
-// After resume(), that moment is the given point of the replication log.
+// After resume(), that moment is the given point.
 //
-// Thread safety: one command at a time, beside commits on any thread.
+// Thread safety: one command at a time, beside commits and tend() on any thread.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -20,13 +23,14 @@
 #include <string>
 #include <string_view>
 
-#include "server/commands/server/commit_record.h"
-#include "server/commands/server/row_recorder.h"
+#include "server/commands/server/backup_kept_log.h"
+#include "server/commands/server/backup_log_reader.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
+#include "server/services/replica_feed.h"
 #include "storage/base/slot_ranges.h"
-#include "storage/engine/lineage.h"
-#include "storage/keyspace/commit/commit_listener.h"
+#include "storage/engine/commit_log.h"
+#include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/log/backup_item.h"
 
@@ -36,23 +40,21 @@ struct Routing;
 
 std::span<const CommandSpec> backup_commands();
 
-class BackupSession final : public CommitListener {
+class BackupSession final : public ReplicaFeed::Tap, private LogListener {
  public:
-  /// If more changes than this wait for the client, the recording ends.
-  static constexpr size_t kMostPendingBytes = size_t{256} << 20;
-  /// If more than this wait, spools are slowed down, unless the client has taken none for kBrakeTimeoutMs.
+  /// If more of the log waits for the client, spools are slowed down, unless it has taken none for kBrakeTimeoutMs.
   static constexpr size_t kBrakeBytes = size_t{16} << 20;
   static constexpr uint64_t kBrakeTimeoutMs = 10'000;
 
   enum class Mode : uint8_t {
-    kRows,     // records nothing
-    kFollow,   // records until the node is a replica
+    kRows,     // follows no commits
+    kFollow,   // follows them until the node is a replica
     kStandby,  // on a replica, without rows; resume() makes it kFollow
   };
 
   struct Start {
     uint64_t time_ms = 0;  // Unix time
-    LogPoint point;        // of the replication log, if there is one
+    LogPoint point;        // of that moment (backup_kept_log.h)
     SlotRanges slots;
     std::string items;  // the numbers of the databases, and the libraries of functions
   };
@@ -64,7 +66,7 @@ class BackupSession final : public CommitListener {
     SlotRanges slots;  // of these commits
   };
   struct Standing {
-    uint64_t offset = 0;  // of the replication log
+    uint64_t offset = 0;  // of the point at which the standby stands
     bool is_primary = false;
   };
 
@@ -79,7 +81,7 @@ class BackupSession final : public CommitListener {
   BackupSession& operator=(const BackupSession&) = delete;
   /// Replaces the client's session. Errors: those of served_slots() and of the engine. Reads the disk.
   static Result<Start> open(ServerContext& server, uint64_t client, Mode mode);
-  /// For a session without a client, which records nothing. `frozen` is called at the moment of the rows,
+  /// For a session without a client, which follows no commits. `frozen` is called at the moment of the rows,
   /// while nothing is committed. Errors as open().
   Result<Start> open_rows(const std::function<void(Start&)>& frozen);
   /// Null if the client has none.
@@ -90,52 +92,58 @@ class BackupSession final : public CommitListener {
   Result<BackupPage> read_rows(std::string_view from, std::string_view to, std::string_view hashes);
   /// Lets the engine remove what was replaced since the start.
   void close_rows() { rows_ = {}; }
-  /// The oldest changes, about 8 MiB at most. The error says why the recording has ended.
+  /// The oldest changes, about 8 MiB at most. The error says why the session follows no more. Reads the disk.
   Result<Changes> take_changes();
-  /// Of a standby: the archive has the commits up to `offset`, so they are forgotten. `slots`: those of the
-  /// shard at that offset. Without them, the standby records whole rows. Errors as take_changes().
-  Result<Standing> keep_from(uint64_t offset, const std::optional<SlotRanges>& slots);
+  /// Of a standby: the archive has the commits up to the point with that offset, so their log may go. Errors as
+  /// take_changes(). Reads the disk.
+  Result<Standing> keep_from(uint64_t point_offset);
   /// Of a standby that was promoted: goes on behind `from`, where the shard had `slots`. kUnavailable:
-  /// this node's record doesn't continue there.
+  /// this node's log doesn't continue there. Reads the disk.
   Status resume(const LogPoint& from, const SlotRanges& slots);
 
-  void committing(const CommitView& commit) override;
-  void committed(const CommitView& commit, bool written) override;
-  void rows_reset(KilledRows killed) override;
+  void tend() override;
 
  private:
+  /// The commits from `offset` on are of these slots.
+  struct SlotChange {
+    uint64_t offset = 0;
+    uint64_t time_ms = 0;  // Unix time
+    SlotRanges slots = {};
+  };
+
+  void applied(const AppliedCommit& commit) override;
   bool belongs_in_backup(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
   Status freeze(const std::function<Status()>& begin, Start* start);
   Status begin(Mode mode, Start* start);
+  Status listen_to_log();
   // With the mutex held.
   void update_brake();
-  bool is_recording();
+  bool is_following();
   void check_routing(const Routing& routing);
-  void end_recording(std::string why);
+  Status end_following(Status why);
   Status why_ended() const;
-  LogPoint point_at(uint64_t offset);
 
   ServerContext& server_;
   Keyspace& keyspace_;  // it outlives the feed, which may hold this session longer than the context
   const std::shared_ptr<Client> client_;
   FrozenRows rows_;
+  SlotRanges saved_slots_;  // of rows_
   uint64_t started_ms_ = 0;
-  bool needs_lone_patches_ = false;  // it began as a standby; counted in KeyInterest
+  /// Set while the session is a listener of the log, and is counted in KeyInterest::in_archive.
+  std::optional<KeptLog> kept_;
+  std::optional<ArchiveReader> reader_;  // only for commands; unset while it stands by
 
-  std::mutex mutex_;  // guards all below
+  std::mutex mutex_;  // guards all below; commits wait for it, so it is never held over a read
   Mode mode_ = Mode::kRows;
-  SlotRanges slots_;
-  Status ended_;             // ok while it records
-  bool is_demoted_ = false;  // it has ended, and the record is still given out
-  LogPosition position_;     // as last seen while this node wrote the log
-  uint64_t whole_from_ = 0;  // of a standby: the offset behind which its record lacks nothing
-  bool is_abreast_ = false;  // of a standby: the archive has the rows that the log brings next
-  std::optional<uint64_t> checked_;  // serial of the last Routing in which the node had slots_
-  uint64_t now_ms_ = 0;              // Unix time that never goes back
-  uint64_t taken_ms_ = 0;            // now_ms_ when the client last took changes
-  std::string staged_;               // the items of the commit that is under way
-  RowRecorder recorder_;
-  CommitRecord record_;
+  Status ended_;             // ok while it follows
+  bool is_demoted_ = false;  // it has ended, and the commits up to seen_ are still given out
+  uint64_t seen_ = 0;        // offset: the routing was looked at for all commits up to here
+  SlotRanges slots_;         // at seen_
+  std::deque<SlotChange> slot_changes_;  // that the reader has yet to reach
+  uint64_t same_slots_from_ = 0;         // of a standby: the offset since which it knows of slots_
+  std::optional<uint64_t> checked_;      // serial of the last Routing in which the node had slots_
+  uint64_t taken_ = 0;                   // offset up to which the client has taken the commits
+  uint64_t taken_ms_ = 0;                // Unix time at which it last took some
   std::optional<SpoolTable::Brake> brake_;
 };
 

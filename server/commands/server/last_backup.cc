@@ -5,20 +5,19 @@
 #include "server/services/health/health_board.h"
 #include "storage/base/clock.h"
 #include "storage/engine/engine.h"
-#include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
 namespace {
 
-std::string last_backup_record_key() { return meta_key("backup/last"); }
+constexpr std::string_view kLastBackupRecord = "backup/last";
 
 }  // namespace
 
 void load_last_backup(const ServerContext& server) {
-  std::string record;
-  if (!server.engine.get(last_backup_record_key(), ReadTier::kDisk, &record).ok()) return;
-  if (const Result<uint64_t> time_ms = decode_u64(record); time_ms.ok())
+  const auto record = server.engine.get_own(kLastBackupRecord);
+  if (!record.ok() || !*record) return;
+  if (const Result<uint64_t> time_ms = decode_u64(**record); time_ms.ok())
     server.health->set_last_backup_ms(*time_ms);
 }
 
@@ -35,9 +34,7 @@ Status note_last_backup(const ServerContext& server, uint64_t time_ms,
   }
   // A primary sends a note every second, which would keep an idle disk busy.
   if (point && is_recent) return {};
-  const std::unique_ptr<EngineBatch> batch = server.engine.new_batch();
-  batch->put(last_backup_record_key(), encode_u64(time_ms));
-  return server.engine.write(*batch);
+  return server.engine.put_own(kLastBackupRecord, encode_u64(time_ms));
 }
 
 }  // namespace syntropy

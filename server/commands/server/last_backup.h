@@ -1,7 +1,7 @@
 // The newest moment that a backup holds, as an archiver has told this node. It is on the node's
 // HealthBoard, and in the store for the next start.
 //
-// Thread safety: any thread that may read the disk.
+// Thread safety: any thread that may wait for the disk.
 #pragma once
 
 #include <cstdint>

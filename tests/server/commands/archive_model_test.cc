@@ -1,4 +1,4 @@
-// What a node records for an archiver leads to the node's rows: at any moment, with patches and spools,
+// What a node's log gives to an archiver leads to the node's rows: at any moment, with patches and spools,
 // and over a failover to a standby.
 #include <gtest/gtest.h>
 
@@ -14,12 +14,14 @@
 #include "server/services/replica_feed.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/merge/log_applier.h"
+#include "storage/merge/row_merger.h"
 #include "storage/merge/sites/site_rows.h"
 #include "storage/types/types.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
 #include "tests/server/dispatch/random_writes.h"
 #include "tests/server/dispatch/spooling_node.h"
+#include "tests/support/memory_disk.h"
 #include "tests/support/soak.h"
 #include "tools/cli/backup/archived_rows.h"
 
@@ -29,6 +31,8 @@ namespace {
 using namespace testing;  // NOLINT: the vocabulary of these tests
 
 using RowMap = std::map<std::string, std::string, std::less<>>;
+
+constexpr uint64_t kShortSegmentBytes = 32 << 10;
 
 size_t count_items(std::string_view items, BackupItem::Kind kind) {
   return static_cast<size_t>(
@@ -113,6 +117,7 @@ class ArchivedNode : public SpoolingNode {
     ASSERT_TRUE(PartSweeper(*keyspace).step().ok());
   }
 
+  bool has_chains() { return engine.disk().chained_bytes() != 0; }
   LogApplier applier() { return LogApplier(*keyspace); }
   ReplicationLog& log() { return *keyspace->replication_log(); }
 
@@ -181,9 +186,10 @@ RowMap saved_rows(BackupSession& session) {
 std::string all_changes(BackupSession& session) {
   std::string items;
   for (bool has_more = true; has_more;) {
-    const BackupSession::Changes changes = *session.take_changes();
-    items += changes.items;
-    has_more = changes.has_more;
+    const Result<BackupSession::Changes> changes = session.take_changes();
+    EXPECT_TRUE(changes.ok()) << changes.status().message();
+    has_more = changes.ok() && changes->has_more;
+    if (changes.ok()) items += changes->items;
   }
   return items;
 }
@@ -192,10 +198,13 @@ TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
   size_t range_patches = 0;
   size_t element_patches = 0;
   size_t pending = 0;
+  size_t chained = 0;
   for (uint32_t seed = 1; seed <= quick_share(soak_rounds(12)) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     ArchivedNode node(seed, seed % 4 == 1 ? 1 << 20 : 256 << 20);  // a small cache has ghosts
     SeededRandom random(seed);
+    // Short segments have patch chains.
+    if (seed % 3 != 0) node.engine.log()->limit_segments(kShortSegmentBytes);
     if (seed % 2 == 0) {
       ASSERT_TRUE(node.keyspace->start_replication({}, LineageId::random(random)).ok());
     }
@@ -206,6 +215,7 @@ TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
     std::string items;
     for (int i = 0; i < 1500 && !HasFailure(); ++i) {
       node.write_randomly();
+      chained += node.has_chains() ? 1 : 0;
       if (node.random() % (node.pending() != 0 ? 8 : 100) != 0) continue;
       items += all_changes(session);
       const RowMap restored = restored_rows(saved, items);
@@ -221,38 +231,52 @@ TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
   EXPECT_GT(range_patches, 200U);
   EXPECT_GT(element_patches, 200U);
   EXPECT_GT(pending, 5U);
+  EXPECT_GT(chained, 0U);
 }
 
-// Records as the session of a standby does, which needs a cluster.
-struct CommitRecorder final : CommitListener {
-  explicit CommitRecorder(Keyspace& recorded) : keyspace(recorded) {
-    keyspace.listeners().add(this);
-  }
-  ~CommitRecorder() override { keyspace.listeners().remove(this); }
-
-  void committing(const CommitView& commit) override {
-    const ReplicationLog* const log = keyspace.replication_log();
-    const bool follows = log != nullptr && !log->writer();
-    recorder.begin_commit(commit.latest_stamp(),
-                          follows ? std::optional(log->staged_records()) : std::nullopt);
-    commit.for_each_spool_record([&](std::string_view key, std::string_view value) {
-      put_backup_item(&items, {BackupItem::Kind::kSpool, 0, key, value});
-    });
-    commit.for_each_as_written([&](const Overlay::Entry& entry) {
-      if (!entry.unchanged()) recorder.add(entry, commit.databases().flush_stamp(entry.db), &items);
-    });
-  }
-  void committed(const CommitView& commit, bool /*written*/) override {
-    const ReplicationLog* const log = keyspace.replication_log();
-    if (commit.has_writes())
-      record.add(1, log == nullptr ? 0 : log->offset(), std::exchange(items, {}));
+// Does what the session of a standby does, which needs a cluster.
+class StandbyLog {
+ public:
+  explicit StandbyLog(ArchivedNode& node)
+      : node_(node), kept_(node.context, node.engine.log()->state().applied) {
+    ++node.keyspace->interest().in_archive;
   }
 
-  Keyspace& keyspace;
-  RowRecorder recorder;
-  CommitRecord record;
-  std::string items;
+  /// The archive ends at that point. Errors as KeptLog::find().
+  Status keep_from(const LogPoint& point) {
+    const Result<uint64_t> offset = kept_.find(point.offset);
+    if (!offset.ok()) return offset.status();
+    kept_.keep_from(*offset);
+    start_ = {*offset, point, SlotRanges::all()};
+    return {};
+  }
+  /// The commits since the last call, or since that point.
+  std::string take(uint64_t max_point = UINT64_MAX) {
+    if (!reader_) reader_.emplace(*node_.keyspace, start_);
+    std::string items;
+    for (bool has_more = true; has_more;) {
+      const Result<ArchiveReader::Chunk> chunk =
+          reader_->read({.now_ms = node_.clock.wall_ms(),
+                         .end = node_.engine.log()->state().applied,
+                         .max_point = max_point});
+      EXPECT_TRUE(chunk.ok()) << chunk.status().message();
+      has_more = chunk.ok() && chunk->has_more;
+      if (chunk.ok()) items += chunk->items;
+    }
+    return items;
+  }
+
+ private:
+  ArchivedNode& node_;
+  KeptLog kept_;
+  ArchiveReader::Start start_;
+  std::optional<ArchiveReader> reader_;
 };
+
+LogPoint present_point(ArchivedNode& node) {
+  const LogPosition position = archive_position(*node.keyspace);
+  return {position.lineage(), position.offset};
+}
 
 // A primary and its replica, which takes several records at once.
 struct ArchivedPair {
@@ -294,20 +318,26 @@ TEST(ArchiveModel, StandbyGoesOnBehindAnyCommitOfItsPrimary) {
     SCOPED_TRACE(seed);
     ArchivedPair pair(seed);
     ArchivedNode& replica = pair.replica;
-    // Without it, the record is larger, and just as right.
-    if (seed % 4 != 0) ++replica.keyspace->interest().in_lone_patches;
+    if (seed % 4 != 0) {
+      pair.primary.engine.log()->limit_segments(kShortSegmentBytes);
+      replica.engine.log()->limit_segments(kShortSegmentBytes);
+    }
     pair.write(300, 10);
     BackupSession& session = pair.primary.open();
     const RowMap saved = saved_rows(session);
     pair.write(pair.primary.random() % 50, 10);
     pair.catch_up();
-    CommitRecorder standby(*replica.keyspace);
+    StandbyLog standby(replica);
     pair.write(pair.primary.random() % 300, 10);
+    std::string items = all_changes(session);
+    ASSERT_TRUE(standby.keep_from(present_point(pair.primary)).ok());
     // The archive ends among the records that the replica takes next.
     pair.write(40, 0);
-    std::string items = all_changes(session);
-    const uint64_t archived = pair.primary.log().offset();
+    items += all_changes(session);
+    const LogPoint archived = present_point(pair.primary);
     pair.write(40, 0);
+    pair.catch_up();
+    ASSERT_TRUE(standby.keep_from(archived).ok());
     for (int i = 0; i < 8 && !HasFailure(); ++i) {
       const bool is_promoted = i >= 4;
       if (i == 4) {
@@ -321,8 +351,7 @@ TEST(ArchiveModel, StandbyGoesOnBehindAnyCommitOfItsPrimary) {
       while ((is_promoted ? replica : pair.primary).step()) {
       }
       if (!is_promoted) pair.catch_up();
-      standby.record.discard_up_to(archived);
-      const std::string taken = standby.record.take().items;
+      const std::string taken = standby.take();
       (is_promoted ? own_patches : followed_patches) += count_patches(taken);
       items += taken;
       SCOPED_TRACE(i);
@@ -334,10 +363,11 @@ TEST(ArchiveModel, StandbyGoesOnBehindAnyCommitOfItsPrimary) {
   EXPECT_GT(own_patches, 5 * seeds);
 }
 
-// Each node removes flushed rows when it likes, and a log has no patch of such a row.
-TEST(ArchiveModel, StandbyPatchesOnlyWhatTheLogPatches) {
+// Each node removes flushed rows when it likes.
+TEST(ArchiveModel, StandbyPatchesNoFlushedRow) {
   ArchivedPair pair(1);
-  CommitRecorder standby(*pair.replica.keyspace);
+  StandbyLog standby(pair.replica);
+  ASSERT_TRUE(standby.keep_from(present_point(pair.primary)).ok());
   const std::vector<Words> commands = {{"SET", "first", "commit"},
                                        {"SET", "long", std::string(5000, 'x')},
                                        {"SETRANGE", "long", "7", "y"},
@@ -346,23 +376,63 @@ TEST(ArchiveModel, StandbyPatchesOnlyWhatTheLogPatches) {
   for (const Words& command : commands) {
     pair.primary.ask(command);
     pair.catch_up();
-    EXPECT_EQ(count_patches(standby.record.take().items), command[0] == "SETRANGE" ? 1U : 0U);
+    EXPECT_EQ(count_patches(standby.take()), command[0] == "SETRANGE" ? 1U : 0U);
   }
 }
 
-TEST(ArchiveModel, PromotedStandbyRecordsTheFirstChangeOfARowWhole) {
+// The former primary may have taken a backup without that row, by a clock that was ahead.
+TEST(ArchiveModel, RowOfAnotherWriterThatExpiresSoonIsNoBase) {
+  ArchivedNode node;
+  node.engine.log()->limit_segments(4096);  // a row without a patch must not become a chain
+  const auto change = [&node](uint64_t life_ms) {
+    Tick tick(*node.keyspace);
+    tick.begin_command(node.clock.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    const std::string key = std::to_string(life_ms);
+    const std::string text(5000, 'x');
+    std::string row_key;
+    encode_row_key(0, key, {}, &row_key);
+    std::string row;
+    encode_row({RowKind::kString, {1, 99}, node.clock.wall_ms() + life_ms, text}, &row);
+    EXPECT_TRUE(RowMerger(tick).merge_row(row_key, row).ok() && tick.commit().ok());
+    BackupSession& session = node.open();
+    EXPECT_TRUE(node.engine.flush().ok());
+    node.ask({"SETRANGE", key, "7", "y"});
+    return count_patches(all_changes(session));
+  };
+  EXPECT_EQ(change(30'000), 0U);
+  EXPECT_EQ(change(90'000), 1U);
+}
+
+TEST(ArchiveModel, CommitWaitsForTheCommitPoint) {
   ArchivedPair pair(1);
-  CommitRecorder standby(*pair.replica.keyspace);
-  for (const char* const key : {"first", "long"}) {
-    pair.primary.ask({"SET", key, std::string(5000, 'x')});
-    pair.catch_up();
-  }
-  ASSERT_TRUE(pair.replica.applier().begin_lineage(LineageId::random(pair.lineages)).ok());
-  pair.replica.ask({"SET", "first", "as the primary"});
-  for (const size_t patches : {0, 1}) {
-    pair.replica.ask({"SETRANGE", "long", "7", std::to_string(patches)});
-    EXPECT_EQ(count_patches(standby.record.take().items), patches);
-  }
+  StandbyLog log(pair.primary);
+  ASSERT_TRUE(log.keep_from(present_point(pair.primary)).ok());
+  pair.primary.ask({"SET", "committed", "1"});
+  const uint64_t committed = pair.primary.log().offset();
+  pair.primary.ask({"SET", "uncommitted", "1"});
+  EXPECT_EQ(count_items(log.take(committed), BackupItem::Kind::kRow), 1U);
+  EXPECT_EQ(count_items(log.take(), BackupItem::Kind::kRow), 1U);
+}
+
+TEST(ArchiveModel, StandbyWhoseLogHasJumpedDoesNotGoOnFromBefore) {
+  ArchivedPair pair(1);
+  StandbyLog standby(pair.replica);
+  const auto write = [&pair](const char* key) {
+    pair.primary.ask({"SET", key, "v"});
+    return present_point(pair.primary);
+  };
+  const LogPoint before = write("followed");
+  pair.catch_up();
+  ASSERT_TRUE(standby.keep_from(before).ok());
+  const LogPoint skipped = write("skipped");
+  ASSERT_TRUE(pair.replica.applier()
+                  .follow(pair.primary.log().position().history, skipped.offset, {})
+                  .ok());
+  write("later");
+  pair.catch_up();
+  EXPECT_FALSE(standby.keep_from(before).ok());
+  EXPECT_TRUE(standby.keep_from(skipped).ok());
 }
 
 class ArchiveTest : public ::testing::Test {
@@ -429,14 +499,32 @@ TEST_F(ArchiveTest, RowThatTheBackupLeavesOutIsNoBase) {
   }
 }
 
-TEST_F(ArchiveTest, RowOfAGainedSlotIsWholeAtItsFirstChange) {
-  CommitRecorder node(*node_.keyspace);
-  node.recorder = RowRecorder(SlotRanges::all());
-  node.recorder.keep_slots({});
-  for (const char* const key : {"other", "long", "long"}) node_.ask({"SETRANGE", key, "7", key});
-  const std::string items = node.record.take().items;
-  EXPECT_EQ(count_items(items, BackupItem::Kind::kRow), 2U);
-  EXPECT_EQ(count_patches(items), 1U);
+// The log has such a row whole, or as a chain on a base that only the tables have.
+TEST_F(ArchiveTest, FirstChangeInEachSegmentIsAPatch) {
+  BackupSession& session = node_.open();
+  const RowMap saved = saved_rows(session);
+  for (const uint64_t segment_bytes : {0, 4096}) {
+    node_.engine.log()->limit_segments(segment_bytes);
+    ASSERT_TRUE(node_.engine.flush().ok());
+    node_.ask({"SETRANGE", "long", "7", std::to_string(segment_bytes)});
+    EXPECT_EQ(node_.has_chains(), segment_bytes != 0);
+  }
+  const std::string items = all_changes(session);
+  EXPECT_LT(items.size(), 200U);
+  expect_same_rows(restored_rows(saved, items), node_.stored_rows());
+}
+
+TEST_F(ArchiveTest, SwapComesBeforeTheFlushAndTheRowsOfItsCommit) {
+  using Kind = BackupItem::Kind;
+  BackupSession& session = node_.open();
+  for (const Words& command :
+       {Words{"MULTI"}, {"SWAPDB", "0", "1"}, {"FLUSHDB"}, {"SET", "key", "v"}, {"EXEC"}})
+    node_.ask(command);
+  const std::string changes = all_changes(session);
+  const std::vector<BackupItem> items = *parse_backup_items(changes);
+  std::vector<Kind> kinds;
+  std::ranges::transform(items, std::back_inserter(kinds), &BackupItem::kind);
+  EXPECT_EQ(kinds, (std::vector{Kind::kTime, Kind::kDatabases, Kind::kFlush, Kind::kRow}));
 }
 
 TEST_F(ArchiveTest, SpoolWhoseFirstChunksAreNotRecordedIsMadeAgain) {

@@ -3,11 +3,14 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <memory>
 #include <string>
+#include <tuple>
 
 #include "server/services/replica_feed.h"
 #include "storage/log/backup_item.h"
+#include "tests/support/fake_cluster.h"
 #include "tests/support/test_services.h"
 
 namespace syntropy {
@@ -29,8 +32,8 @@ class BackupSessionTest : public ::testing::Test {
     tick.put(0, key, RowKind::kString, "v", 0);
     return tick.commit();
   }
-  std::string archived_keys() {
-    const std::string changes = session_->take_changes()->items;
+  std::string archived_keys() { return keys_of(session_->take_changes()->items); }
+  static std::string keys_of(const std::string& changes) {
     const Result<std::vector<BackupItem>> items = parse_backup_items(changes);
     std::string keys;
     for (const BackupItem& item : *items) {
@@ -59,33 +62,72 @@ TEST_F(BackupSessionTest, PresentMillisecondIsNotComplete) {
   EXPECT_EQ(session_->take_changes()->complete_ms, node_.clock.wall_ms() - 1);
 }
 
-TEST(CommitRecordTest, ChunkHasOneSetOfSlots) {
-  const SlotRanges half{{0, 8191}};
-  CommitRecord record;
-  record.reset(SlotRanges::all(), 100);
-  record.add(1, 110, "first");
-  record.change_slots(2, half);
-  record.add(3, 120, "second");
-  record.add(4, 130, {});
-  const CommitRecord::Chunk before = record.take();
-  EXPECT_EQ(std::tuple(before.offset, before.slots, before.next_ms),
-            std::tuple(110, SlotRanges::all(), 2));
-  const CommitRecord::Chunk after = record.take();
-  EXPECT_EQ(std::tuple(after.offset, after.slots, after.next_ms.has_value()),
-            std::tuple(130, half, false));
-  EXPECT_TRUE(after.items.ends_with("second"));
-  EXPECT_EQ(record.bytes(), 0u);
+TEST_F(BackupSessionTest, CommitHasItsOwnTimeHoweverLateItIsRead) {
+  node_.clock.advance_ms(5);
+  const uint64_t written_ms = node_.clock.wall_ms();
+  ASSERT_TRUE(commit_key("key").ok());
+  node_.clock.advance_ms(5000);
+  const std::string changes = session_->take_changes()->items;
+  const BackupItem first = parse_backup_items(changes)->front();
+  EXPECT_EQ(std::tuple(first.kind, first.number), std::tuple(BackupItem::Kind::kTime, written_ms));
 }
 
-TEST(CommitRecordTest, StandbyKeepsTheCommitThatReachesBeyondTheArchive) {
-  CommitRecord record;
-  record.reset(SlotRanges::all(), 100);
-  record.add(1, 110, "archived");
-  record.add(2, 120, "in part");
-  record.discard_up_to(119);
-  const std::string items = record.take().items;
-  EXPECT_TRUE(items.ends_with("in part"));
-  EXPECT_EQ(items.find("archived"), items.npos);
+TEST_F(BackupSessionTest, SessionKeepsTheLogUntilItsClientIsGone) {
+  const CommitLog& log = *node_.engine.log();
+  const auto write_back = [&] {
+    EXPECT_TRUE(commit_key("key").ok() && node_.engine.flush().ok());
+    return log.state().begin;
+  };
+  const uint64_t begin = write_back();
+  EXPECT_EQ(write_back(), begin);
+  EXPECT_EQ(archived_keys(), "key key ");
+  session_.reset();
+  client_->shared.closing = true;
+  feed_.tend();
+  EXPECT_EQ(write_back(), log.state().written_back);
+  EXPECT_EQ(node_.keyspace->interest().in_archive, 0U);
+}
+
+class ShardSessionTest : public BackupSessionTest {
+ protected:
+  ShardSessionTest() { node_.context.cluster = &cluster_; }
+
+  void change_routing(const std::function<void(Routing&)>& change) {
+    Routing routing = cluster_.current_routing();
+    change(routing);
+    routing.serial = cluster_.gate().routing()->serial + 1;
+    cluster_.gate().publish(std::make_shared<const Routing>(std::move(routing)));
+  }
+
+  testing::FakeCluster cluster_{
+      {{.id = testing::node_id('1'), .slots = SlotRanges::all(), .epoch = 1, .port = 7001}}};
+};
+
+// The archiver asks only after the slot has left and returned.
+TEST_F(ShardSessionTest, ReplyHasOneSetOfSlots) {
+  const SlotRanges moved{{slot_of("moved"), slot_of("moved")}};
+  ASSERT_TRUE(commit_key("moved").ok());
+  change_routing([&](Routing& routing) { routing.given = moved; });
+  ASSERT_TRUE(commit_key("moved").ok() && commit_key("stays").ok());
+  change_routing([](Routing& routing) { routing.given = {}; });
+  ASSERT_TRUE(commit_key("moved").ok());
+  using Reply = std::tuple<std::string, uint32_t, bool>;
+  for (const Reply& expected :
+       {Reply("moved ", kSlotCount, true), Reply("stays ", kSlotCount - 1, true),
+        Reply("moved ", kSlotCount, false)}) {
+    const BackupSession::Changes changes = *session_->take_changes();
+    EXPECT_EQ(Reply(keys_of(changes.items), changes.slots.count(), changes.has_more), expected);
+  }
+}
+
+TEST_F(ShardSessionTest, FormerPrimaryGivesOnlyItsOwnCommits) {
+  ASSERT_TRUE(commit_key("own").ok());
+  change_routing([](Routing& routing) { routing.primary = testing::node_id('2'); });
+  ASSERT_TRUE(commit_key("followed").ok());
+  const BackupSession::Changes changes = *session_->take_changes();
+  EXPECT_EQ(std::tuple(keys_of(changes.items), changes.complete_ms),
+            std::tuple(std::string("own "), uint64_t{0}));
+  EXPECT_EQ(session_->take_changes().status().message(), "this node is no longer a primary");
 }
 
 }  // namespace

@@ -25,7 +25,6 @@ syntropy_test(
     value_repair_property_test.cc
     archived_rows_test.cc
     backup_replay_test.cc
-    journal_files_test.cc
   LINK memory_engine syntropy_follow syntropy::jemalloc)
 syntropy_lump_apart(endpoint_test.cc)
 

@@ -83,8 +83,7 @@ void RemoteChanges::ask_standbys(size_t index) {
   Shard& shard = shards_[index];
   std::optional<uint64_t> lowest;
   for (std::shared_ptr<BackupLink>& standby : std::exchange(shard.standbys, {})) {
-    RespCommand keep = {"BACKUP", "KEEP", std::to_string(order_.point(index).offset)};
-    order_.slots(index).encode(&keep.emplace_back());
+    const RespCommand keep = {"BACKUP", "KEEP", std::to_string(order_.point(index).offset)};
     const Result<RespReply> standing = standby->ask(keep, 2);
     if (!standing.ok()) continue;
     if (standing->elements[1].integer == 0) {
