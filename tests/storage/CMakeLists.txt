@@ -59,6 +59,10 @@ syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/sp
                                           engine/value_patch_test.cc
                                           engine/logged_model_test.cc engine/patch_chain_test.cc
               LINK memory_engine)
+syntropy_test(commit_log_tests SOURCES engine/commit_log_test.cc engine/commit_log_model_test.cc
+                                       engine/commit_log_files_test.cc engine/old_log_test.cc
+                                       ../support/fault_file_system.cc
+              LINK memory_engine)
 syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/ghost_rows_test.cc
                                    keyspace/cache_sets_test.cc keyspace/row_fetch_test.cc
                                    upkeep/part_sweeper_test.cc keyspace/keyspace_lock_test.cc
@@ -73,3 +77,4 @@ syntropy_test(in_place_tests SOURCES keyspace/in_place_model_test.cc keyspace/in
                                      keyspace/wide_rows_test.cc merge/element_patch_test.cc
                                      merge/replica_costs_test.cc
               LINK memory_engine syntropy_types syntropy_merge)
+add_subdirectory(own)

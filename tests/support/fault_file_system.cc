@@ -108,6 +108,13 @@ class FaultFileSystem::WritableFile final : public rocksdb::FSWritableFileOwnerW
                   IODebugContext* dbg) override {
     return Append(data, options, dbg);
   }
+  IOStatus Truncate(uint64_t size, const IOOptions& options, IODebugContext* dbg) override {
+    const IOStatus refused = owner_.check(FileOperation::kCreate, path_);
+    if (!refused.ok()) return refused;
+    owner_.note_truncation(path_, size);
+    size_ = size;
+    return target()->Truncate(size, options, dbg);
+  }
   IOStatus Sync(const IOOptions& options, IODebugContext* dbg) override {
     return sync([&] { return target()->Sync(options, dbg); });
   }
@@ -332,11 +339,25 @@ void FaultFileSystem::note_append(const std::string& path, uint64_t bytes) {
   if (fuse_ > 0 && file_kind(path) == fuse_kind_ && --fuse_ == 0) off_ = true;
 }
 
+void FaultFileSystem::note_truncation(const std::string& path, uint64_t size) {
+  const std::lock_guard lock(mutex_);
+  Content& content = contents_[path];
+  if (size < content.synced && content.uncut.empty()) {
+    content.uncut.resize(content.synced);
+    std::ifstream(path, std::ios::binary)
+        .read(content.uncut.data(), static_cast<std::streamsize>(content.synced));
+  }
+  content.size = size;
+  content.synced = std::min(content.synced, size);
+}
+
 void FaultFileSystem::note_sync(const std::string& path, uint64_t size) {
   const std::lock_guard lock(mutex_);
   ++syncs_[file_kind(path)];
   const auto content = contents_.find(path);  // absent when renamed or deleted meanwhile
-  if (content != contents_.end()) content->second.synced = std::max(content->second.synced, size);
+  if (content == contents_.end()) return;
+  content->second.synced = std::max(content->second.synced, size);
+  content->second.uncut.clear();
 }
 
 void FaultFileSystem::sync_names(const std::string& directory) {
@@ -394,7 +415,12 @@ void FaultFileSystem::undo_names() {
 
 void FaultFileSystem::cut_contents(Tail tail, Random& random) {
   for (auto& [path, content] : contents_) {
-    if (!fs::exists(path) || content.size <= content.synced) continue;
+    if (!fs::exists(path)) continue;
+    if (!content.uncut.empty()) {
+      std::ofstream(path, std::ios::binary) << content.uncut;
+      content = {.size = content.uncut.size(), .synced = content.uncut.size()};
+    }
+    if (content.size <= content.synced) continue;
     const uint64_t unsynced = content.size - content.synced;
     const uint64_t left = tail == Tail::kNone ? 0 : random.below(unsynced + 1);
     fs::resize_file(path, content.synced + left);

@@ -4,6 +4,7 @@
 // would be left in if the power went now:
 //   - of each file the bytes up to the last sync of it, and nothing of those after it (or, as the
 //     caller wishes, some of them: disks may have written any part);
+//   - a shorter length only if the file was synced since;
 //   - a new, renamed or deleted name only if its directory was synced since.
 //
 // Faults: fail() makes chosen operations on chosen files return an error until heal().
@@ -126,11 +127,13 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   struct Content {
     uint64_t size = 0;
     uint64_t synced = 0;
+    std::string uncut = {};  // the synced bytes before a truncation that is not synced
   };
 
   /// Ok, or the error that the operation shall meet. `fault`, when asked for, says which.
   IOStatus check(FileOperation operation, const std::string& path, Fault* fault = nullptr);
   void note_append(const std::string& path, uint64_t bytes);
+  void note_truncation(const std::string& path, uint64_t size);
   void note_sync(const std::string& path, uint64_t size);
   void sync_names(const std::string& directory);
   std::string keep(const std::string& path);

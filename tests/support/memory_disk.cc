@@ -1,23 +1,43 @@
 #include "tests/support/memory_disk.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <cassert>
 #include <utility>
 #include <vector>
 
-#include "storage/engine/wal/patch_chain.h"
-
 namespace syntropy::testing {
+namespace {
+
+constexpr uint64_t kLineageSalt = 0x6c696e65616765;
+
+// Answers get() with what the tables would have after the loss of power.
+class DurableTables final : public MemoryEngine {
+ public:
+  explicit DurableTables(const MemoryEngine& tables) : tables_(tables) {}
+
+  Status get(std::string_view key, ReadTier /*tier*/, std::string* value) override {
+    return tables_.get_durable(key, value);
+  }
+
+ private:
+  const MemoryEngine& tables_;
+};
+
+}  // namespace
 
 MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge)
+    : MemoryDisk(seed, purge, {.buffer_bytes = uint64_t{4096} << SeededRandom(seed).below(4)}) {}
+
+MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge, LoggedEngineOptions options)
     : random_(seed),
+      lineages_(seed ^ kLineageSalt),
       purge_(purge),
       guard_(purge != nullptr ? std::make_shared<PurgeGuard>(*purge) : nullptr),
-      options_{
-          .buffer_bytes = uint64_t{4096} << random_.below(4), .background = false, .purge = guard_},
+      options_(std::move(options)),
       tables_(std::make_shared<MemoryEngine>(guard_.get())) {
+  random_.next();  // the other constructor has used the first number
+  options_.background = false;
+  options_.purge = guard_;
   const Status opened = open();
   assert(opened.ok());
 }
@@ -34,6 +54,7 @@ Status MemoryDisk::open() {
   log_->mend();
   tables_->mend();
   engine_.reset();
+  options_.lineage = LineageId::random(lineages_);
   Result<std::unique_ptr<LoggedEngine>> opened = LoggedEngine::open(tables_, log_, options_);
   if (!opened.ok()) {
     open_read_only();
@@ -46,13 +67,35 @@ Status MemoryDisk::open() {
 
 void MemoryDisk::open_read_only() {
   is_running_ = false;
-  engine_ = *LoggedEngine::open_read_only(tables_, log_);
+  Result<std::unique_ptr<LoggedEngine>> opened = LoggedEngine::open_read_only(tables_, log_);
+  if (opened.ok()) engine_ = *std::move(opened);
+}
+
+void MemoryDisk::plan_end_after(std::optional<uint64_t> changes) {
+  std::function<void()> counter;
+  if (changes) counter = [this] { count_change(); };
+  log_->before_each_change(counter);
+  tables_->before_each_change(counter);
+  changes_left_ = changes.value_or(0);
+  image_.reset();
+}
+
+void MemoryDisk::count_change() {
+  if (image_ != nullptr || changes_left_-- != 0) return;
+  image_ = std::make_unique<Image>();
+  image_->log.assign(*log_);
+  image_->tables = random_.one_in(2) ? tables_->records() : tables_->durable_records();
 }
 
 void MemoryDisk::kill() {
-  if (!is_running_) return;
+  if (!is_running_ && image_ == nullptr) return;
   engine_.reset();
   tables_->mend();
+  if (image_ != nullptr) {
+    log_->assign(image_->log);
+    tables_->assign(std::move(image_->tables));
+  }
+  plan_end_after(std::nullopt);
   // RocksDB flushes a full memtable by itself, also in the middle of a write-back.
   if (random_.one_in(2)) (void)tables_->sync();
   tables_->lose_unsynced();
@@ -63,6 +106,14 @@ void MemoryDisk::lose_power() {
   kill();
   engine_.reset();
   log_->lose_unsynced(random_);
+  open_read_only();
+}
+
+void MemoryDisk::lose_all_unsynced() {
+  engine_.reset();
+  tables_->mend();
+  tables_->lose_unsynced();
+  log_->lose_all_unsynced();
   open_read_only();
 }
 
@@ -102,30 +153,21 @@ void MemoryDisk::maybe_fail_tables(const Status& error) {
   if (draw == 2) tables_->fail_next_sync(error);
 }
 
-Status MemoryDisk::get_durable(std::string_view key, std::string* value) {
+Status MemoryDisk::replay_synced_log() {
   const uint64_t syncs = log_->syncs() + tables_->syncs();
-  if (durable_ == nullptr || durable_syncs_ != syncs) {
-    std::string checkpoint;
-    if (Status read = tables_->get_durable(checkpoint_record_key(), &checkpoint); !read.ok()) {
-      return read;
-    }
-    const Result<ReplayedLog> replayed =
-        replay_log(*log_->synced_copy(), *decode_checkpoint(checkpoint), ReplayScope::kPrefix);
-    if (!replayed.ok()) return replayed.status();
-    if (!replayed->survey.damage.ok()) return replayed->survey.damage;
-    durable_ = replayed->table;
-    durable_syncs_ = syncs;
-  }
-  const DirtyEntry* const entry = durable_->find(XXH3_64bits(key.data(), key.size()), key);
-  if (entry == nullptr) return tables_->get_durable(key, value);
-  if (entry->newest.is_chain != 0) {
-    Status read = tables_->get_durable(key, value);
-    if (read.ok()) apply_chain(entry->newest.row->value(), value);
-    return read;
-  }
-  if (!entry->newest.row) return Status::not_found("no such key");
-  value->assign(entry->newest.row->value());
+  if (durable_ != nullptr && durable_syncs_ == syncs) return {};
+  Result<std::unique_ptr<LoggedEngine>> replayed =
+      LoggedEngine::open_read_only(std::make_shared<DurableTables>(*tables_), log_->synced_copy());
+  if (!replayed.ok()) return replayed.status();
+  if (!(*replayed)->survey().damage.ok()) return (*replayed)->survey().damage;
+  durable_ = *std::move(replayed);
+  durable_syncs_ = syncs;
   return {};
+}
+
+Status MemoryDisk::get_durable(std::string_view key, std::string* value) {
+  const Status replayed = replay_synced_log();
+  return replayed.ok() ? durable_->get(key, ReadTier::kDisk, value) : replayed;
 }
 
 std::unique_ptr<MemoryDisk> MemoryDisk::copy() {
@@ -137,6 +179,13 @@ std::unique_ptr<MemoryDisk> MemoryDisk::copy() {
   }
   (void)copy->tables().write(*batch);
   (void)copy->tables().sync();
+  MemoryOwnFile::Content& own = copy->log().own_file().content() = log_->own_file().content();
+  own.synced = own.bytes ? own.bytes->size() : 0;
+  // The engine reads the node's own file only at its start.
+  copy->kill();
+  copy->options_.is_member = options_.is_member;
+  const Status opened = copy->open();
+  assert(opened.ok());
   return copy;
 }
 

@@ -36,8 +36,9 @@ class MemoryEngine::Batch final : public EngineBatch {
   }
   bool empty() const override { return changes_.empty(); }
   size_t bytes() const override { return bytes_; }
+  size_t changes() const override { return changes_.size(); }
 
-  const std::vector<Change>& changes() const { return changes_; }
+  const std::vector<Change>& all() const { return changes_; }
 
  private:
   std::vector<Change> changes_;
@@ -124,11 +125,12 @@ Status MemoryEngine::get(std::string_view key, ReadTier tier, std::string* value
 std::unique_ptr<EngineBatch> MemoryEngine::new_batch() { return std::make_unique<Batch>(); }
 
 Status MemoryEngine::write(EngineBatch& batch) {
+  if (before_change_) before_change_();
   const std::lock_guard lock(mutex_);
   if (!degraded_.ok()) return degraded_;
   if (!next_write_.ok()) return degraded_ = std::exchange(next_write_, Status());
   ++sequence_;
-  for (const Change& change : static_cast<Batch&>(batch).changes()) {
+  for (const Change& change : static_cast<Batch&>(batch).all()) {
     apply(change);
     unsynced_.push_back(change);
   }
@@ -138,6 +140,7 @@ Status MemoryEngine::write(EngineBatch& batch) {
 }
 
 Status MemoryEngine::sync() {
+  if (before_change_) before_change_();
   const std::lock_guard lock(mutex_);
   if (!degraded_.ok()) return degraded_;
   if (!next_sync_.ok()) return degraded_ = std::exchange(next_sync_, Status());
@@ -342,6 +345,29 @@ Status MemoryEngine::get_durable(std::string_view key, std::string* value) const
   if (found == durable_.end()) return Status::not_found("no such key");
   *value = found->second;
   return Status();
+}
+
+MemoryEngine::Records MemoryEngine::durable_records() const {
+  const std::lock_guard lock(mutex_);
+  return durable_;
+}
+
+MemoryEngine::Records MemoryEngine::records() const {
+  const std::lock_guard lock(mutex_);
+  Records records;
+  for (const auto& [key, versions] : live_) {
+    const std::optional<std::string>& value = versions.back().value;
+    if (value) records.emplace_hint(records.end(), key, *value);
+  }
+  return records;
+}
+
+void MemoryEngine::assign(Records records) {
+  {
+    const std::lock_guard lock(mutex_);
+    durable_ = std::move(records);
+  }
+  lose_unsynced();
 }
 
 uint64_t MemoryEngine::syncs() const {

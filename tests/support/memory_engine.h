@@ -28,6 +28,8 @@ namespace syntropy {
 
 class MemoryEngine : public Engine {
  public:
+  using Records = std::map<std::string, std::string, std::less<>>;
+
   /// An empty store. `purge` may be null (nothing is dropped); it must outlive the engine.
   explicit MemoryEngine(const PurgeFilter* purge = nullptr);
 
@@ -77,6 +79,8 @@ class MemoryEngine : public Engine {
   /// Called once, by the next iterate() on a snapshot: what it does comes after that. To be set while
   /// no other thread uses the engine.
   void before_next_walk(std::function<void()> act) { before_walk_ = std::move(act); }
+  /// Called before each write() and sync(), by its thread. To be set in the same way.
+  void before_each_change(std::function<void()> act) { before_change_ = std::move(act); }
   /// None of them fails any more, and the engine isn't degraded.
   void mend();
 
@@ -88,6 +92,12 @@ class MemoryEngine : public Engine {
 
   /// What get() would say after lose_unsynced().
   Status get_durable(std::string_view key, std::string* value) const;
+  /// All that get_durable() finds.
+  Records durable_records() const;
+  /// All that get() finds.
+  Records records() const;
+  /// As lose_unsynced(), and then these are all its records.
+  void assign(Records records);
 
   uint64_t syncs() const;
   uint64_t writes() const;
@@ -120,13 +130,14 @@ class MemoryEngine : public Engine {
 
   const PurgeFilter* const purge_;
   std::function<void()> before_walk_;
+  std::function<void()> before_change_;
   std::optional<std::string> damaged_;
   std::vector<DamagedFile> damaged_files_;
   std::atomic<bool> is_behind_{false};
   mutable std::atomic<uint64_t> behind_checks_{0};
   mutable std::mutex mutex_;  // guards all below
   std::map<std::string, Versions, std::less<>> live_;
-  std::map<std::string, std::string, std::less<>> durable_;
+  Records durable_;
   std::vector<Change> unsynced_;
   std::multiset<Sequence> pinned_;  // what snapshots and iterators look at
   Sequence sequence_ = 0;

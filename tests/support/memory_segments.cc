@@ -1,6 +1,7 @@
 #include "tests/support/memory_segments.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace syntropy::testing {
@@ -11,6 +12,7 @@ class MemorySegments::File final : public SegmentFile {
 
   Status append(std::string_view bytes) override {
     if (disk_.watcher_) disk_.watcher_(Call::kAppend);
+    disk_.announce_change();
     if (disk_.is_full_) return Status::no_space("the disk is full");
     const std::lock_guard lock(disk_.mutex_);
     const Status status = std::exchange(disk_.next_append_, {});
@@ -22,12 +24,14 @@ class MemorySegments::File final : public SegmentFile {
 
   Status sync() override {
     if (disk_.watcher_) disk_.watcher_(Call::kSync);
+    disk_.announce_change();
     const std::lock_guard lock(disk_.mutex_);
     const Status status = std::exchange(disk_.next_sync_, {});
     has_failed_ = has_failed_ || !status.ok();
     const auto found = disk_.segments_.find(segment_);
     if (!has_failed_ && found != disk_.segments_.end()) {
       found->second.synced = found->second.bytes.size();
+      found->second.uncut.reset();
       ++disk_.syncs_;
     }
     return status;
@@ -40,6 +44,18 @@ class MemorySegments::File final : public SegmentFile {
   const uint64_t segment_;
   bool has_failed_ = false;
 };
+
+void MemorySegments::announce_change() const {
+  if (before_change_) before_change_();
+}
+
+Status MemorySegments::meet_own_fault(bool is_sync) {
+  if (watcher_) watcher_(is_sync ? Call::kSync : Call::kAppend);
+  announce_change();
+  if (!is_sync && is_full_) return Status::no_space("the disk is full");
+  const std::lock_guard lock(mutex_);
+  return std::exchange(is_sync ? next_sync_ : next_append_, {});
+}
 
 Result<std::vector<uint64_t>> MemorySegments::list() {
   const std::lock_guard lock(mutex_);
@@ -60,19 +76,40 @@ Result<std::string> MemorySegments::read_part(uint64_t segment, uint64_t offset,
 }
 
 Result<std::unique_ptr<SegmentFile>> MemorySegments::create(uint64_t segment) {
+  announce_change();
   if (is_full_) return Status::no_space("the disk is full");
   const std::lock_guard lock(mutex_);
   if (const Status status = std::exchange(next_create_, {}); !status.ok()) return status;
   segments_[segment] = {};
+  removed_.clear();
   ++syncs_;
   return std::unique_ptr<SegmentFile>(std::make_unique<File>(*this, segment));
 }
 
-Status MemorySegments::sync(uint64_t segment) { return File(*this, segment).sync(); }
+Result<std::unique_ptr<SegmentFile>> MemorySegments::reopen(uint64_t segment, uint64_t bytes) {
+  announce_change();
+  {
+    const std::lock_guard lock(mutex_);
+    const auto found = segments_.find(segment);
+    if (found == segments_.end()) return Status::io_error(path(segment) + " does not exist");
+    Segment& cut = found->second;
+    assert(bytes <= cut.bytes.size());
+    if (bytes < cut.synced && !cut.uncut) cut.uncut = cut.bytes.substr(0, cut.synced);
+    cut.bytes.resize(bytes);
+    cut.synced = std::min<size_t>(cut.synced, bytes);
+    ++syncs_;
+    if (const Status status = std::exchange(next_reopen_, {}); !status.ok()) return status;
+  }
+  std::unique_ptr<SegmentFile> file = std::make_unique<File>(*this, segment);
+  if (const Status synced = file->sync(); !synced.ok()) return synced;
+  return file;
+}
 
 void MemorySegments::remove(uint64_t segment) {
+  announce_change();
   const std::lock_guard lock(mutex_);
-  segments_.erase(segment);
+  auto removed = segments_.extract(segment);
+  if (removed_files_return_) removed_.insert(std::move(removed));
   ++syncs_;
 }
 
@@ -81,6 +118,7 @@ Status MemorySegments::copy(uint64_t, const std::string& dir) {
 }
 
 void MemorySegments::write_mark(std::string_view bytes, bool is_durable) {
+  announce_change();
   const std::lock_guard lock(mutex_);
   mark_ = bytes;
   if (is_durable) durable_mark_ = bytes;
@@ -106,6 +144,11 @@ void MemorySegments::fail_next_create(Status status) {
   next_create_ = std::move(status);
 }
 
+void MemorySegments::fail_next_reopen(Status status) {
+  const std::lock_guard lock(mutex_);
+  next_reopen_ = std::move(status);
+}
+
 void MemorySegments::fail_reads_from(uint64_t offset) {
   const std::lock_guard lock(mutex_);
   unreadable_from_ = offset;
@@ -114,12 +157,20 @@ void MemorySegments::fail_reads_from(uint64_t offset) {
 void MemorySegments::mend() {
   const std::lock_guard lock(mutex_);
   unreadable_from_ = UINT64_MAX;
-  next_append_ = next_sync_ = next_create_ = Status();
+  next_append_ = next_sync_ = next_create_ = next_reopen_ = Status();
 }
 
 void MemorySegments::lose_unsynced(Random& random) {
   const std::lock_guard lock(mutex_);
+  for (auto& [number, segment] : std::exchange(removed_, {})) {
+    if (random.one_in(2)) segments_.emplace(number, std::move(segment));
+  }
   for (auto& [number, segment] : segments_) {
+    if (std::optional<std::string> uncut = std::exchange(segment.uncut, {});
+        uncut && random.one_in(2)) {
+      segment.bytes = *std::move(uncut);
+      segment.synced = segment.bytes.size();
+    }
     const size_t left =
         random.one_in(2) ? 0 : random.below(segment.bytes.size() - segment.synced + 1);
     segment.bytes.resize(segment.synced + left);
@@ -131,6 +182,28 @@ void MemorySegments::lose_unsynced(Random& random) {
   }
   if (random.one_in(2)) mark_ = durable_mark_;
   durable_mark_ = mark_;
+  own_.lose_unsynced(random);
+  ++syncs_;
+}
+
+void MemorySegments::lose_all_unsynced() {
+  const std::lock_guard lock(mutex_);
+  for (auto& [number, segment] : segments_) {
+    segment.bytes.resize(segment.synced);
+    segment.uncut.reset();
+  }
+  mark_ = durable_mark_;
+  own_.lose_all_unsynced();
+  ++syncs_;
+}
+
+void MemorySegments::assign(const MemorySegments& other) {
+  const std::scoped_lock lock(mutex_, other.mutex_);
+  segments_ = other.segments_;
+  removed_ = other.removed_;
+  mark_ = other.mark_;
+  durable_mark_ = other.durable_mark_;
+  own_.content() = other.own_.content();
   ++syncs_;
 }
 
@@ -148,6 +221,8 @@ std::unique_ptr<MemorySegments> MemorySegments::synced_copy() const {
   for (const auto& [number, segment] : segments_) {
     copy->segments_[number] = {segment.bytes.substr(0, segment.synced), segment.synced};
   }
+  copy->own_.content() = own_.content();
+  copy->own_.lose_all_unsynced();
   return copy;
 }
 

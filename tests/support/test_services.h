@@ -18,6 +18,7 @@
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/purge.h"
+#include "tests/support/logged_memory_engine.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
 #include "tests/support/temp_dir.h"
@@ -33,7 +34,7 @@ struct TestServices {
   TestServices(const TestServices&) = delete;
   TestServices& operator=(const TestServices&) = delete;
 
-  MemoryEngine engine;
+  LoggedMemoryEngine engine;
   ManualClock clock;
   PurgePolicy purge{PurgePolicy::Mode::kNever};
   std::unique_ptr<Keyspace> keyspace;

@@ -14,8 +14,8 @@ import tempfile
 from harness.server import ServerFailure
 
 FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
-COMMIT_HEADER_BYTES = 38  # storage/engine/wal/log_format.h
-BODY_BYTES_OFFSET = 6
+COMMIT_HEADER_BYTES = 58  # storage/engine/wal/log_format.h
+SIZES_OFFSET = 22  # of the changes, and of the attachments
 # Mounts a volume of $1 bytes, and removes it when the input ends. Nobody can kill a process that
 # waits for a frozen volume, so a process that outlives the test must thaw the volume.
 VOLUME_KEEPER = """
@@ -149,6 +149,6 @@ def cut_in_the_middle(files, text):
     path, content = _newest_with(files, text)
     end, middle = 0, _middle(content, text)
     while end < middle:
-        assert content[end:end + 1] == b"L", f"no commit begins at {end} of {path}"
-        end += COMMIT_HEADER_BYTES + struct.unpack_from("<Q", content, end + BODY_BYTES_OFFSET)[0]
+        assert content[end:end + 1] == b"M", f"no commit begins at {end} of {path}"
+        end += COMMIT_HEADER_BYTES + sum(struct.unpack_from("<QI", content, end + SIZES_OFFSET))
     os.truncate(path, end)

@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "storage/engine/wal/log_format.h"
+#include "storage/engine/commit_log.h"
 #include "storage/row/part_records.h"
 #include "tests/support/engine_helpers.h"
 
@@ -18,15 +18,11 @@ inline constexpr char kPage[] = {kPartPagePrefix, '\0'};
 
 inline std::string repeats(size_t bytes) { return std::string(bytes, 'r'); }
 
-inline bool is_engines_own(std::string_view key) {
-  return key == checkpoint_record_key() || key == damaged_logs_record_key();
-}
-
 inline Contents contents_of(Engine& engine, const EngineSnapshot* snapshot = nullptr) {
   Contents contents;
   for (auto& [key, value] : scan(engine, {}, {}, snapshot)) {
     EXPECT_TRUE(contents.empty() || contents.rbegin()->first < key);
-    if (!is_engines_own(key)) contents[key] = value;
+    if (!is_engine_record(key)) contents[key] = value;
   }
   return contents;
 }

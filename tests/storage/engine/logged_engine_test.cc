@@ -10,6 +10,7 @@
 
 #include "storage/row/local_records.h"
 #include "tests/storage/engine/logged_contents.h"
+#include "tests/support/commit_bytes.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/memory_disk.h"
 
@@ -98,13 +99,30 @@ TEST_F(LoggedEngineTest, SegmentFillsByItsBytesBeforeCompression) {
   EXPECT_LE(newest_segment(), segment + 9);
 }
 
+TEST(LogFormat, CommitHasTheBytesOfTheGrammar) {
+  const CommitHeader header{.offset = 900, .committed = 700, .time_ms = 1234, .durable = 800};
+  std::string attachments;
+  add_attachment(AttachmentTag::kTrees, "marks", &attachments);
+  CommitBuilder builder;
+  builder.begin(2, 100);
+  builder.put_new("key", "value", /*was_absent=*/false);
+  builder.erase(0);
+  const std::string changes = testing::put_new_change("key", "value") + testing::erase_change(0);
+  const std::string bytes(builder.finish(header, attachments, {3, 50}));
+  EXPECT_EQ(bytes, testing::commit_bytes(header, changes, "\1\5marks", {3, 50}));
+  EXPECT_TRUE(read_sealed_header(bytes, {3, 50}));
+  EXPECT_FALSE(read_sealed_header(bytes, {3, 51}));
+  EXPECT_FALSE(read_sealed_header(bytes, {4, 50}));
+  EXPECT_EQ(read_commit(bytes).value_or(LogCommit()).changes, changes);
+}
+
 TEST(LogFormat, IllFormedCompressedBodyHasNoChanges) {
   CommitBuilder builder;
   builder.begin(1, 1000);
   builder.put_new("k", repeats(999));
-  const size_t bytes = builder.body_bytes();
+  const size_t bytes = builder.change_bytes();
   builder.compress();
-  const std::string_view body = builder.finish({.sequence = 1}, {}).substr(CommitHeader::kBytes);
+  const std::string_view body = builder.finish({}, {}, {}).substr(CommitHeader::kBytes);
   const auto claiming = [block = body.substr(varint_size(8 * bytes))](uint64_t claimed) {
     std::string forged;
     put_varint64(&forged, 8 * claimed + 5);
@@ -112,10 +130,10 @@ TEST(LogFormat, IllFormedCompressedBodyHasNoChanges) {
   };
   std::string room;
   ASSERT_EQ(claiming(bytes), body);
-  EXPECT_EQ(changes_of_body(body, &room).value_or("").size(), bytes);
-  EXPECT_FALSE(changes_of_body(body.substr(0, body.size() - 1), &room));
+  EXPECT_EQ(uncompressed_changes(body, &room).value_or("").size(), bytes);
+  EXPECT_FALSE(uncompressed_changes(body.substr(0, body.size() - 1), &room));
   for (const uint64_t claimed : {uint64_t{0}, bytes - 1, bytes + 1, uint64_t{1} << 40})
-    EXPECT_FALSE(changes_of_body(claiming(claimed), &room)) << claimed;
+    EXPECT_FALSE(uncompressed_changes(claiming(claimed), &room)) << claimed;
   EXPECT_LE(room.size(), kMaxCompressedChangesBytes);
 }
 
@@ -153,13 +171,13 @@ TEST_F(LoggedEngineTest, EveryDamagedByteOfSyncedCommitsIsNamed) {
 }
 
 TEST_F(LoggedEngineTest, SegmentOfManyWindowsIsReplayedAndItsDamageFound) {
-  reopen(64 * kReplayWindowBytes);
+  reopen(64 * kScanWindowBytes);
   const uint64_t segment = newest_segment();
   Contents written;
   SeededRandom random(1);
   // Commits end anywhere in a window, and one is longer than two. Their bytes begin like headers.
   for (int i = 0; i < 60; ++i) {
-    const size_t bytes = i == 30 ? 2 * kReplayWindowBytes : random.below(kReplayWindowBytes / 8);
+    const size_t bytes = i == 30 ? 2 * kScanWindowBytes : random.below(kScanWindowBytes / 8);
     const std::string key = std::to_string(i);
     written[key] = std::string(bytes, CommitHeader::kFirstByte);
     ASSERT_TRUE(testing::put(engine(), key, written[key]).ok());
@@ -168,15 +186,16 @@ TEST_F(LoggedEngineTest, SegmentOfManyWindowsIsReplayedAndItsDamageFound) {
   written["last"] = "says that the others were synced";
   ASSERT_TRUE(testing::put(engine(), "last", written["last"]).ok());
   disk_.kill();
-  ASSERT_GT(disk_.log().bytes(segment).size(), 4 * kReplayWindowBytes);
+  ASSERT_GT(disk_.log().bytes(segment).size(), 4 * kScanWindowBytes);
 
   disk_.log().bytes(segment)[CommitHeader::kBytes] ^= 1;
   EXPECT_THAT(refusal(), HasSubstr(disk_.log().path(segment) + " is damaged"));
   disk_.log().bytes(segment)[CommitHeader::kBytes] ^= 1;
-  disk_.log().fail_reads_from(3 * kReplayWindowBytes);
-  const auto replayed =
-      replay_log(disk_.log(), {segment, segment, 0, 0}, ReplayScope::kAllSegments);
-  EXPECT_TRUE(replayed.status().is(StatusCode::kIoError)) << "a failed read is no torn tail";
+  disk_.log().fail_reads_from(3 * kScanWindowBytes);
+  const auto scanned =
+      scan_log(disk_.log(), {.first_file = segment, .last_file = segment}, ScanScope::kAllSegments,
+               kLogGrammar, [](LogPlace, const LogCommit&) { return Status(); });
+  EXPECT_TRUE(scanned.status().is(StatusCode::kIoError)) << "a failed read is no torn tail";
   disk_.log().mend();
   ASSERT_TRUE(disk_.open().ok());
   EXPECT_TRUE(contents_of(engine()) == written);
@@ -262,7 +281,7 @@ TEST_F(LoggedEngineTest, EveryDamagedByteOfTheLastCommitIsFoundWithoutTheSyncedM
     put_synced(1);
     disk_.kill();
     disk_.log().remove_mark();
-    disk_.log().bytes(newest_segment())[at] ^= 1;
+    disk_.log().bytes(newest_segment()).rbegin()[static_cast<ptrdiff_t>(at)] ^= 1;
     ASSERT_TRUE(disk_.open().ok());
     EXPECT_EQ(testing::get(engine(), damaged_logs_record_key()), encode_u64(at + 1));
   }
@@ -277,7 +296,7 @@ TEST_F(LoggedEngineTest, MarkOfTheLogBeforeACleanStopIsNoDamage) {
   for (int start = 0; start < 8; ++start) {
     ASSERT_TRUE(disk_.open().ok());
     EXPECT_FALSE(engine().stats().has_damaged_log);
-    disk_.lose_power();
+    disk_.lose_all_unsynced();
   }
 }
 
@@ -302,7 +321,7 @@ TEST_F(LoggedEngineTest, CleanStopLeavesNoLog) {
   EXPECT_FALSE(testing::put(engine(), "late", "1").ok());
   disk_.lose_power();
   EXPECT_TRUE(disk_.log().list()->empty());
-  EXPECT_EQ(testing::scan(disk_.tables()).size(), 3U);
+  EXPECT_EQ(contents_of(disk_.tables()).size(), 3U);
 }
 
 TEST_F(LoggedEngineTest, QuietNodeWritesItsLogBack) {

@@ -178,7 +178,7 @@ class LoggedModel {
     EXPECT_EQ(testing::get(engine(), from),
               found == now.end() ? std::nullopt : std::optional(found->second));
     testing::Pairs scanned = testing::scan(engine(), from, to);
-    std::erase_if(scanned, [](const auto& pair) { return testing::is_engines_own(pair.first); });
+    std::erase_if(scanned, [](const auto& pair) { return is_engine_record(pair.first); });
     EXPECT_EQ(scanned, testing::Pairs(now.lower_bound(from), now.lower_bound(to)));
     seek_around(now);
   }

@@ -14,6 +14,7 @@
 #include <thread>
 
 #include "tests/storage/engine/logged_contents.h"
+#include "tests/support/commit_bytes.h"
 #include "tests/support/memory_disk.h"
 
 namespace syntropy {
@@ -162,8 +163,8 @@ TEST_F(ChainedEngineTest, SegmentEndsBeforeItsWriteBackGrowsTooLarge) {
     change(row, 0, "changed");
     most = std::max(most, disk_.chained_bytes());
   }
-  EXPECT_GT(most, LoggedEngine::kChainedBuffers * kBufferBytes / 2);
-  EXPECT_LE(most, LoggedEngine::kChainedBuffers * kBufferBytes);
+  EXPECT_GT(most, CommitWriter::kChainedBuffers * kBufferBytes / 2);
+  EXPECT_LE(most, CommitWriter::kChainedBuffers * kBufferBytes);
   expect_rows_as_cached();
 }
 
@@ -218,6 +219,21 @@ TEST_F(ChainedEngineTest, WriteBackThatCannotReadABaseIsTriedAgain) {
   EXPECT_FALSE(disk_.engine().health().ok());
   ASSERT_TRUE(disk_.engine().recover().ok());
   EXPECT_TRUE(testing::get(disk_.tables(), cache_[row]->key()) == cache_[row]->value());
+}
+
+// The restart's chain begins at the tables' value, and not where the chain on the disk was cut off.
+TEST_F(ChainedEngineTest, RestartOfTheLogCompletesAChainThatWasCutShort) {
+  const int row = begin_chain();
+  ASSERT_TRUE(disk_.engine().sync().ok());
+  disk_.log().fail_next_sync(Status::io_error("the disk fails"));
+  ASSERT_TRUE(change(row, 50, "not synced"));
+  ASSERT_FALSE(disk_.engine().sync().ok());
+  disk_.tables().fail_next_write(Status::io_error("so that no write-back follows"));
+  ASSERT_FALSE(disk_.engine().recover().ok());
+  disk_.lose_all_unsynced();
+  expect_rows_as_cached();
+  ASSERT_TRUE(disk_.open().ok() && disk_.engine().flush().ok());
+  expect_rows_as_cached();
 }
 
 TEST_F(ChainedEngineTest, DamagedBaseStopsNeitherWritesNorOtherChains) {
@@ -289,14 +305,16 @@ TEST_F(ChainedEngineTest, ReaderBesideTheWriteBackNeverGoesBack) {
 }
 
 TEST_F(ChainedEngineTest, IllFormedChainInTheLogIsNamed) {
-  CommitBuilder commit;
-  commit.begin(1, 100);
-  commit.chain_new("key", "no chain");
-  testing::MemorySegments files;
-  ASSERT_TRUE((*files.create(1))->append(commit.finish({.sequence = 1}, {.segment = 1})).ok());
-  const Result<ReplayedLog> replayed = replay_log(files, {1, 1, 0, 0}, ReplayScope::kPrefix);
-  EXPECT_THAT(std::string(replayed.status().message()),
-              ::testing::HasSubstr(files.path(1) + " has an ill-formed patch chain"));
+  disk_.kill();
+  ASSERT_TRUE(disk_.open().ok());  // so that the last file is that of the newest segment
+  const uint64_t file = disk_.log().list()->back();
+  const uint64_t offset = disk_.engine().log()->state().end;
+  std::string& bytes = disk_.log().bytes(file);
+  disk_.kill();
+  bytes += testing::commit_bytes({.offset = offset}, testing::chain_new_change("key", "no chain"),
+                                 {}, {file, bytes.size()});
+  EXPECT_THAT(std::string(disk_.open().message()),
+              ::testing::HasSubstr("ill-formed commit at offset " + std::to_string(offset)));
 }
 
 }  // namespace

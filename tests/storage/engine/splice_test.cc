@@ -241,19 +241,16 @@ TEST(Splice, BlockThatTakesAValueKeepsNothingOfItsOldOne) {
   EXPECT_GT(taken, 1000);
 }
 
-TEST(Splice, MemoGoesWithTheValueAndTagStaysWithTheBlock) {
+TEST(Splice, MemoGoesWithTheValue) {
   const Splice splice{10, 1, "new"};
   for (const bool is_partial : {false, true}) {
     const RowRef base = RowBlock::make(1, "key", std::string(3000, 'v'), kRoom);
     base->extend_memo(0, "old");
-    base->set_tag(9);
     RowRef other = base->make_partial({&splice, 1}, {"new", kRoom});
     if (!is_partial) other = other->make_whole();
-    EXPECT_EQ(other->tag(), 0U);
     base->take_value_of(*other.get());
     EXPECT_EQ(base->memo(), "new");
     EXPECT_EQ(other->memo(), is_partial ? "new" : "");  // a whole one has the old value now
-    EXPECT_EQ(base->tag(), 9U);
   }
 }
 
