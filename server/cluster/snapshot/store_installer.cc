@@ -37,10 +37,12 @@ InstallTarget::Sums sums_of_trees(const RowTrees::Frozen& frozen) {
 
 }  // namespace
 
-StoreInstaller::StoreInstaller(InstallTarget& target, RowTrees& trees, LogPosition position)
+StoreInstaller::StoreInstaller(InstallTarget& target, RowTrees& trees, LogPosition position,
+                               std::atomic<bool>* is_suspect)
     : target_(target),
       trees_(trees),
       position_(std::move(position)),
+      is_suspect_(*is_suspect),
       own_field_sums_(kSlotCount),
       field_sums_(kSlotCount),
       received_sums_(kSlotCount) {}
@@ -201,6 +203,7 @@ Status StoreInstaller::give_up_log() {
 Status StoreInstaller::next_phase() {
   switch (phase_) {
     case Phase::kOutline:
+      if (is_suspect_.exchange(false)) target_.distrust();
       if (target_.fits(outline_.coverage) && target_.engine().damaged_files().empty()) {
         begin_field_sums();
       } else {

@@ -18,6 +18,7 @@
 // Thread safety: as SnapshotInstaller.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -37,8 +38,9 @@ namespace syntropy {
 
 class StoreInstaller final : public SnapshotInstaller {
  public:
-  /// `target` and `trees` must outlive this.
-  StoreInstaller(InstallTarget& target, RowTrees& trees, LogPosition position);
+  /// If `*is_suspect` is set, the installer clears it and sweeps the store. All but `position` must outlive this.
+  StoreInstaller(InstallTarget& target, RowTrees& trees, LogPosition position,
+                 std::atomic<bool>* is_suspect);
 
   Result<Step> begin() override;
   Result<Step> receive(std::string_view reply) override;
@@ -86,6 +88,7 @@ class StoreInstaller final : public SnapshotInstaller {
   InstallTarget& target_;
   RowTrees& trees_;
   const LogPosition position_;
+  std::atomic<bool>& is_suspect_;
   Phase phase_ = Phase::kOutline;
   std::deque<Asked> asked_;            // without a reply, the oldest first
   std::vector<std::string> requests_;  // for the step under way

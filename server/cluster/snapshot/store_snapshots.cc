@@ -79,7 +79,7 @@ Result<std::unique_ptr<SnapshotSource>> StoreSnapshots::freeze() {
 }
 
 std::unique_ptr<SnapshotInstaller> StoreSnapshots::install(const LogPosition& position) {
-  return std::make_unique<StoreInstaller>(target_, trees_, position);
+  return std::make_unique<StoreInstaller>(target_, trees_, position, &is_suspect_);
 }
 
 std::unique_ptr<SnapshotInstaller> StoreSnapshots::list_differences(const LogPosition& /*position*/,

@@ -4,6 +4,7 @@
 // Thread safety: as SnapshotStore. Installers run on the thread that calls MemberKeyspace::apply().
 #pragma once
 
+#include <atomic>
 #include <memory>
 
 #include "server/cluster/snapshot/install_target.h"
@@ -24,9 +25,14 @@ class StoreSnapshots final : public SnapshotStore {
   std::unique_ptr<SnapshotInstaller> list_differences(const LogPosition& position,
                                                       RowListener listener) override;
 
+  /// The next install reads all rows of this store, and so replaces those that have rotted although the trees
+  /// equal the primary's. For a follower whose mender is stuck. Any thread.
+  void suspect_damage() { is_suspect_ = true; }
+
  private:
   RowTrees& trees_;
   InstallTarget target_;
+  std::atomic<bool> is_suspect_{false};  // until an installer has taken note
 };
 
 }  // namespace syntropy

@@ -149,6 +149,15 @@ TEST_F(ColdData, RecordsOfAnotherPointOfTheLogAreNotTaken) {
   expect_same_store(primary_, follower_);
 }
 
+TEST_F(ColdData, SnapshotReplacesARottenRowThatNoPeerHasSupplied) {
+  rot(follower_, "\x10", /*is_lost=*/false);
+  follower_.snapshots().suspect_damage();
+  const SnapshotOutcome outcome = install_snapshot(primary_, follower_);
+  ASSERT_TRUE(outcome.is_done) << outcome.status.message();
+  EXPECT_LT(outcome.records, 10U);
+  expect_same_store(primary_, follower_);
+}
+
 constexpr uint64_t kWeekMs = uint64_t{7} * 24 * 3'600'000;
 
 TEST(ColdPace, SmallStoreRestsTenMinutesAndEndsAPassInItsInterval) {

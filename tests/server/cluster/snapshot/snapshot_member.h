@@ -36,7 +36,7 @@ class SnapshotMember {
   CommitLog& log() { return member_->log(); }
   Keyspace& keyspace() { return *keyspace_; }
   RowTrees& trees() { return *trees_; }
-  SnapshotStore& snapshots() { return *snapshots_; }
+  StoreSnapshots& snapshots() { return *snapshots_; }
   ManualClock& clock() { return clock_; }
 
   void lead();
