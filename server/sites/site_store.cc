@@ -9,8 +9,8 @@
 #include "server/sites/lost_deletions.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/stored_records.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/merge/sites/edge_scope.h"
 #include "storage/merge/sites/site_rows.h"
 #include "storage/row/life.h"
@@ -164,7 +164,7 @@ Status SiteStore::empty_store() {
         scan_rows(keyspace_, 0, kSlotCount - 1, UINT64_MAX, from, kRowsPerCommit);
     if (!scan.ok()) return scan.status();
     if (holds_keys(keyspace_)) return not_empty();
-    if (Status removed = LogApplier(keyspace_).remove(scan->rows); !removed.ok()) return removed;
+    if (Status removed = remove_rows(keyspace_, scan->rows); !removed.ok()) return removed;
     from = std::move(scan->next);
   } while (!from.empty());
   return {};

@@ -8,6 +8,7 @@
 #include "storage/feed/feed_catalog.h"
 #include "storage/feed/feed_listing.h"
 #include "storage/feed/key_comparison.h"
+#include "storage/merge/moves/unreported_flushes.h"
 #include "storage/types/streams/stream.h"
 
 namespace syntropy {
@@ -66,6 +67,22 @@ bool needs_expiry_report(TickStore& store, const NotedKey& key) {
          store.expiry().watermark().covers(row->expires_at_ms, at.row_key);
 }
 
+void record_flushes_of_new_slots(Tick& tick) {
+  const FeedTable& table = tick.feeds().table();
+  if (table.epoch == 0) return;  // no slot has come to this shard
+  const std::map<uint16_t, SlotRanges> flushes =
+      take_unreported_flushes(tick.store_to_write(), table.slots);
+  if (flushes.empty()) return;
+  const std::string version = next_feed_version(tick);
+  for (const FeedTable::Entry& entry : table.entries) {
+    const auto flush = flushes.find(entry.feed.db);
+    if (flush == flushes.end() || !entry.feed.wants(FeedEvent::kFlush)) continue;
+    FeedTransaction transaction(entry, version);
+    transaction.add(name_of(FeedEvent::kFlush), flush->second);
+    transaction.finish(tick.feeds());
+  }
+}
+
 class Recording {
  public:
   Recording(Tick& tick, bool by_command) : tick_(tick), by_command_(by_command) {}
@@ -80,6 +97,7 @@ class Recording {
     }
     if (reports_expiry) report_drained_expiries(tick_.store_to_write());
     if (changes_.empty() && std::ranges::none_of(notes_, is_about_database)) return;
+    record_flushes_of_new_slots(tick_);
     const std::string version = next_feed_version(tick_);
     for (const FeedTable::Entry& feed : table_.entries) add_entries(feed, version);
   }
@@ -118,7 +136,11 @@ class Recording {
     const bool is_replaced = has_note(NoteKind::kReplaced);
     if ((is_replaced || has_note(NoteKind::kFlushed)) && feed.wants(FeedEvent::kFlush)) {
       transaction.add(name_of(FeedEvent::kFlush), table_.slots);
-      if (is_replaced) begin_feed_listing(tick_, feed);
+      if (is_replaced) {
+        begin_feed_listing(tick_, feed);
+      } else {
+        note_unreported_flush(store_, feed.db, SlotRanges::all().difference(table_.slots));
+      }
     }
     for (const auto& [db, change] : changes_) {
       if (db == feed.db && feed.wants(change.event) && feed.matches(change.key))
@@ -184,6 +206,14 @@ void install_feed_recorder(Keyspace& keyspace) {
   keyspace.feeds().set_recorder(
       {[](Tick& tick, bool by_command) { Recording(tick, by_command).run(); },
        append_feed_entries});
+}
+
+Status report_flushes_of_new_slots(Keyspace& keyspace) {
+  Tick tick(keyspace);
+  tick.begin_command(keyspace.clock().wall_ms(), ReadTier::kDisk);
+  tick.begin_background_write();
+  record_flushes_of_new_slots(tick);
+  return tick.error().ok() ? tick.commit() : tick.error();
 }
 
 void FeedTransaction::add(std::string_view event, const SlotRanges& slots) {

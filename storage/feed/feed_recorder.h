@@ -24,6 +24,11 @@ namespace syntropy {
 /// Lets the keyspace record. Call it before the first tick that writes.
 void install_feed_recorder(Keyspace& keyspace);
 
+/// Has the feeds tell of flushes that have removed keys of slots which the shard has got since
+/// (storage/merge/moves/unreported_flushes.h). Any recorded change does that too. May read the disk. Errors
+/// are those of Tick::commit().
+Status report_flushes_of_new_slots(Keyspace& keyspace);
+
 /// The entries of one transaction in one feed.
 class FeedTransaction {
  public:

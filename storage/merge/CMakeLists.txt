@@ -12,6 +12,8 @@ syntropy_library(
           value_image.cc
           value_merger.cc
           set_aside.cc
+          moves/restamp.cc
+          moves/unreported_flushes.cc
           sites/document_contests.cc
           sites/edge_scope.cc
           sites/history_conflicts.cc
@@ -23,3 +25,11 @@ syntropy_library(
 syntropy_lump(syntropy_merge 20)
 target_compile_definitions(syntropy_merge PRIVATE XXH_INLINE_ALL)
 target_link_libraries(syntropy_merge PRIVATE syntropy_json)
+
+# Reads and stores the rows of slots that move.
+syntropy_library(
+  syntropy_moved_rows
+  SOURCES moves/changed_positions.cc moves/incoming_rows.cc moves/outgoing_rows.cc
+          moves/row_batch.cc
+  LINK syntropy_merge)
+syntropy_lump(syntropy_moved_rows 8)

@@ -68,16 +68,6 @@ Status for_each_row(Tick& tick, std::string_view records, Apply&& apply) {
   });
 }
 
-// The first record if it has a patch, and otherwise all before the first one with a patch.
-size_t bytes_of_next_commit(std::string_view records) {
-  for (size_t bytes = 0;;) {
-    const Result<size_t> size = log_record_size(records.substr(bytes));
-    if (!size.ok() || *size == 0) return records.size();  // the commit refuses what is no record
-    if (has_patch(records.substr(bytes, *size))) return bytes == 0 ? *size : bytes;
-    bytes += *size;
-  }
-}
-
 // Returns when the commit that is under way has ended.
 void await_commit(Keyspace& keyspace) { const std::shared_lock lock(keyspace.shared().lock); }
 
@@ -140,43 +130,12 @@ Status discard_in(Tick& tick, std::span<const std::string> row_keys) {
   return {};
 }
 
-// A linked site writes no row anew, because that would undo what other sites write meanwhile.
-Status check_above_flush(Keyspace& keyspace, std::span<const PurgedRow> rows, HlcStamp flushed) {
-  const Status too_old = Status::invalid_argument(
-      "the target was flushed after keys of these slots were written, and a linked site can't write "
-      "them anew: move the slots to a shard that was never flushed");
-  if (flushed > keyspace.site().floor()) return too_old;
-  for (const PurgedRow& purged : rows) {
-    const Result<RowRef> block = keyspace.committed_row(purged.row_key);
-    if (!block.ok()) return block.status();
-    const Result<RowView> row = *block ? decode_row((*block)->value()) : RowView{};
-    if (!row.ok()) return row.status();
-    const uint16_t db = database_of_row(purged.row_key);
-    if (!is_there(*row, keyspace.shared().databases.at[db].flush_stamp)) continue;
-    if (row->version.stamp <= flushed) return too_old;
-    const Result<CollectionView> view = is_collection(row->kind) ? parse_collection(*row) : CollectionView();
-    ElementReader reader(view.ok() ? view->elements : std::string_view());
-    for (ElementView element; reader.next(&element);) {
-      if (element.row().version.stamp <= flushed) return too_old;
-    }
-  }
-  return {};
-}
-
-Status take_over_item(Tick& tick, const LogItem& item, RowSender sender) {
+Status take_over_item(Tick& tick, const LogItem& item) {
   if (item.is_patch()) return Status::corruption("log record: a patch can't be taken over");
-  const bool owns_slots = sender == RowSender::kSlotOwner;
-  if (item.kind == LogItem::Kind::kPurge && owns_slots) {
-    return RowPurger(tick)
-        .purge_row(item.row_key, item.stamp, RowPurger::LiveRow::kRemoveUnlessSpread)
-        .status();
-  }
   // The sender's watermark and flushes say nothing about the other rows here.
   if (item.kind != LogItem::Kind::kRow) return {};
   if (is_site_row(item.row_key)) return take_over_site_row(tick, item.row_key, item.row_value);
-  RowMerger merger(tick);
-  return owns_slots ? merger.merge_from_owner(item.row_key, item.row_value).status()
-                    : merger.merge_unless_purged(item.row_key, item.row_value).status();
+  return RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
 }
 
 }  // namespace
@@ -221,7 +180,7 @@ Status LogApplier::take_over(std::string_view records, RowSender sender) {
   if (!role.ok() || sender == RowSender::kIgnored) return role;
   return commit(std::nullopt, [&](Tick& tick) {
     return for_each_row(tick, records,
-                        [&](const LogItem& item) { return take_over_item(tick, item, sender); });
+                        [&](const LogItem& item) { return take_over_item(tick, item); });
   });
 }
 
@@ -238,43 +197,6 @@ Status LogApplier::purge(HlcStamp watermark, std::span<const PurgedRow> rows) {
     }
     return Status();
   });
-}
-
-Status LogApplier::remove(std::span<const PurgedRow> rows) {
-  return commit(std::nullopt, [&](Tick& tick) {
-    const Status role = log().check_writer();
-    if (!role.ok()) return role;
-    for (const PurgedRow& row : rows) {
-      const Result<bool> gone =
-          RowPurger(tick).purge_row(row.row_key, row.stamp, RowPurger::LiveRow::kRemove);
-      if (!gone.ok()) return gone.status();
-    }
-    return Status();
-  });
-}
-
-Status LogApplier::restamp(std::span<const PurgedRow> rows, HlcStamp floor) {
-  Status done = check_stamp(floor, "flush of the node that gets the rows");
-  if (keyspace_.site().is_linked()) return check_above_flush(keyspace_, rows, floor);
-  const auto restamp_some = [&](Tick& tick) {
-    const Status role = log().check_writer();
-    if (!role.ok()) return role;
-    RowMerger(tick).observe(floor);  // what is written from now on is above it as well
-    for (; !rows.empty(); rows = rows.subspan(1)) {
-      const Result<bool> whole = RowPurger(tick).restamp_row(rows.front().row_key, floor);
-      if (!whole.ok() || !*whole) return whole.status();
-    }
-    return Status();
-  };
-  // The elements of a spool keep its version. They would stay below the floor, or lose to rewritten rows.
-  const auto has_spool = [this](const PurgedRow& row) {
-    const Result<RowKeyView> key = decode_row_key(row.row_key);
-    return key.ok() && keyspace_.spools().is_locked(key->key, /*for_writing=*/false);
-  };
-  if (done.ok() && std::ranges::any_of(rows, has_spool)) done = finish_spools();
-  if (done.ok()) done = commit(std::nullopt, restamp_some);
-  while (done.ok() && !rows.empty()) done = commit(std::nullopt, restamp_some);
-  return done;
 }
 
 Result<LogPoint> LogApplier::pause_writes() {
@@ -309,14 +231,6 @@ Status LogApplier::hold(uint64_t generation) {
   log().fence(generation);
   log().set_only_judged(true);
   return tick.commit();
-}
-
-Status LogApplier::finish_spools() {
-  const SpoolTable::Pause pause(keyspace_.spools());
-  await_commit(keyspace_);
-  const Status finished = SpoolApplier(keyspace_).finish();
-  if (!finished.ok() || keyspace_.spools().pending_count() == 0) return finished;
-  return log().check_writer(kSpoolGeneration);
 }
 
 SpoolApplier LogApplier::unlogged_spools() {
@@ -355,18 +269,6 @@ Status LogApplier::follow(const History& history, uint64_t offset,
 }
 
 Status LogApplier::append(uint64_t offset, std::string_view records) {
-  do {
-    const size_t bytes =
-        keyspace_.interest().in_lone_patches != 0 ? bytes_of_next_commit(records) : records.size();
-    if (Status appended = append_in_one_commit(offset, records.substr(0, bytes)); !appended.ok())
-      return appended;
-    offset += bytes;
-    records.remove_prefix(bytes);
-  } while (!records.empty());
-  return {};
-}
-
-Status LogApplier::append_in_one_commit(uint64_t offset, std::string_view records) {
   LogChange change;
   change.kind = LogChange::Kind::kAppend;
   change.offset = offset;

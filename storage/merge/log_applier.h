@@ -2,10 +2,8 @@
 // change together, or not at all. A call is one commit, unless its comment names more.
 //
 //   a primary    begin_lineage()   when it starts, and when it is promoted
-//                take_over()       rows of slots that move here, and rows that a check mends
+//                take_over()       rows that a check mends
 //                purge()           rows that all replicas are proved to hold as dead
-//                remove()          rows of slots that have gone to another node
-//                restamp()         rows that a flush of the node that gets them would kill
 //                pause_writes()    so that a replica can take its place without losing any
 //   a follower   stop_writing()    before anything else
 //                follow()          from the point up to which its log is that of the primary
@@ -42,14 +40,10 @@ namespace syntropy {
 
 class SpoolApplier;
 
-/// The node whose records a primary takes over. Each side may have purged rows that the other still has, and
-/// this decides whose purges count.
+/// The node whose records a primary takes over.
 enum class RowSender : uint8_t {
   /// It has a copy of this shard's rows. A row that was purged here is dropped.
   kPeer,
-  /// It owns the slots, and is moving them here. It decides what has expired and what has gone: a row that it
-  /// has purged is removed here, dead or alive.
-  kSlotOwner,
   /// Nothing is taken from it: what this shard lacks was never committed.
   kIgnored,
 };
@@ -72,14 +66,6 @@ class LogApplier {
   /// is enough. kUnavailable when this node isn't the writer; nothing has changed then, nor after
   /// another error.
   Status purge(HlcStamp watermark, std::span<const PurgedRow> rows);
-  /// Removes rows for good, dead or alive, as long as nothing of them is newer than it was: of slots
-  /// that are another node's, who has them. Errors as purge().
-  Status remove(std::span<const PurgedRow> rows);
-  /// Writes those of the rows that are alive anew, with versions above `floor` (RowPurger::restamp_row()),
-  /// and has the clock follow that. A large collection takes several commits. If one has a pending spool,
-  /// all spools are applied first. Errors as purge().
-  /// A linked site writes nothing. kInvalidArgument there: a flush at `floor` would kill such a row.
-  Status restamp(std::span<const PurgedRow> rows, HlcStamp floor);
   /// No tick changes rows from here on, until resume_writes() or a change of roles. Returns where
   /// the log stands: the lineage is that of the last byte, which may be from before this node's
   /// start. kUnavailable when this node isn't the writer.
@@ -109,8 +95,7 @@ class LogApplier {
   /// Merges whole records, which begin at `offset` in the log and are appended to it. Errors:
   /// kInvalidArgument when the log ends elsewhere, kUnavailable when this node is the writer,
   /// kCorruption when they are no records, kNotFound when this node lacks the base of a patch;
-  /// nothing has changed then. While KeyInterest::in_lone_patches is set, a record with a patch has a
-  /// commit of its own, and the commits before an error stay.
+  /// nothing has changed then.
   Status append(uint64_t offset, std::string_view records);
   /// Merges whole records that are not the continuation of the log, and stores their spool records.
   /// The rows are owed until the log has come to `source`.
@@ -145,8 +130,6 @@ class LogApplier {
 
  private:
   ReplicationLog& log() { return *keyspace_.replication_log(); }
-  Status append_in_one_commit(uint64_t offset, std::string_view records);
-  Status finish_spools();
   SpoolApplier unlogged_spools();
   /// `make` gives the position to go on from, while nothing else is committed.
   template <class Make>

@@ -11,7 +11,6 @@
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/log/patch_base.h"
-#include "storage/merge/row_purger.h"
 #include "storage/merge/stream_merge.h"
 #include "storage/row/changes/element_patch.h"
 #include "storage/row/collection.h"
@@ -140,26 +139,18 @@ bool RowMerger::take_splices(RowPlace& at, Splices splices, std::string_view row
   return true;
 }
 
-Result<bool> RowMerger::merge_from_owner(std::string_view row_key, std::string_view row_value) {
-  const Result<RowView> row = decode_row(row_value);
-  const Result<RowPlace*> at = store_.locate_given(row_key);
-  if (row.ok() && row->expires_at_ms != 0 && at.ok() && (*at)->row) {
-    const Result<RowView> stored = decode_row((*at)->row->value());
-    const Version burial{expiry_version_of(*row).stamp + 1, 0};  // as an overrun is settled
-    if (stored.ok() && expiry_version_of(*stored) == burial &&
-        (stored->kind == RowKind::kTombstone || stored->expired(1))) {
-      return RowPurger(store_).purge_row(row_key, *newest_stamp_of(*stored),
-                                         RowPurger::LiveRow::kRemove);
-    }
-  }
-  return merge_copied(row_key, row_value);
-}
-
 Result<bool> RowMerger::merge_copied(std::string_view row_key, std::string_view row_value) {
   is_copied_ = true;
   Result<bool> merged = merge_row(row_key, row_value);
   is_copied_ = false;
   return merged;
+}
+
+Result<bool> RowMerger::copy_row(std::string_view row_key, std::string_view row_value) {
+  is_copied_ = true;
+  Result<bool> copied = replace_row(row_key, row_value);
+  is_copied_ = false;
+  return copied;
 }
 
 Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::string_view row_value) {

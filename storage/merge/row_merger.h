@@ -50,9 +50,8 @@ class RowMerger {
   /// merge_row() for a key that was not written here, so its sender has already added what a merge of a
   /// stream adds (stream_merge.h).
   Result<bool> merge_copied(std::string_view row_key, std::string_view row_value);
-  /// merge_copied() for a row of a slot that its sender still owns, who therefore decides what has expired.
-  /// If a clock that was ahead has buried the row here, only that is removed, and the row must come again.
-  Result<bool> merge_from_owner(std::string_view row_key, std::string_view row_value);
+  /// replace_row() for a row of a slot that moves here. As in merge_copied(), nothing is added to a stream.
+  Result<bool> copy_row(std::string_view row_key, std::string_view row_value);
   /// Merges what FLUSHDB does on another node: rows of the *physical* database with a stamp up to
   /// `stamp` are dead; the greatest stamp stays. False when that changes nothing. Constant time if
   /// `stamp` is above all rows here, else it counts those that survive, holding the lock. Not in a
@@ -91,7 +90,7 @@ class RowMerger {
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();
   TickDatabases& databases_ = store_.databases();
-  bool is_copied_ = false;  // during merge_copied()
+  bool is_copied_ = false;  // during merge_copied() and copy_row()
 };
 
 }  // namespace syntropy

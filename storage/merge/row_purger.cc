@@ -111,21 +111,15 @@ void RowPurger::note_spreading_settled(const PartOwner& owner, const RowView& ro
 
 bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
                            LiveRow alive) {
-  if (!rows_.follows_log() && alive != LiveRow::kRemove) {
+  if (!rows_.follows_log() && alive == LiveRow::kKeep) {
     // A part keeps its version when its collection is spread. So a node that lacks an old one may
     // not have purged it: it may just not have heard of the spreading.
     const std::optional<RowView> head = head_of(owner_of(key));
-    HlcStamp spread = head && is_spread(*head) ? parse_collection(*head)->head.spread : 0;
-    // A part of a value that was replaced here has nothing to do with the new value's spreading.
-    if (alive != LiveRow::kKeep && head && part.version <= part_floor(*head, head->kind))
-      spread = 0;
+    const HlcStamp spread = head && is_spread(*head) ? parse_collection(*head)->head.spread : 0;
     if (spread > std::max(stamp, store_.purged_up_to(key.slot))) return false;
-    const bool may_live = alive == LiveRow::kKeep || spread > stamp;
-    if (may_live && is_live_part(key, at, part)) return false;
-    if (alive == LiveRow::kKeep && head && is_spread(*head) &&
-        !shared_.site.only_reads(at.row_key)) {
+    if (is_live_part(key, at, part)) return false;
+    if (head && is_spread(*head) && !shared_.site.only_reads(at.row_key))
       note_spreading_settled(owner_of(key), *head);
-    }
   }
   Parts parts(store_, owner_of(key));
   parts.remove(at, name_of(key), stamp);
@@ -195,6 +189,19 @@ bool RowPurger::restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor,
   clear_collection(*decode_row(renewed), done ? all_up_to(floor) : Version{}, &cleared);
   store_.write_encoded(at, cleared);
   return done;
+}
+
+Status remove_rows(Keyspace& keyspace, std::span<const PurgedRow> rows) {
+  Tick tick(keyspace);
+  tick.begin_command(0, ReadTier::kDisk);
+  tick.begin_background_write();
+  tick.store_to_write().take_foreign_rows();
+  for (const PurgedRow& row : rows) {
+    const Result<bool> gone =
+        RowPurger(tick).purge_row(row.row_key, row.stamp, RowPurger::LiveRow::kRemove);
+    if (!gone.ok()) return gone.status();
+  }
+  return tick.commit();
 }
 
 }  // namespace syntropy

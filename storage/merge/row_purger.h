@@ -20,10 +20,12 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string_view>
 
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/purge_scan.h"
 #include "storage/row/part.h"
 
 namespace syntropy {
@@ -34,9 +36,8 @@ class RowPurger {
   explicit RowPurger(Tick& tick) : RowPurger(tick.store_to_write()) {}
   explicit RowPurger(TickStore& store) : store_(store) {}
 
-  /// What becomes of a live row. kRemoveUnlessSpread: a part stays if its collection was spread here after the
-  /// stamp of the purge, because the other node may still have the element in the collection's row.
-  enum class LiveRow { kKeep, kRemoveUnlessSpread, kRemove };
+  /// What becomes of a live row.
+  enum class LiveRow { kKeep, kRemove };
 
   /// Removes the row for good, as if it had never been: no tombstone stays. False when there is
   /// none, or something of it is newer than `stamp` (newest_stamp_of()), or, in a tick that changes
@@ -73,5 +74,9 @@ class RowPurger {
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
 };
+
+/// Removes rows for good in one commit, dead or alive, unless something in them is newer than it was. For rows
+/// that another node has. May read the disk. kUnavailable: this node may not write now.
+Status remove_rows(Keyspace& keyspace, std::span<const PurgedRow> rows);
 
 }  // namespace syntropy

@@ -250,10 +250,7 @@ void Simulation::rest() {
 // Rows of slots that `primary`, which may be the node itself, doesn't own.
 bool Simulation::has_strays(SimNode& node, SimNode& primary) {
   if (!node.trees().make_ready().ok()) return true;
-  LogApplier applier(node.keyspace());
-  const Result<SlotRanges> occupied =
-      TreeSessions(node.keyspace(), node.trees(), applier, TreeSessions::Peers::kOtherShards)
-          .occupied_slots();
+  const Result<SlotRanges> occupied = slots_with_rows(node.keyspace(), node.trees());
   return !occupied.ok() || !primary.membership().epochs().slots.contains(*occupied);
 }
 

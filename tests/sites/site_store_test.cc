@@ -351,13 +351,12 @@ TEST_F(SiteStoreTest, ALateMarkDoesNotBringBackADeletedStream) {
 
 TEST_F(SiteStoreTest, MarksThatAreHandedOverCountOnlyBehindAllRows) {
   const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
-  ASSERT_TRUE(
-      LogApplier(*eu_.keyspace).take_over(eu_.marks_record(now), RowSender::kSlotOwner).ok());
+  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(eu_.marks_record(now), RowSender::kPeer).ok());
   EXPECT_EQ(eu_.keyspace->purged_up_to(0), 0U);
   us_.set_marks(now, now);
   LogRecordBuilder last;
   add_site_rows(*us_.keyspace, SlotRanges::all(), &last);
-  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(*last.take(), RowSender::kSlotOwner).ok());
+  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(*last.take(), RowSender::kPeer).ok());
   EXPECT_EQ(eu_.keyspace->purged_up_to(0), now);
 }
 

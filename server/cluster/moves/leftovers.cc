@@ -4,9 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "server/cluster/moves/slot_codec.h"
+#include "server/cluster/replication/compare_rate.h"
+#include "server/cluster/trees/frozen_tree_rows.h"
 #include "server/system/logger.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/purge_scan.h"
+#include "storage/merge/row_purger.h"
 #include "storage/merge/set_aside.h"
 
 namespace syntropy {
@@ -29,8 +32,7 @@ Status set_live_rows_aside(Keyspace& keyspace, const std::vector<PurgedRow>& fou
       rows.emplace_back(row.row_key, std::move(value));
     }
     if (!tick.error().ok() || rows.empty()) return tick.error();
-    Status written = keyspace.replication_log()->check_writer();
-    if (written.ok()) written = write_set_aside(tick, rows, SetAsideKind::kUnconfirmed);
+    Status written = write_set_aside(tick, rows, SetAsideKind::kUnconfirmed);
     if (written.ok()) written = tick.commit();
     if (!written.ok()) return written;
   }
@@ -48,17 +50,29 @@ Result<std::string> remove_some_rows(Keyspace& keyspace, SlotRange range, std::s
     if (key.ok() && orphaned.contains(key->slot)) only_copies.push_back(row);
   }
   Status done = only_copies.empty() ? Status() : set_live_rows_aside(keyspace, only_copies);
-  if (done.ok()) done = LogApplier(keyspace).remove(scan->rows);
+  if (done.ok()) done = remove_rows(keyspace, scan->rows);
   if (!done.ok()) return done;
   return std::move(scan->next);
 }
 
 }  // namespace
 
-Leftovers::Leftovers(Keyspace& keyspace, TreeSessions& rows, Transport& transport, StoreWork& work,
+Result<SlotRanges> slots_with_rows(Keyspace& keyspace, RowTrees& trees) {
+  Result<SlotRanges> occupied = trees.occupied_slots();
+  if (!occupied.ok() || std::ranges::count(trees.databases(), kLibraryDb) == 0) return occupied;
+  const SlotRange slot{library_slot(), library_slot()};
+  const Result<RowTrees::Frozen> frozen = trees.freeze(SlotRanges{slot}, {});
+  const Result<bool> has_keys =
+      frozen.ok() ? has_keys_in_library_slot(keyspace, *frozen) : frozen.status();
+  if (!has_keys.ok()) return has_keys.status();
+  if (!*has_keys) occupied->remove(slot);
+  return occupied;
+}
+
+Leftovers::Leftovers(Keyspace& keyspace, RowTrees& trees, Transport& transport, StoreWork& work,
                      const Options& options, Events events)
     : keyspace_(keyspace),
-      rows_(rows),
+      trees_(trees),
       transport_(transport),
       work_(work),
       options_(options),
@@ -126,7 +140,7 @@ TimeMs Leftovers::next_deadline() const {
 void Leftovers::look_for_strays() {
   strays_at_ = UINT64_MAX;
   work_.read([this, resets = resets_, orphaned = membership().group().slots().orphaned] {
-    const Result<SlotRanges> occupied = rows_.occupied_slots();
+    const Result<SlotRanges> occupied = slots_with_rows(keyspace_, trees_);
     transport_.post([this, resets, orphaned, occupied] {
       if (resets != resets_) return;
       const TimeMs now = transport_.now();

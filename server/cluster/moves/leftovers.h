@@ -22,16 +22,19 @@
 
 #include "membership/membership.h"
 #include "rpc/transport.h"
-#include "server/cluster/replication/slot_message.h"
+#include "server/cluster/moves/slot_message.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/stream_pipe.h"
-#include "server/cluster/replication/tree_sessions.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 
 /// Purpose of the streams of moves and queries (rpc/transport.h).
 inline constexpr uint8_t kSlotStream = 2;
+
+/// RowTrees::occupied_slots(), without the rows of libraries: each shard has its own. May read the disk.
+Result<SlotRanges> slots_with_rows(Keyspace& keyspace, RowTrees& trees);
 
 class Leftovers {
  public:
@@ -54,7 +57,7 @@ class Leftovers {
   };
 
   /// All references outlive this; no job of `work` may be left when it goes.
-  Leftovers(Keyspace& keyspace, TreeSessions& rows, Transport& transport, StoreWork& work,
+  Leftovers(Keyspace& keyspace, RowTrees& trees, Transport& transport, StoreWork& work,
             const Options& options, Events events);
 
   void set_options(const Options& options) { options_ = options; }
@@ -104,7 +107,7 @@ class Leftovers {
   void note_removed(SlotRange range, const Result<std::string>& next, TimeMs began);
 
   Keyspace& keyspace_;
-  TreeSessions& rows_;
+  RowTrees& trees_;
   Transport& transport_;
   StoreWork& work_;
   Options options_;

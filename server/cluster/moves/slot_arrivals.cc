@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/cluster/moves/slot_codec.h"
 #include "server/cluster/moves/slot_mover.h"
 #include "server/system/logger.h"
-#include "storage/merge/purge_scan.h"
+#include "storage/feed/feed_recorder.h"
 
 namespace syntropy {
 
@@ -47,8 +48,7 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
     leftovers_.look_now();
     return refuse("the target has keys of the slots, which it must set aside first", true);
   }
-  if (!leftovers_.make_way(slots) || arriving().intersects(slots) ||
-      (offer.flushed != 0 && events_.may_be_read(slots))) {
+  if (!leftovers_.make_way(slots) || arriving().intersects(slots) || events_.may_be_read(slots)) {
     return refuse("the target is busy with rows of the slots", true);
   }
   if (const Status expected = membership.expect_slots(slots, import.from, now); !expected.ok()) {
@@ -56,12 +56,10 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   }
   if (!events_.persist()) return refuse("the target can't store its state", true);
   import.slots = slots;
-  import.floor = std::max(newest_flush(), is_reunion ? keyspace_.latest_stamp() : 0);
-  if (offer.flushed == 0) {
-    import.session.accept(import.floor);
-  } else {
-    clear_flushed(import.pipe.id(), import.serial, offer.flushed, slots, {});
-  }
+  const HlcStamp floor = std::max(newest_flush(), is_reunion ? keyspace_.latest_stamp() : 0);
+  import.rows = std::make_shared<IncomingRows>(
+      keyspace_, IncomingRows::Terms{slots, floor, is_reunion, options_.rows_per_step});
+  import.session.accept(floor);
   SlotMigration migration;
   migration.slots = slots;
   migration.source = import.from;
@@ -71,23 +69,21 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   logger().info("receiving slots {} from {}", slots.text(), events_.name(import.from));
 }
 
-// Removes the rows that SlotOffer::flushed names, some at a time, and then accepts the offer.
-void SlotMover::clear_flushed(StreamId stream, uint64_t serial, HlcStamp flushed, SlotRanges rest, std::string from) {
-  work_.change([=, this, max_rows = options_.rows_per_step]() mutable {
-    const SlotRange range = rest.ranges().front();
-    const Result<PurgeScan> scan = scan_rows(keyspace_, range.first, range.last, flushed, from, max_rows);
-    const Status done = scan.ok() && !scan->rows.empty() ? applier_.remove(scan->rows) : scan.status();
-    from = scan.ok() ? scan->next : std::string();
-    if (from.empty()) rest.remove(range);
-    transport_.post([=, this] {
+void SlotMover::store_step(const Import& import, std::optional<std::string> batch) {
+  work_.change([this, stream = import.pipe.id(), serial = import.serial, rows = import.rows,
+                batch = std::move(batch)]() mutable {
+    const Status begun = batch ? rows->begin(*std::move(batch)) : Status();
+    const Result<IncomingRows::Step> step = begun.ok() ? rows->step() : begun;
+    transport_.post([this, stream, serial, step] {
       const auto at = imports_.find(stream);
       if (at == imports_.end() || at->second.serial != serial) return;
-      if (!done.ok()) {
-        at->second.session.refuse("at the target: " + std::string(done.message()), true);
-      } else if (rest.empty()) {
-        at->second.session.accept(at->second.floor);
+      if (step.ok()) {
+        at->second.session.stored(*step, transport_.now());
       } else {
-        return clear_flushed(stream, serial, flushed, rest, from);
+        logger().info("the copy of slots {} must begin again: {}", at->second.slots.text(),
+                      step.status().message());
+        at->second.pipe.close();
+        end_import(stream);
       }
       pump(transport_.now());
       events_.pumped();
@@ -95,38 +91,35 @@ void SlotMover::clear_flushed(StreamId stream, uint64_t serial, HlcStamp flushed
   });
 }
 
+// The slots of a grant may have been flushed here, also under this node's predecessor.
+void SlotMover::report_flushes() {
+  if (!keyspace_.feeds().has_feeds()) return;
+  const std::shared_ptr<const FeedTable> table = keyspace_.feeds().table();
+  if (std::exchange(reported_slots_, table->slots).contains(table->slots)) return;
+  work_.change([this] {
+    if (report_flushes_of_new_slots(keyspace_).ok()) return;
+    transport_.post([this] { reported_slots_.clear(); });  // the next pump() tries again
+  });
+}
+
 // False: the session is over.
 bool SlotMover::pump_import(Import& import, TimeMs now) {
-  const StreamId stream = import.pipe.id();
   if (now >= import.pipe.deadline(UINT64_MAX, options_.exports.silence_ms)) return false;
   while (import.pipe.flush(now)) {
-    Result<SlotImport::Ready> ready = import.session.take_ready(now);
-    if (!ready.ok()) return false;
-    if (ready->judge) {
-      judge(import, *ready->judge, now);
+    SlotImport::Ready ready = import.session.take_ready(now);
+    if (ready.judge) {
+      judge(import, *ready.judge, now);
       continue;
     }
-    for (const SlotMessage& message : ready->send) import.pipe.push(message);
-    for (const PrimaryMessage& message : ready->rows) import.pipe.push(message);
-    if (ready->answer) {
-      work_.change([this, stream, serial = import.serial, work = std::move(*ready->answer)] {
-        const Result<std::string> reply = answer_work(work);
-        transport_.post([this, stream, serial, reply, flushed = newest_flush()] {
-          const auto at = imports_.find(stream);
-          if (at == imports_.end() || at->second.serial != serial) return;
-          const bool was_flushed = flushed > at->second.floor;  // see invariant 5
-          if (was_flushed || !at->second.session.answered(reply, transport_.now()).ok()) {
-            at->second.pipe.close();
-            end_import(stream);
-          }
-          pump(transport_.now());
-          events_.pumped();
-        });
-      });
+    for (const SlotMessage& message : ready.send) import.pipe.push(message);
+    if (ready.store) {
+      // See invariant 6. An operator may have added the slots here meanwhile.
+      if (membership().group().slots().served.intersects(import.slots)) return false;
+      store_step(import, std::move(ready.batch));
     }
-    import.must_secure = import.must_secure || ready->secure;
+    import.must_secure = import.must_secure || ready.secure;
     if (import.must_secure) secure(import);
-    if (ready->send.empty() && ready->rows.empty()) break;
+    if (ready.send.empty()) break;
   }
   return true;
 }

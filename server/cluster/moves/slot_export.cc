@@ -1,35 +1,14 @@
 #include "server/cluster/moves/slot_export.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
-#include "merkle/reconcile_message.h"
-#include "storage/row/kinds.h"
-
 namespace syntropy {
-namespace {
 
-// Counts the pushed rows of which nothing is newer than `floor`.
-uint64_t count_rows_up_to(const std::vector<std::string>& requests, HlcStamp floor) {
-  uint64_t count = 0;
-  for (const std::string& bytes : requests) {
-    const Result<ReconcileRequest> request = decode_request(bytes);
-    const auto* const push = request.ok() ? std::get_if<PushRequest>(&request->what) : nullptr;
-    if (push == nullptr) continue;
-    count += static_cast<uint64_t>(std::ranges::count_if(push->rows, [floor](const ReconcileRow& row) {
-      const Result<RowView> view = decode_row(row.value);
-      const Result<HlcStamp> newest = view.ok() ? newest_stamp_of(*view) : view.status();
-      return newest.ok() && *newest <= floor;
-    }));
-  }
-  return count;
-}
-
-}  // namespace
-
-SlotExport::SlotExport(RowSessions& rows, SlotRanges slots, Kind kind, ReplicationSessionId session,
+SlotExport::SlotExport(ExportStore& store, SlotRanges slots, Kind kind, SlotSessionId session,
                        const SlotExportOptions& options, TimeMs now)
-    : rows_(rows),
+    : store_(store),
       slots_(std::move(slots)),
       is_reunion_(kind == Kind::kReunion),
       session_(session),
@@ -55,12 +34,12 @@ void SlotExport::disconnected(TimeMs now) {
   break_off({}, now);
 }
 
-// Begins again from the offer; what the target has by now it need not be given once more.
+// Begins again from the offer. The next target may be another node, so it gets all rows again.
 void SlotExport::break_off(std::string why, TimeMs now) {
   if (!why.empty()) trouble_ = std::move(why);
   if (std::exchange(linked_, false)) disconnect_ = true;
   connect_at_ = next_retry(now);
-  asker_.reset();
+  end_transfer();
   restamp_.reset();
   settled_ = false;
   if (given_ || stage_ == Stage::kGiving) return;
@@ -88,7 +67,12 @@ void SlotExport::fail(std::string why) {
   trouble_ = std::move(why);
   stage_ = Stage::kFailed;
   disconnect_ = linked_ || connecting_;
-  asker_.reset();
+  end_transfer();
+}
+
+void SlotExport::end_transfer() {
+  transfer_ = {};
+  if (job_ == Job::kUnderWay) job_ = Job::kOutdated;
 }
 
 bool SlotExport::cancel(std::string reason) {
@@ -103,6 +87,7 @@ void SlotExport::taken() {
   stage_ = Stage::kDone;
   trouble_.clear();
   disconnect_ = linked_ || connecting_;
+  end_transfer();
 }
 
 void SlotExport::taken_back() {
@@ -121,19 +106,12 @@ void SlotExport::step(const SlotMessage& message, TimeMs now) {
       message);
 }
 
-void SlotExport::step(const PrimaryMessage& message, TimeMs now) {
-  const auto* reply = std::get_if<Reply>(&message);
-  const auto* ack = std::get_if<AskAck>(&message);
-  if (!linked_) return;
-  if (reply != nullptr && reply->session == session_) {
-    last_heard_ = now;
-    if (!asker_ || asker_->round() != reply->round) return;
-    const Status accepted = asker_->accept(reply->piece);
-    if (!accepted.ok()) break_off(std::string(accepted.message()), now);
-  } else if (ack != nullptr && ack->session == session_) {
-    last_heard_ = now;
-    if (asker_ && asker_->round() == ack->round) asker_->acknowledged(ack->received, now);
-  }
+void SlotExport::on(const SlotRowsAck& message, TimeMs now) {
+  if (!is_sending() || message.batches <= transfer_.stored) return;
+  if (message.batches > transfer_.sent) return break_off("the target has rows that were not sent", now);
+  transfer_.stored = message.batches;
+  const bool is_all_sent = !transfer_.has_more && !transfer_.uncommitted;
+  if (transfer_.awaits_round && is_all_sent && transfer_.stored == transfer_.sent) end_round(now);
 }
 
 void SlotExport::on(const SlotAccept& message, TimeMs now) {
@@ -141,14 +119,13 @@ void SlotExport::on(const SlotAccept& message, TimeMs now) {
   progress_at_ = now;
   floor_ = message.floor;
   stage_ = Stage::kRestamping;
-  // A reunion passes all rows, because it also removes the dead ones.
-  const HlcStamp floor = is_reunion_ ? std::max(message.floor, rows_.latest_stamp()) : message.floor;
+  // In a reunion all keys are written anew, so that each hides what the target has of it.
+  const HlcStamp floor = is_reunion_ ? std::max(message.floor, store_.latest_stamp()) : message.floor;
   if (floor != 0) {
     restamp_ = floor;
     return;
   }
-  stage_ = Stage::kCopying;
-  begin_round(now);
+  begin_copying(now);
 }
 
 void SlotExport::on(const SlotRefusal& message, TimeMs now) {
@@ -176,8 +153,7 @@ void SlotExport::restamped(const Status& done, TimeMs now) {
   if (done.is(StatusCode::kInvalidArgument)) return fail(std::string(done.message()));
   if (!done.ok()) return break_off(std::string(done.message()), now);
   restamp_.reset();
-  stage_ = Stage::kCopying;
-  begin_round(now);
+  begin_copying(now);
 }
 
 void SlotExport::paused(const Status& done, TimeMs now) {
@@ -218,59 +194,82 @@ void SlotExport::interrupted(TimeMs now) {
 
 // --- rounds --------------------------------------------------------------------------------------
 
-void SlotExport::begin_round(TimeMs at) {
-  ++round_;
-  step_rows_ = stale_rows_ = 0;
-  if (settled_ && !spool_pause_) spool_pause_ = rows_.pause_spools();
-  round_at_ = round_began_ = at;
-  asker_.emplace(round_, ComparisonAsker::Purpose::kMove, rows_.questions(RowFlow::kPush, slots_),
-                 StoreMarks(), 0, options_.stream);
+void SlotExport::begin_copying(TimeMs now) {
+  assert(!transfer_.has_begun);
+  stage_ = Stage::kCopying;
+  last_rows_ = UINT64_MAX;
+  begin_round(now);
 }
 
-void SlotExport::asked(const Result<RowStep>& step, TimeMs now) {
-  if (std::exchange(asking_, 0) != round_) return;
-  if (!asker_ || (stage_ != Stage::kCopying && stage_ != Stage::kFinishing)) return;
-  if (!step.ok()) {
-    if (!step.status().is(StatusCode::kUnavailable)) {
-      return break_off(std::string(step.status().message()), now);
-    }
-    trouble_ = std::string(step.status().message());  // trees that are being made take a while
-    release_writes();
-    settled_ = false;
-    stage_ = Stage::kCopying;
-    return begin_round(next_retry(now));
-  }
-  size_t bytes = 0;
-  for (const std::string& request : step->requests) bytes += request.size();
+void SlotExport::begin_round(TimeMs at) {
+  // So the round's snapshot is taken after this moment.
+  assert(!transfer_.awaits_round && job_ != Job::kUnderWay);
+  ++round_;
+  step_rows_ = 0;
+  if (settled_ && !spool_pause_) spool_pause_ = store_.pause_spools();
+  round_began_ = at;
+  job_at_ = std::max(job_at_, at);
+  transfer_.has_more = transfer_.awaits_round = true;
+}
+
+bool SlotExport::wants_read() const {
+  return transfer_.has_more && !transfer_.uncommitted && job_ == Job::kNone &&
+         transfer_.sent - transfer_.stored < kMaxBatchesInFlight;
+}
+
+void SlotExport::read(Result<OutgoingBatch> batch, TimeMs now) {
+  if (std::exchange(job_, Job::kNone) != Job::kUnderWay) return;
+  if (!batch.ok()) return break_off(std::string(batch.status().message()), now);
+  batch->is_paced = batch->is_paced && !holding();
   CompareRate rate = options_.rate;
-  if (bulk_moved_ || step->done) rate.percent = 100;
-  ask_at_ = now + rate.pause_after(bytes, step->pushed - step_rows_, now - asked_at_);
-  rows_moved_ += step->pushed - step_rows_;
-  step_rows_ = step->pushed;
-  // All live rows are above the floor by now. The target drops older ones as flushed, in every round.
-  if (stage_ == Stage::kFinishing && floor_ != 0) stale_rows_ += count_rows_up_to(step->requests, floor_);
+  if (!batch->is_paced) rate.percent = 100;
+  job_at_ = now + rate.pause_after(batch->bytes.size(), batch->rows, now - job_began_);
+  rows_moved_ += batch->rows;
+  step_rows_ += batch->rows;
   progress_at_ = now;
-  if (is_reunion_) {
-    RowStep without_purges = *step;
-    without_purges.purges.clear();  // they name the keys that only the target has
-    asker_->worked(without_purges);
+  transfer_.has_more = !batch->ends_round;
+  if (batch->needs_commit) {
+    transfer_.uncommitted = *std::move(batch);
   } else {
-    asker_->worked(*step);
+    send_batch(*batch);
   }
-  if (asker_->done()) end_round(now);
+}
+
+void SlotExport::committed(const Status& done, TimeMs now) {
+  if (std::exchange(job_, Job::kNone) != Job::kUnderWay) return;
+  if (done.ok()) return send_batch(*std::exchange(transfer_.uncommitted, std::nullopt));
+  trouble_ = std::string(done.message());
+  job_at_ = next_retry(now);
+  if (!holding()) return;
+  // Clients needn't wait for that.
+  release_writes();
+  settled_ = false;
+  stage_ = Stage::kCopying;
+}
+
+void SlotExport::send_batch(const OutgoingBatch& batch) {
+  const std::string_view bytes = batch.bytes;
+  size_t at = 0;
+  for (; bytes.size() - at > options_.frame_bytes; at += options_.frame_bytes) {
+    transfer_.unsent.emplace_back(
+        SlotRows{.session = session_, .bytes = std::string(bytes.substr(at, options_.frame_bytes))});
+  }
+  transfer_.unsent.emplace_back(SlotRows{session_, /*is_last=*/true, batch.is_paced,
+                                         batch.ends_round ? round_ : 0, std::string(bytes.substr(at))});
+  ++transfer_.sent;
+  assert(transfer_.sent - transfer_.stored <= kMaxBatchesInFlight);
 }
 
 void SlotExport::end_round(TimeMs now) {
-  bulk_moved_ = true;
+  transfer_.awaits_round = false;
   if (stage_ == Stage::kFinishing) {
-    // The round that moved rows doesn't tell what has become of them.
-    if (step_rows_ > stale_rows_) return begin_round(now);
+    // Only a round without rows shows that nothing is written any more.
+    if (step_rows_ != 0) return begin_round(now);
     stage_ = Stage::kConfirming;
     control_at_ = now;
     return;
   }
-  // What is asked last must have come before another round begins: collect() goes on until then.
-  if (!pause_is_due(now)) return;
+  if (!pause_is_due(now)) return begin_round(now);
   if (!settled_) {
     stage_ = Stage::kSettling;
     control_at_ = now;
@@ -278,10 +277,7 @@ void SlotExport::end_round(TimeMs now) {
   }
   // A spool writes its rows in the background, so a pause would last as long as the spool does. No new
   // spool has become pending since this round froze its rows.
-  if (rows_.has_pending_spool(slots_)) {
-    ask_at_ = now + options_.short_ms;
-    return;
-  }
+  if (store_.has_pending_spool(slots_)) return begin_round(now + options_.short_ms);
   stage_ = Stage::kPausing;
   pause_due_ = true;
   pause_until_ = now + pause_ms_;
@@ -316,6 +312,17 @@ void SlotExport::send_control(TimeMs now, Ready* ready) {
   if (stage_ == Stage::kGranting) ready->send.emplace_back(SlotGrant{session_, slots_});
 }
 
+void SlotExport::send_rows(TimeMs now, Ready* ready) {
+  for (SlotMessage& piece : std::exchange(transfer_.unsent, {})) ready->send.push_back(std::move(piece));
+  if (now < job_at_) return;
+  ready->commit = wants_commit();
+  ready->read = wants_read();
+  if (ready->read) ready->read_anew = !std::exchange(transfer_.has_begun, true);
+  if (!ready->commit && !ready->read) return;
+  job_ = Job::kUnderWay;
+  job_began_ = now;
+}
+
 SlotExport::Ready SlotExport::take_ready(TimeMs now) {
   Ready ready;
   if (!ended() && linked_ && now >= last_heard_ + options_.silence_ms &&
@@ -333,7 +340,7 @@ SlotExport::Ready SlotExport::take_ready(TimeMs now) {
     trouble_ = "the last rows took too long";
     settled_ = false;
     stage_ = Stage::kCopying;
-    begin_round(now + options_.retry_ms);
+    if (!transfer_.awaits_round) begin_round(now + options_.retry_ms);
   }
   if (paused_ && given_ && now >= pause_until_) release_writes();
   ready.disconnect = std::exchange(disconnect_, false);
@@ -351,17 +358,7 @@ SlotExport::Ready SlotExport::take_ready(TimeMs now) {
       restamping_ = restamp_;
       ready.restamp = restamp_;
     }
-    if (stage_ == Stage::kCopying && asker_ && asker_->done() && asker_->all_asked()) {
-      begin_round(now);
-    }
-    if (asker_) {
-      if (asker_->has_work() && asking_ == 0 && now >= std::max(ask_at_, round_at_)) {
-        asking_ = round_;
-        asked_at_ = now;
-        ready.ask = asker_->take_work({});
-      }
-      asker_->collect(session_, now, &ready.rows);
-    }
+    send_rows(now, &ready);
   }
   ready.pause = std::exchange(pause_due_, false);
   ready.resume = std::exchange(resume_due_, false);
@@ -381,9 +378,7 @@ TimeMs SlotExport::next_deadline() const {
     next = std::min(next, control_at_);
   }
   if (stage_ != Stage::kGranting) next = std::min(next, last_heard_ + options_.silence_ms);
-  if (!asker_) return next;
-  next = std::min(next, asker_->next_deadline());
-  if (asker_->has_work() && asking_ == 0) next = std::min(next, std::max(ask_at_, round_at_));
+  if (wants_read() || wants_commit()) next = std::min(next, job_at_);
   return next;
 }
 

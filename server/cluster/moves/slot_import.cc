@@ -1,12 +1,14 @@
 #include "server/cluster/moves/slot_import.h"
 
-#include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace syntropy {
 
-void SlotImport::step(const SlotMessage& message, TimeMs) {
+Status SlotImport::step(SlotMessage message) {
+  if (auto* const piece = std::get_if<SlotRows>(&message)) return take_rows(std::move(*piece));
   std::visit([this](const auto& known) { on(known); }, message);
+  return {};
 }
 
 void SlotImport::on(const SlotOffer& message) {
@@ -29,21 +31,15 @@ void SlotImport::on(const SlotConfirm& message) {
   }
 }
 
-Status SlotImport::step(const ReplicaMessage& message, TimeMs now) {
-  if (slots_.empty()) return {};
-  if (const auto* ask = std::get_if<Ask>(&message); ask != nullptr && ask->session == session_) {
-    if (answerer_ && answerer_->end() && !answerer_->end()->missed) rate_ = CompareRate();
-    const bool next = !answerer_ || (ask->round > answerer_->round() && !answerer_->working());
-    if (next) {
-      answerer_.emplace(ask->round, rows_.answers(RowSender::kSlotOwner), /*waits_for_asker=*/true,
-                        rate_, stream_);
-    }
-    if (answerer_->round() == ask->round) return answerer_->accept(ask->piece);
-  }
-  if (const auto* ack = std::get_if<ReplyAck>(&message);
-      ack != nullptr && ack->session == session_ && answerer_ && answerer_->round() == ack->round) {
-    answerer_->acknowledged(ack->received, now);
-  }
+Status SlotImport::take_rows(SlotRows piece) {
+  if (piece.session != session_ || slots_.empty()) return {};
+  constexpr size_t kMaxBatchBytes = size_t{4} << 30;  // a row with the longest key, name and value fits
+  if (batches_.size() == kMaxBatchesInFlight || partial_.size() > kMaxBatchBytes)
+    return Status::corruption("the source of a slot move sends more rows than it may");
+  partial_.append(piece.bytes);
+  if (!piece.is_last) return {};
+  piece.bytes = std::exchange(partial_, {});
+  batches_.push_back(std::move(piece));
   return {};
 }
 
@@ -58,8 +54,21 @@ void SlotImport::refuse(std::string reason, bool later) {
   verdict_due_ = true;
 }
 
-Status SlotImport::answered(const Result<std::string>& reply, TimeMs now) {
-  return answerer_ ? answerer_->worked(reply, now) : Status();
+void SlotImport::stored(IncomingRows::Step step, TimeMs now) {
+  assert(is_storing_);
+  is_storing_ = false;
+  if (step == IncomingRows::Step::kBusy) {
+    constexpr TimeMs kBusyRetryMs = 10;
+    store_at_ = now + kBusyRetryMs;
+    return;
+  }
+  ack_due_ = true;
+  if (batches_.front().is_paced) store_at_ = now + rate_.pause_after(0, 0, now - store_began_);
+  if (step == IncomingRows::Step::kMore) return;
+  ++stored_;
+  stored_round_ = batches_.front().ended_round;
+  batches_.pop_front();
+  has_begun_first_ = false;
 }
 
 void SlotImport::secured(const Status& done) {
@@ -70,26 +79,21 @@ void SlotImport::secured(const Status& done) {
   ready_due_ = true;
 }
 
-Result<SlotImport::Ready> SlotImport::take_ready(TimeMs now) {
+SlotImport::Ready SlotImport::take_ready(TimeMs now) {
   Ready ready;
   if (std::exchange(judge_due_, false)) ready.judge = offer_;
   if (std::exchange(verdict_due_, false)) ready.send.push_back(*verdict_);
-  if (answerer_) {
-    Result<std::optional<ComparisonAnswerer::Work>> work = answerer_->take_work(now);
-    if (!work.ok()) return work.status();
-    ready.answer = std::move(*work);
-    answerer_->collect(session_, now, &ready.rows);
-    const bool all_here = answerer_->round() == confirm_ && answerer_->end() &&
-                          !answerer_->end()->missed && !answerer_->working();
-    ready.secure = all_here && securing_ == 0;
-    if (ready.secure) securing_ = confirm_;
+  if (std::exchange(ack_due_, false)) ready.send.emplace_back(SlotRowsAck{session_, stored_});
+  if (wants_store() && now >= store_at_) {
+    ready.store = is_storing_ = true;
+    store_began_ = now;
+    if (!std::exchange(has_begun_first_, true)) ready.batch = std::move(batches_.front().bytes);
   }
+  const bool all_here = confirm_ != 0 && stored_round_ == confirm_ && batches_.empty();
+  ready.secure = all_here && securing_ == 0;
+  if (ready.secure) securing_ = confirm_;
   if (std::exchange(ready_due_, false)) ready.send.emplace_back(SlotReady{session_, ready_});
   return ready;
-}
-
-TimeMs SlotImport::next_deadline() const {
-  return answerer_ ? answerer_->next_deadline() : UINT64_MAX;
 }
 
 }  // namespace syntropy

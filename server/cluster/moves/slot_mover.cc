@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/cluster/moves/slot_codec.h"
 #include "server/system/logger.h"
 #include "storage/feed/feed_catalog.h"
+#include "storage/keyspace/spool/spool_table.h"
+#include "storage/merge/moves/outgoing_rows.h"
 #include "storage/merge/purge_scan.h"
-#include "storage/merge/row_purger.h"
 
 namespace syntropy {
 namespace {
@@ -46,27 +48,6 @@ Leftovers::Options leftover_options(const SlotMover::Options& options) {
           options.exports.rate.percent};
 }
 
-// Removes without a trace those of the rows whose keys are deleted or have expired.
-Status remove_dead_keys(Keyspace& keyspace, const std::vector<PurgedRow>& rows, uint64_t now_ms) {
-  Tick tick(keyspace);
-  tick.begin_command(now_ms, ReadTier::kDisk);
-  tick.begin_write();
-  if (Status role = keyspace.replication_log()->check_writer(); !role.ok()) return role;
-  const HlcStamp newest = keyspace.latest_stamp();
-  for (const PurgedRow& row : rows) {
-    const Result<RowKeyView> key = decode_row_key(row.row_key);
-    if (!key.ok()) return key.status();
-    if (tick.get(key->db, key->key)) continue;
-    if (!tick.error().ok()) return tick.error();
-    RowPurger purger(tick);
-    const Result<bool> removed = has_subkey(row.row_key)
-                                     ? purger.purge_row(row.row_key, newest, RowPurger::LiveRow::kRemove)
-                                     : purger.remove_value(row.row_key, newest);
-    if (!removed.ok()) return removed.status();
-  }
-  return tick.commit();
-}
-
 }  // namespace
 
 SlotMover::SlotMover(Keyspace& keyspace, RowTrees& trees, Transport& transport, StoreWork& work,
@@ -78,9 +59,7 @@ SlotMover::SlotMover(Keyspace& keyspace, RowTrees& trees, Transport& transport, 
       random_(random),
       options_(options),
       events_(std::move(events)),
-      applier_(keyspace),
-      rows_(keyspace, trees, applier_, TreeSessions::Peers::kOtherShards),
-      leftovers_(keyspace, rows_, transport, work, leftover_options(options),
+      leftovers_(keyspace, trees, transport, work, leftover_options(options),
                  {.membership = events_.membership,
                   .locate = events_.locate,
                   .arriving = [this] { return arriving(); },
@@ -100,6 +79,15 @@ HlcStamp SlotMover::newest_flush() const {
   HlcStamp newest = 0;
   for (const HlcStamp stamp : coverage.flush_stamps) newest = std::max(newest, stamp);
   return newest;
+}
+
+bool SlotMover::has_pending_spool(const SlotRanges& slots) const {
+  const auto is_in_slots = [&](const std::string& key) { return slots.contains(slot_of(key)); };
+  return std::ranges::any_of(keyspace_.spools().pending_keys(), is_in_slots);
+}
+
+std::shared_ptr<void> SlotMover::pause_spools() {
+  return std::make_shared<SpoolTable::Pause>(keyspace_.spools());
 }
 
 // --- what is told of moves -----------------------------------------------------------------------
@@ -282,9 +270,9 @@ void SlotMover::open(size_t number, const NodeId& shard, SlotRanges slots, SlotE
   next.number = number;
   next.serial = ++serial_;
   next.shard = shard;
-  if (kind == SlotExport::Kind::kMove) next.flushed = newest_flush();
+  ExportStore& store = *this;
   next.session =
-      std::make_unique<SlotExport>(rows_, std::move(slots), kind, session, options_.exports, now);
+      std::make_unique<SlotExport>(store, std::move(slots), kind, session, options_.exports, now);
 }
 
 SlotMover::Export* SlotMover::find_export(uint64_t serial) {
@@ -365,17 +353,16 @@ void SlotMover::pump_export(Export& moving, TimeMs now) {
       if (moving.pipe.id() == 0) session.disconnected(now);
     }
     for (SlotMessage& message : ready.send) {
-      if (auto* const offer = std::get_if<SlotOffer>(&message)) offer->flushed = moving.flushed;
       auto* const grant = std::get_if<SlotGrant>(&message);
       if (grant != nullptr && !membership().custodian().is_settled()) continue;  // it comes again
       if (grant != nullptr) grant->epoch = membership().epochs().config_epoch;
       moving.pipe.push(message);
     }
-    for (const ReplicaMessage& message : ready.rows) moving.pipe.push(message);
     act(moving, ready);
     if (ready.give) give(moving, now);
-    if (ready.send.empty() && ready.rows.empty()) break;
+    if (ready.send.empty()) break;
   }
+  if (!session.is_sending()) drop_rows(moving);
 }
 
 void SlotMover::end_export() {
@@ -389,6 +376,7 @@ void SlotMover::end_export() {
   }
   if (session.stage() == SlotExport::Stage::kDone) reunion_at_ = 0;
   export_->pipe.close();
+  drop_rows(*export_);
   export_.reset();
   leftovers_.sweep_soon(transport_.now());
 }
@@ -397,22 +385,12 @@ void SlotMover::end_export() {
 void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
   const uint64_t serial = moving.serial;
   if (ready.resume) events_.release();
-  if (ready.restamp) restamp(serial, *ready.restamp, moving.session->slots(), {});
-  if (ready.ask) {
-    work_.read([this, serial, work = *ready.ask] {
-      Result<RowStep> step = ask_work(work);
-      // Before rows go: see invariant 3.
-      const bool rows_go = step.ok() && step->pushed != 0 && !step->requests.empty();
-      const Status synced = rows_go ? keyspace_.engine().sync() : Status();
-      if (!synced.ok()) step = synced;
-      transport_.post([this, serial, step, rows_go, flushed = newest_flush()] {
-        if (!rows_go) return asked(serial, step, flushed);
-        events_.commit([this, serial, step, flushed](const Status& safe) {
-          asked(serial, safe.ok() ? step : Result<RowStep>(safe), flushed);
-        });
-      });
-    });
+  if (ready.restamp) {
+    moving.floor.emplace(keyspace_, *ready.restamp);
+    restamp(serial, *ready.restamp, moving.session->slots(), {});
   }
+  if (ready.read) read_batch(moving, ready.read_anew);
+  if (ready.commit) await_commit(serial);
   if (!ready.pause) return;
   const auto told = [this, serial](const Status& paused) {
     Export* const pausing = find_export(serial);
@@ -429,15 +407,44 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
   });
 }
 
-void SlotMover::asked(uint64_t serial, const Result<RowStep>& step, HlcStamp flushed) {
-  Export* const asking = find_export(serial);
-  if (asking == nullptr) return;
-  // In a reunion the target has keys that the flushes of the source were never about.
-  if (!asking->session->is_reunion() && !asking->session->ended() && std::exchange(asking->flushed, flushed) != flushed)
-    asking->session->begin_again("the source was flushed", transport_.now());
-  asking->session->asked(step, transport_.now());
-  pump(transport_.now());
-  events_.pumped();
+void SlotMover::read_batch(Export& moving, bool anew) {
+  if (anew) {
+    drop_rows(moving);
+    const SlotExport& session = *moving.session;
+    moving.rows = std::make_shared<OutgoingRows>(
+        keyspace_, OutgoingRows::Terms{session.slots(), session.floor(), session.is_reunion(),
+                                       options_.exports.batches});
+  }
+  work_.read([this, serial = moving.serial, rows = moving.rows] {
+    transport_.post([this, serial, batch = rows->next()]() mutable {
+      Export* const reading = find_export(serial);
+      if (reading == nullptr) return;
+      reading->session->read(std::move(batch), transport_.now());
+      pump(transport_.now());
+      events_.pumped();
+    });
+  });
+}
+
+// See invariant 3.
+void SlotMover::await_commit(uint64_t serial) {
+  const auto told = [this, serial](const Status& safe) {
+    Export* const waiting = find_export(serial);
+    if (waiting == nullptr) return;
+    waiting->session->committed(safe, transport_.now());
+    pump(transport_.now());
+    events_.pumped();
+  };
+  work_.read([this, told] {
+    transport_.post([this, told, synced = keyspace_.engine().sync()] {
+      synced.ok() ? events_.commit(told) : told(synced);
+    });
+  });
+}
+
+// Not on the loop: the rows stop listening to the log, which waits for a commit that is under way.
+void SlotMover::drop_rows(Export& moving) {
+  if (moving.rows) work_.read([rows = std::move(moving.rows)]() mutable { rows.reset(); });
 }
 
 // The target has all, and nothing is written there any more.
@@ -488,13 +495,11 @@ void SlotMover::complete(uint64_t serial, const Status& all) {
 void SlotMover::restamp(uint64_t serial, HlcStamp floor, SlotRanges rest, std::string from) {
   if (rest.empty()) return restamped(serial, Status());
   work_.change([this, serial, floor, rest = std::move(rest), from = std::move(from),
-                is_reunion = export_->session->is_reunion(), max_rows = options_.rows_per_step]() mutable {
+                max_rows = options_.rows_per_step]() mutable {
     const SlotRange range = rest.ranges().front();
     Result<PurgeScan> scan =
         scan_rows(keyspace_, range.first, range.last, floor, from, max_rows);
-    Status done = scan.status();
-    if (done.ok() && is_reunion) done = remove_dead_keys(keyspace_, scan->rows, clock_.wall_ms());
-    if (done.ok()) done = applier_.restamp(scan->rows, floor);
+    const Status done = scan.ok() ? restamp_rows(keyspace_, scan->rows, floor) : scan.status();
     std::string next = scan.ok() ? std::move(scan->next) : std::string();
     if (done.ok() && next.empty()) rest.remove(range);
     transport_.post([this, serial, floor, done, rest = std::move(rest), next = std::move(next)] {
@@ -519,6 +524,7 @@ void SlotMover::restamped(uint64_t serial, const Status& done) {
 
 void SlotMover::leave_role() {
   serial_ += 1;
+  reported_slots_.clear();
   leftovers_.reset();
   if (export_) {
     const bool given =
@@ -536,6 +542,7 @@ void SlotMover::leave_role() {
                                                                                        : "failed");
     }
     export_->pipe.close();
+    drop_rows(*export_);
     export_.reset();
   }
   for (const size_t number : std::exchange(queue_, {})) {
@@ -595,7 +602,7 @@ bool SlotMover::on_open(StreamId stream, const Remote& remote, uint8_t purpose) 
     const bool known = membership().members().find(remote.id) != nullptr;
     if (remote.outbound || purpose != kSlotStream || !known || !events_.leading()) return false;
     imports_.try_emplace(stream, ++serial_, remote.id,
-                         SlotImport(rows_, {.percent = options_.exports.rate.percent}, options_.exports.stream),
+                         SlotImport({.percent = options_.exports.rate.percent}),
                          StreamPipe(transport_, stream));
   }
   pump(now);
@@ -604,34 +611,17 @@ bool SlotMover::on_open(StreamId stream, const Remote& remote, uint8_t purpose) 
 
 Status SlotMover::on_frame(StreamId stream, uint8_t type, std::string_view payload) {
   const TimeMs now = transport_.now();
-  std::optional<SlotMessage> control;
-  if (is_slot_message(type)) {
-    Result<SlotMessage> message = decode_slot_message(type, payload);
-    if (!message.ok()) return message.status();
-    control = std::move(*message);
-  }
+  Result<SlotMessage> message = decode_slot_message(type, payload);
+  if (!message.ok()) return message.status();
   if (leftovers_.stream() == stream) {
-    if (control) leftovers_.on_message(*control, now);
+    leftovers_.on_message(*message, now);
   } else if (export_ && export_->pipe.id() == stream) {
-    SlotExport& session = *export_->session;
-    if (control) {
-      session.step(*control, now);
-    } else {
-      const Result<PrimaryMessage> message = decode_primary_message(type, payload);
-      if (!message.ok()) return message.status();
-      session.step(*message, now);
-    }
+    export_->session->step(*message, now);
   } else if (const auto at = imports_.find(stream); at != imports_.end()) {
-    Import& import = at->second;
-    if (!control) {
-      const Result<ReplicaMessage> message = decode_replica_message(type, payload);
-      if (!message.ok()) return message.status();
-      const Status taken = import.session.step(*message, now);
-      if (!taken.ok()) return taken;
-    } else if (const auto* grant = std::get_if<SlotGrant>(&*control)) {
-      take_grant(import.from, *grant);
-    } else {
-      import.session.step(*control, now);
+    if (const auto* grant = std::get_if<SlotGrant>(&*message)) {
+      take_grant(at->second.from, *grant);
+    } else if (Status taken = at->second.session.step(*std::move(message)); !taken.ok()) {
+      return taken;
     }
   }
   pump(now);
@@ -675,6 +665,7 @@ void SlotMover::pump(TimeMs now) {
   }
   for (const StreamId stream : over) end_import(stream);
   leftovers_.tick(now);
+  report_flushes();
   pumping_ = false;
   notify_soon();
 }

@@ -9,9 +9,9 @@
 // A crash of either node, at any point, leaves one owner that has all rows. Leftovers (leftovers.h) removes
 // the spare rows on the other side.
 //
-// Split slots (membership/shard/shard_slots.h) move by themselves, in a *reunion*. The source removes its dead
-// rows of them, and writes the others anew above the target's clock. So its keys win, as they did for clients,
-// and its tombstones don't delete the keys that only the target has.
+// Split slots (membership/shard/shard_slots.h) move by themselves, in a *reunion*. The source writes its live
+// keys anew above the target's clock, and sends only those. So its keys win, as they did for clients, and the
+// target keeps the keys that only it has.
 //
 // Invariants
 //   1. Nothing is granted before it is given durably, nor given before the target says that all of it is safe
@@ -21,9 +21,10 @@
 //   3. Rows are committed and on disk here before the target gets them. Should this shard lose them and the move
 //      come to nothing, the target would keep rows that were never written.
 //   4. A shard confirms and grants only what its committed config says.
-//   5. A flush on either side makes the move begin again. The source's would leave live copies at the target,
-//      and the target's would kill the rows that come. Only once requests are held and the last round has
-//      begun, a flush of the target counts as if the slots had arrived.
+//   5. A flush on either side makes the copy begin again. The source's would leave live copies at the target,
+//      and the target's would kill the rows that have come. Only once the target has stored the last round,
+//      its flush counts as if the slots had arrived.
+//   6. Batches erase rows. So none is stored while the target's shard serves one of the slots.
 //
 // Thread safety: the loop's, but for what SlotMoves says otherwise.
 #pragma once
@@ -47,19 +48,22 @@
 #include "server/cluster/moves/slot_moves.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/stream_pipe.h"
-#include "server/cluster/replication/tree_sessions.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/merge/log_applier.h"
+#include "storage/merge/moves/incoming_rows.h"
+#include "storage/merge/moves/restamp.h"
 
 namespace syntropy {
 
-class SlotMover final : public SlotMoves {
+class OutgoingRows;
+
+class SlotMover final : public SlotMoves, private ExportStore {
  public:
   struct Options {
     SlotExportOptions exports;
     TimeMs sweep_ms = 1000;        // between queries about spare rows
     TimeMs strays_ms = 10'000;     // between looks for rows of slots that are another node's
-    uint64_t rows_per_step = 128;  // removed, or written anew, in one commit: clients wait
+    uint64_t rows_per_step = 128;  // stored, removed or written anew in one commit: clients wait
     size_t log_length = 1000;      // moves remembered
   };
   struct Events {
@@ -135,7 +139,8 @@ class SlotMover final : public SlotMoves {
     NodeId shard;  // the target's, whose primary gets them
     std::unique_ptr<SlotExport> session;
     StreamPipe pipe;
-    HlcStamp flushed = 0;     // SlotOffer::flushed
+    std::optional<WriteFloor> floor;
+    std::shared_ptr<OutgoingRows> rows;  // while the session sends; used only by jobs that read
     bool completing = false;  // the others of the shard are asked
     bool storing = false;     // given, and not durably yet
   };
@@ -149,7 +154,7 @@ class SlotMover final : public SlotMoves {
     SlotImport session;
     StreamPipe pipe;
     SlotRanges slots;          // from when they are expected
-    HlcStamp floor = 0;        // SlotAccept::floor
+    std::shared_ptr<IncomingRows> rows;  // with `slots`; used only by jobs that change the store
     bool must_secure = false;  // as soon as the committed config expects the slots
   };
   struct Order {
@@ -157,6 +162,11 @@ class SlotMover final : public SlotMoves {
     NodeId target;
     Status outcome = Status::incomplete("the move is under way");
   };
+
+  // ExportStore
+  bool has_pending_spool(const SlotRanges& slots) const override;
+  std::shared_ptr<void> pause_spools() override;
+  HlcStamp latest_stamp() const override { return keyspace_.latest_stamp(); }
 
   Membership& membership() const { return events_.membership(); }
   /// Of any database; 0: there was none. Waits for the keyspace's lock.
@@ -172,7 +182,9 @@ class SlotMover final : public SlotMoves {
   void look_at_claims();
   void pump_export(Export& moving, TimeMs now);
   void act(Export& moving, const SlotExport::Ready& ready);
-  void asked(uint64_t serial, const Result<RowStep>& step, HlcStamp flushed);
+  void read_batch(Export& moving, bool anew);
+  void await_commit(uint64_t serial);
+  void drop_rows(Export& moving);
   void give(Export& moving, TimeMs now);
   void await_feed_readers(uint64_t serial, const Status& all);
   void complete(uint64_t serial, const Status& all);
@@ -180,7 +192,8 @@ class SlotMover final : public SlotMoves {
   bool pump_import(Import& import, TimeMs now);
   void secure(Import& import);
   void judge(Import& import, const SlotOffer& offer, TimeMs now);
-  void clear_flushed(StreamId stream, uint64_t serial, HlcStamp flushed, SlotRanges rest, std::string from);
+  void store_step(const Import& import, std::optional<std::string> batch);
+  void report_flushes();
   bool serves(const SlotRanges& slots, TimeMs now) const;
   void restamp(uint64_t serial, HlcStamp floor, SlotRanges rest, std::string from);
   void restamped(uint64_t serial, const Status& done);
@@ -199,8 +212,6 @@ class SlotMover final : public SlotMoves {
   Random& random_;
   Options options_;
   const Events events_;
-  LogApplier applier_;
-  TreeSessions rows_;
   Leftovers leftovers_;
 
   bool pumping_ = false;
@@ -213,6 +224,7 @@ class SlotMover final : public SlotMoves {
   TimeMs watched_at_ = 0;
   bool is_notice_posted_ = false;
   std::map<StreamId, Import> imports_;
+  SlotRanges reported_slots_;  // the feeds have told all flushes of these
   std::vector<StreamId> closed_;  // while pumping
 
   mutable std::mutex mutex_;  // guards log_, first_

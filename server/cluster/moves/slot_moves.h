@@ -29,7 +29,7 @@ struct SlotMigration {
   std::string state;  // success, failed and canceled are the ends
   std::string message;
   uint64_t rows = 0;    // moved so far
-  uint64_t rounds = 0;  // of comparing
+  uint64_t rounds = 0;  // of sending
   bool ended = false;
 };
 

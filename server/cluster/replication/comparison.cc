@@ -80,7 +80,7 @@ void ComparisonAsker::worked(const RowStep& step) {
   has_unstored_rows_ = step.has_unstored_rows;
   if (done_) return;
   // For the other purposes, the primary has frozen its rows already.
-  const bool is_awaited = purpose_ == Purpose::kMove || purpose_ == Purpose::kDiscard;
+  const bool is_awaited = purpose_ == Purpose::kDiscard;
   if (is_awaited && asks_.next_offset() == 0) ask(kFreezeRows, {});
   for (const std::string& request : step.requests) ask(kRequest, request);
   if (!step.purges.empty()) ask(kPurges, step.purges);

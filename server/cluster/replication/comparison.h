@@ -39,7 +39,6 @@ class ComparisonAsker {
     kDiscard,   // this node may have rows that the primary's log doesn't account for
     kCopy,      // the other way round, and the log doesn't tell which
     kCheck,     // nothing should differ: both stand at the same point of one log
-    kMove,      // slots go to the other side, which has flushes of its own
   };
   struct Work {
     std::shared_ptr<RowQuestions> questions;

@@ -22,12 +22,6 @@ enum Type : uint8_t {
   kCompare,
   kAskAck,
   kReply,
-  kSlotOffer = 64,
-  kSlotAccept,
-  kSlotRefusal,
-  kSlotConfirm,
-  kSlotReady,
-  kSlotGrant,
 };
 
 // --- writing -------------------------------------------------------------------------------------
@@ -139,40 +133,6 @@ uint8_t put(std::string* out, const ReplyAck& message) {
   put_varint64(out, message.round);
   put_varint64(out, message.received);
   return kReplyAck;
-}
-
-uint8_t put(std::string* out, const SlotOffer& message) {
-  out->push_back(static_cast<char>(message.purpose));
-  put_fixed64_le(out, message.flushed);
-  message.slots.encode(out);
-  return kSlotOffer;
-}
-
-uint8_t put(std::string* out, const SlotAccept& message) {
-  put_fixed64_le(out, message.floor);
-  return kSlotAccept;
-}
-
-uint8_t put(std::string* out, const SlotRefusal& message) {
-  out->push_back(message.later ? 1 : 0);
-  out->append(message.reason);
-  return kSlotRefusal;
-}
-
-uint8_t put(std::string* out, const SlotConfirm& message) {
-  put_varint64(out, message.round);
-  return kSlotConfirm;
-}
-
-uint8_t put(std::string* out, const SlotReady& message) {
-  put_varint64(out, message.round);
-  return kSlotReady;
-}
-
-uint8_t put(std::string* out, const SlotGrant& message) {
-  message.slots.encode(out);
-  put_varint64(out, message.epoch);
-  return kSlotGrant;
 }
 
 template <class Variant>
@@ -311,23 +271,6 @@ bool read(ByteReader* in, ReplyAck* message) {
   return in->read_varint64(&message->round) && in->read_varint64(&message->received);
 }
 
-bool read(ByteReader* in, SlotOffer* message) {
-  constexpr uint8_t kPurposes = 3;
-  uint8_t purpose = 0;
-  if (!in->read_u8(&purpose) || purpose >= kPurposes) return false;
-  message->purpose = static_cast<SlotOffer::Purpose>(purpose);
-  return in->read_fixed64_le(&message->flushed) && read_ranges(in, &message->slots);
-}
-bool read(ByteReader* in, SlotAccept* message) { return in->read_fixed64_le(&message->floor); }
-bool read(ByteReader* in, SlotRefusal* message) {
-  return read_flag(in, &message->later) && read_rest(in, &message->reason);
-}
-bool read(ByteReader* in, SlotConfirm* message) { return in->read_varint64(&message->round); }
-bool read(ByteReader* in, SlotReady* message) { return in->read_varint64(&message->round); }
-bool read(ByteReader* in, SlotGrant* message) {
-  return read_ranges(in, &message->slots) && in->read_varint64(&message->epoch);
-}
-
 template <class Message, class Variant>
 Result<Variant> decode_as(std::string_view payload) {
   Message message;
@@ -349,28 +292,6 @@ Status unknown_type(uint8_t type) {
 
 ReplicationFrame encode_frame(const ReplicaMessage& message) { return encode_any(message); }
 ReplicationFrame encode_frame(const PrimaryMessage& message) { return encode_any(message); }
-ReplicationFrame encode_frame(const SlotMessage& message) { return encode_any(message); }
-
-bool is_slot_message(uint8_t type) { return type >= kSlotOffer && type <= kSlotGrant; }
-
-Result<SlotMessage> decode_slot_message(uint8_t type, std::string_view payload) {
-  switch (type) {
-    case kSlotOffer:
-      return decode_as<SlotOffer, SlotMessage>(payload);
-    case kSlotAccept:
-      return decode_as<SlotAccept, SlotMessage>(payload);
-    case kSlotRefusal:
-      return decode_as<SlotRefusal, SlotMessage>(payload);
-    case kSlotConfirm:
-      return decode_as<SlotConfirm, SlotMessage>(payload);
-    case kSlotReady:
-      return decode_as<SlotReady, SlotMessage>(payload);
-    case kSlotGrant:
-      return decode_as<SlotGrant, SlotMessage>(payload);
-    default:
-      return unknown_type(type);
-  }
-}
 
 Result<ReplicaMessage> decode_replica_message(uint8_t type, std::string_view payload) {
   switch (type) {

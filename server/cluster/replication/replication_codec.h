@@ -15,14 +15,6 @@
 //   55 AskAck        session round:varint received:varint
 //   56 Reply         session round:varint piece
 //
-// and of those between owners of slots (server/cluster/replication/slot_message.h), beside 35, 36, 55, 56:
-//
-//   64 SlotOffer     session purpose:u8 flushed:u64 ranges
-//   65 SlotAccept    session floor:u64
-//   66 SlotRefusal   session later:u8 reason:rest
-//   67 SlotConfirm   session round:varint 68 SlotReady     session round:varint
-//   69 SlotGrant     session ranges epoch:varint
-//
 //   ranges   := as in storage/base/slot_ranges.h
 //   session  := u64, not 0 (but for Refused)    position := offset:varint point history
 //   history  := as in storage/engine/lineage.h         optional := 00 | 01 offset:varint
@@ -42,25 +34,16 @@
 #include <string_view>
 
 #include "server/cluster/replication/message.h"
-#include "server/cluster/replication/slot_message.h"
+#include "server/cluster/replication/stream_pipe.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
 
-struct ReplicationFrame {
-  uint8_t type = 0;
-  std::string payload;
-};
-
 ReplicationFrame encode_frame(const ReplicaMessage& message);
 ReplicationFrame encode_frame(const PrimaryMessage& message);
-ReplicationFrame encode_frame(const SlotMessage& message);
 
 /// kCorruption when encode_frame() doesn't write these bytes.
 Result<ReplicaMessage> decode_replica_message(uint8_t type, std::string_view payload);
 Result<PrimaryMessage> decode_primary_message(uint8_t type, std::string_view payload);
-/// Whether it is one.
-bool is_slot_message(uint8_t type);
-Result<SlotMessage> decode_slot_message(uint8_t type, std::string_view payload);
 
 }  // namespace syntropy

@@ -8,7 +8,6 @@
 // where that may take time, by one thread at a time.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -16,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/cluster/replication/compare_rate.h"
 #include "server/cluster/replication/message.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
@@ -23,24 +23,6 @@
 #include "storage/merge/log_applier.h"
 
 namespace syntropy {
-
-/// What comparing may take of a node.
-struct CompareRate {
-  /// Of one rest: long before the other side takes this one to be gone.
-  static constexpr uint64_t kLongestRestMs = 1000;
-
-  uint64_t bytes_per_s = 0;  // sent to the other side; 0: no bound
-  uint64_t rows_per_s = 0;   // read for it; 0: no bound
-  uint64_t percent = 100;    // of the time, in which there is work at all; 1 .. 100
-
-  /// How many milliseconds to wait after so much, which took `took_ms`.
-  uint64_t pause_after(uint64_t bytes, uint64_t rows, uint64_t took_ms) const {
-    const uint64_t sending = bytes_per_s == 0 ? 0 : bytes * 1000 / bytes_per_s;
-    const uint64_t reading = rows_per_s == 0 ? 0 : rows * 1000 / rows_per_s;
-    const uint64_t rest = std::min(kLongestRestMs, took_ms * (100 - percent) / percent);
-    return std::max({sending, reading, rest});
-  }
-};
 
 /// The side that is asked.
 class RowAnswers {
@@ -65,7 +47,6 @@ class RowAnswers {
 /// What a side that asks does with rows that differ.
 enum class RowFlow : uint8_t {
   kPull,  // takes in what the other has
-  kPush,  // gives it what is here
   kBoth,
   kList,  // only finds them
   // Of a replica with a tail, or without any of the log.
@@ -98,7 +79,7 @@ struct StagedCopyPlan {
 
 struct RowStep {
   std::vector<std::string> requests;  // to be answered by the other side, in this order
-  /// For RowAnswers::purge(), in a push; or nothing.
+  /// For RowAnswers::purge(): the rows of a site, in a check; or nothing.
   std::string purges;
   bool done = false;
   /// Rows that have come are not stored yet, so that the requests can leave first. The next step must
@@ -145,10 +126,6 @@ class RowSessions {
   }
   /// The questions of a staged copy of all slots.
   virtual std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) = 0;
-  /// Whether a pending spool has yet to write rows of these slots.
-  virtual bool has_pending_spool(const SlotRanges&) const { return false; }
-  /// No further spool becomes pending while the result lives (SpoolTable::Pause).
-  virtual std::shared_ptr<void> pause_spools() { return nullptr; }
   /// Keyspace::latest_stamp().
   virtual HlcStamp latest_stamp() const = 0;
 };

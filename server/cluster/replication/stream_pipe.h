@@ -3,13 +3,20 @@
 // Thread safety: the loop's.
 #pragma once
 
+#include <cstdint>
 #include <deque>
+#include <string>
 #include <utility>
 
 #include "rpc/transport.h"
-#include "server/cluster/replication/replication_codec.h"
 
 namespace syntropy {
+
+/// What encode_frame() makes of a message.
+struct ReplicationFrame {
+  uint8_t type = 0;
+  std::string payload;
+};
 
 class StreamPipe {
  public:

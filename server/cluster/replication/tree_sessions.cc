@@ -30,9 +30,6 @@ namespace {
 constexpr size_t kRowsPerCommit = 64;
 // Of rows that are pulled. An estimate of what fits into the processor's caches.
 constexpr size_t kPulledBytesPerCommit = size_t{64} << 10;
-// They come in a steady stream instead of bursts that keep clients waiting on either side.
-constexpr size_t kPushBytes = size_t{32} << 10;
-constexpr size_t kPushesOutstanding = 2;
 
 bool is_as_old_as(std::string_view row_value, HlcStamp stamp) {
   const Result<RowView> row = decode_row(row_value);
@@ -54,7 +51,7 @@ class TreeSessions::Answers final : public RowAnswers {
     if (sessions_.keyspace_.replication_log()->writer()) sessions_.keyspace_.refresh_clock();
     // What becomes this shard's own meanwhile is foreign no longer, and nothing of it has gone.
     const SlotRanges foreign = sessions_.foreign();
-    Result<RowTrees::Frozen> frozen = sessions_.freeze(SlotRanges::all(), [this] {
+    Result<RowTrees::Frozen> frozen = sessions_.trees_.freeze(SlotRanges::all(), [this] {
       position_ = sessions_.keyspace_.replication_log()->position();
       marks_.purged = sessions_.keyspace_.purged_up_to();
       marks_.spools = sessions_.keyspace_.spools().ids();
@@ -122,12 +119,8 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       : sessions_(sessions), flow_(flow), listener_(std::move(listener)) {
     options_.slots = slots;
     options_.tagged_fetches = sessions.keyspace_.may_have_parts();
-    options_.pull = flow != RowFlow::kPush && flow != RowFlow::kDiscard && flow != RowFlow::kList;
-    options_.push = flow == RowFlow::kPush || flow == RowFlow::kBoth;
-    if (flow == RowFlow::kPush) {
-      options_.window_bytes = kPushBytes;
-      options_.most_outstanding = kPushesOutstanding;
-    }
+    options_.pull = flow != RowFlow::kDiscard && flow != RowFlow::kList;
+    options_.push = flow == RowFlow::kBoth;
   }
 
   bool is_copy() const { return options_.pull && !options_.push; }
@@ -137,12 +130,8 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (options_.pull) {
       const Status taken = take(theirs, source);
       if (!taken.ok()) return taken;
-    } else if (options_.push) {
-      // A node whose log doesn't account for its rows may never have had what it lacks.
-      const LogPosition position = sessions_.keyspace_.replication_log()->position();
-      if (!position.history.empty() && !position.owed) told_ = sessions_.keyspace_.purged_up_to();
     }
-    Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
+    Result<RowTrees::Frozen> frozen = sessions_.trees_.freeze(options_.slots, {});
     if (!frozen.ok()) return frozen.status();
     rows_.emplace(sessions_.keyspace_, sessions_.trees_, std::move(*frozen),
                   [this](std::span<const ReconcileRow> rows) { return keep(rows); });
@@ -191,12 +180,6 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (flow_ == RowFlow::kDiscard && kind != DifferenceKind::kMissingHere) {
       discarded_.emplace_back(row_key);
     }
-    if (kind == DifferenceKind::kMissingHere && told_ != 0) purges_.add_purge(told_for(key), row_key);
-  }
-  // A row of another site may come later than its stamp says. Slots that move have all their rows here.
-  HlcStamp told_for(const Result<RowKeyView>& key) const {
-    const bool is_shared = key.ok() && key->db != kLibraryDb && sessions_.peers_ == Peers::kOwnShard;
-    return is_shared ? std::min(told_, sessions_.keyspace_.purged_up_to(key->slot)) : told_;
   }
   // As the summary does: what was moved stays counted, and what was only told is found again.
   void on_begin_anew() override { foreign_told_ = 0; }
@@ -214,7 +197,6 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   Status clear_way(const StoreMarks& theirs) {
     Keyspace& keyspace = sessions_.keyspace_;
     switch (flow_) {
-      case RowFlow::kPush:
       case RowFlow::kBoth:
       case RowFlow::kList:
         break;
@@ -274,9 +256,6 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (step.has_unstored_rows) return step;
     const Status stored = store(source, step.done);
     if (!stored.ok()) return stored;
-    // All together: where a row is gone the watermark says so, and where the watermark says that
-    // rows may be gone, all that this side has is there.
-    if (step.done && told_ != 0) purges_.add_purge_watermark(told_);
     if (step.done && options_.push) add_site_rows(sessions_.keyspace_, options_.slots, &purges_);
     if (step.done && !purges_.empty()) {
       Result<std::string> purges = purges_.take();
@@ -322,8 +301,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   ReconcileOptions options_;
   HlcStamp purged_ = 0;               // the other side's watermark, in a pull
   SlotRanges foreign_;                // of the other side, in a pull
-  HlcStamp told_ = 0;                 // in a push, what this side has purged for sure
-  LogRecordBuilder purges_;           // rows that the other side has, and this one may have purged
+  LogRecordBuilder purges_;           // for RowStep::purges
   std::vector<LogRecordBuilder> merged_;  // rows that came and aren't merged yet, by commits
   LogRecordBuilder site_marks_;       // they wait until all rows are here
   std::vector<std::string> lacking_;  // rows that the other side hasn't got
@@ -355,27 +333,6 @@ std::shared_ptr<RowQuestions> TreeSessions::discard_questions(const DiscardPlan&
       });
 }
 
-Result<RowTrees::Frozen> TreeSessions::freeze(const SlotRanges& slots,
-                                              const std::function<void()>& at_that_moment) const {
-  Result<RowTrees::Frozen> frozen = trees_.freeze(slots, at_that_moment);
-  if (!frozen.ok() || peers_ == Peers::kOwnShard || !slots.contains(library_slot())) return frozen;
-  if (const Status hidden = hide_libraries(keyspace_.engine(), &*frozen); !hidden.ok()) return hidden;
-  return frozen;
-}
-
-Result<SlotRanges> TreeSessions::occupied_slots() const {
-  Result<SlotRanges> occupied = trees_.occupied_slots();
-  if (!occupied.ok() || std::ranges::count(trees_.databases(), kLibraryDb) == 0) return occupied;
-  const SlotRange slot{library_slot(), library_slot()};
-  if (peers_ == Peers::kOwnShard) return occupied;
-  const Result<RowTrees::Frozen> frozen = trees_.freeze(SlotRanges{slot}, {});
-  const Result<bool> has_keys =
-      frozen.ok() ? has_keys_in_library_slot(keyspace_, *frozen) : frozen.status();
-  if (!has_keys.ok()) return has_keys.status();
-  if (!*has_keys) occupied->remove(slot);
-  return occupied;
-}
-
 void TreeSessions::set_foreign(SlotRanges slots) {
   const std::lock_guard<std::mutex> lock(mutex_);
   foreign_ = std::move(slots);
@@ -384,15 +341,6 @@ void TreeSessions::set_foreign(SlotRanges slots) {
 SlotRanges TreeSessions::foreign() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return foreign_;
-}
-
-bool TreeSessions::has_pending_spool(const SlotRanges& slots) const {
-  const auto is_in_slots = [&](const std::string& key) { return slots.contains(slot_of(key)); };
-  return std::ranges::any_of(keyspace_.spools().pending_keys(), is_in_slots);
-}
-
-std::shared_ptr<void> TreeSessions::pause_spools() {
-  return std::make_shared<SpoolTable::Pause>(keyspace_.spools());
 }
 
 }  // namespace syntropy

@@ -18,13 +18,9 @@ namespace syntropy {
 
 class TreeSessions final : public RowSessions {
  public:
-  /// Sessions with other shards don't see libraries of functions: each shard has its own.
-  enum class Peers : uint8_t { kOwnShard, kOtherShards };
-
   /// All outlive this.
-  TreeSessions(Keyspace& keyspace, RowTrees& trees, LogApplier& applier,
-               Peers peers = Peers::kOwnShard)
-      : keyspace_(keyspace), trees_(trees), applier_(applier), peers_(peers) {}
+  TreeSessions(Keyspace& keyspace, RowTrees& trees, LogApplier& applier)
+      : keyspace_(keyspace), trees_(trees), applier_(applier) {}
 
   /// Any thread. StoreMarks::foreign, from now on.
   void set_foreign(SlotRanges slots);
@@ -35,23 +31,15 @@ class TreeSessions final : public RowSessions {
   std::shared_ptr<RowQuestions> discard_questions(const DiscardPlan& plan,
                                                   const SlotRanges& slots) override;
   std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan& plan) override;
-  bool has_pending_spool(const SlotRanges& slots) const override;
-  std::shared_ptr<void> pause_spools() override;
   HlcStamp latest_stamp() const override { return keyspace_.latest_stamp(); }
-  /// RowTrees::occupied_slots(), of the rows that sessions see. Any thread.
-  Result<SlotRanges> occupied_slots() const;
 
  private:
   class Answers;
   class Questions;
 
-  Result<RowTrees::Frozen> freeze(const SlotRanges& slots,
-                                  const std::function<void()>& at_that_moment) const;
-
   Keyspace& keyspace_;
   RowTrees& trees_;
   LogApplier& applier_;
-  const Peers peers_;
 
   mutable std::mutex mutex_;  // guards foreign_
   SlotRanges foreign_;

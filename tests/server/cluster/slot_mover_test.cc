@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/server/cluster/cluster_scene.h"
+#include "tests/simulation/feed_clients.h"
 
 namespace syntropy {
 namespace {
@@ -315,6 +316,92 @@ TEST_F(SlotMoverTest, TombstonesFromBeforeTheTargetsFlushDoNotHoldAMoveUp) {
   EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size() - 1);
 }
 
+TEST_F(SlotMoverTest, CountersThatBeginDuringAMoveToAFlushedTargetArrive) {
+  ASSERT_TRUE(node(1).write(node(1).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
+  const std::vector<std::string> keys = keys_in(slots_, 400);
+  size_t counters = 0;
+  move();
+  while (!run_until([&] { return owns(1); }, 5)) {
+    ASSERT_LT(counters, keys.size()) << "the move doesn't end";
+    const std::string& key = keys[counters];
+    const auto count = [&](Tick& tick) { ASSERT_TRUE(tick.increment(0, key, 1).ok()); };
+    counters += node(0).serves(slot_of(key)) && node(0).write(node(0).generation(), count).ok();
+  }
+  EXPECT_GT(counters, 3U);
+  EXPECT_EQ(node(1).keyspace().key_count(0), counters);
+}
+
+TEST_F(SlotMoverTest, KeysThatABrokenMoveHasLeftDoNotComeBack) {
+  fill();
+  move();
+  ASSERT_TRUE(run_until([&] { return has_row(node(1), keys_.front()); }, kLongMs));
+  ASSERT_EQ(node(0).cluster().mover().cancel(), 1U);
+  const std::string stray =
+      keys_in(slots_, keys_.size() + 1).back();  // the source has no tombstone
+  ASSERT_TRUE(put(node(1), stray).ok());
+  move();
+  ASSERT_TRUE(run_until([&] { return owns(1); }, kLongMs));
+  for (const size_t index : {1, 4}) {
+    EXPECT_FALSE(has_row(node(index), stray));
+    EXPECT_EQ(node(index).keyspace().key_count(0), keys_.size());
+  }
+}
+
+// The source and the target have feeds.
+class FlushedArrivalTest : public SlotMoverTest {
+ protected:
+  void SetUp() override {
+    SlotMoverTest::SetUp();
+    for (const size_t index : {0, 1})
+      ASSERT_TRUE(
+          node(index).write(node(index).generation(), testing::create_simulated_feeds).ok());
+    fill();
+  }
+  void flush_target() {
+    ASSERT_TRUE(node(1).write(node(1).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
+  }
+  /// Of the node's feed, about the slots that move.
+  size_t flush_entries(size_t index) {
+    const auto names_slots = [this](const FeedItem& entry) {
+      return testing::field_of(entry, "event") == "flush" &&
+             SlotRanges::parse(testing::field_of(entry, "slots"))->contains(slots_);
+    };
+    return std::ranges::count_if(testing::read_feed(node(index).keyspace(), 0, testing::kWholeFeed),
+                                 names_slots);
+  }
+};
+
+TEST_F(FlushedArrivalTest, FeedNamesTheSlotsThatAFlushHasEmptiedJustBeforeTheyCame) {
+  move();
+  ASSERT_TRUE(run_until([&] { return is_given(); }, kLongMs));
+  flush_target();
+  EXPECT_EQ(flush_entries(1), 0U) << "the source may yet keep them";
+  ASSERT_TRUE(run_until([&] { return owns(1) && flush_entries(1) == 1; }, kLongMs));
+  ASSERT_TRUE(put(node(1), keys_.front()).ok());
+  EXPECT_EQ(flush_entries(1), 1U);
+  EXPECT_EQ(node(1).keyspace().key_count(0), 1U);
+}
+
+TEST_F(FlushedArrivalTest, TheTargetsSuccessorNamesThemToo) {
+  move();
+  ASSERT_TRUE(run_until([&] { return is_given(); }, kLongMs));
+  network_.cut(node(0).host(), node(1).host());
+  flush_target();
+  ASSERT_TRUE(run_until([&] { return node(4).keyspace().key_count(0) == 0; }, kLongMs));
+  node(1).kill();
+  EXPECT_TRUE(run_until([&] { return owns(4) && flush_entries(4) == 1; }, kLongMs));
+}
+
+TEST_F(FlushedArrivalTest, FeedNamesNoSlotsThatWereCopiedAgainAfterTheFlush) {
+  move();
+  ASSERT_TRUE(run_until([&] { return has_row(node(1), keys_.front()); }, kLongMs));
+  flush_target();
+  ASSERT_TRUE(run_until([&] { return moved(); }, kLongMs));
+  ASSERT_TRUE(put(node(1), keys_.front()).ok());
+  EXPECT_EQ(flush_entries(1), 0U);
+  EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size());
+}
+
 // No replica has a second copy of a row.
 class LoneSlotMoverTest : public SlotMoverTest {
  protected:
@@ -335,9 +422,9 @@ class LoneSlotMoverTest : public SlotMoverTest {
   static void stop_as_version_1(SimNode& at, const std::function<void(OwnershipState&)>& edit) {
     MembershipState state = at.membership().state();
     edit(state.ownership);
-    ASSERT_TRUE(testing::put(at.engine(), meta_key("cluster/state"), encode(state)).ok());
-    ASSERT_TRUE(testing::erase(at.engine(), meta_key("cluster/shard")).ok());
     ASSERT_TRUE(at.engine().sync().ok());
+    ASSERT_TRUE(at.engine().put_own("cluster/state", encode(state)).ok());
+    ASSERT_TRUE(at.engine().put_own("cluster/shard", std::nullopt).ok());
     at.kill();
   }
 };

@@ -14,6 +14,8 @@
 #include "storage/log/log_record.h"
 #include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
+#include "storage/merge/moves/restamp.h"
+#include "storage/merge/row_purger.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
@@ -202,11 +204,11 @@ TEST_F(ReplicationLogTest, EachStepIsOneWrite) {
   step(replica_, [&](LogApplier& it) { return it.raise_watermark(newest); });
   step(replica_, [&](LogApplier& it) { return it.arrive(end.history, end.offset); });
   step(replica_, [&](LogApplier& it) { return it.begin_lineage(id('b')); });
-  step(replica_, [&](LogApplier& it) { return it.restamp(rows, newest); });
+  step(replica_, [&](LogApplier&) { return restamp_rows(replica_.keyspace(), rows, newest); });
   step(replica_, [&](LogApplier& it) { return it.stop_writing(LogApplier::Keep::kRows); });
   step(replica_, [&](LogApplier& it) { return it.follow(end.history, 0, LogPoint{id('b'), 9}); });
 
-  step(primary_, [&](LogApplier& it) { return it.remove(rows); });
+  step(primary_, [&](LogApplier&) { return remove_rows(primary_.keyspace(), rows); });
   step(primary_, [&](LogApplier& it) { return it.take_over(records, RowSender::kPeer); });
   step(primary_, [&](LogApplier& it) { return it.purge(newest, rows); });
 }

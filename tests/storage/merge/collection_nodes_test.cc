@@ -239,30 +239,6 @@ TEST_F(CollectionNodes, ARowWhoseHeadIsNewerThanItIsRefused) {
   });
 }
 
-// The target of a move is told which parts the owner of the slot lacks, and up to which stamp it has purged.
-TEST(MovedParts, GoWhenTheirOwnerHasPurgedThemAlsoIfTheirHashWasReplacedHere) {
-  for (const bool is_replaced : {false, true}) {
-    MergingNode target(1000, {.elements = 2});
-    const auto fill = [&](const std::string& prefix) {
-      target.run([&](Tick& tick) {
-        for (const char digit : {'0', '1', '2'}) set(tick, prefix + digit, "v");
-      });
-    };
-    fill("old");
-    const HlcStamp purged = target.keyspace().latest_stamp();
-    target.clock().advance_ms(60'000);
-    if (is_replaced) {
-      target.run([](Tick& tick) { tick.erase(kDb, kKey); });
-      fill("new");
-    }
-    const std::string part = PartOwner{kDb, kKey, RowKind::kHash}.part_key("old0");
-    target.run([&](Tick& tick) {
-      EXPECT_TRUE(*RowPurger(tick).purge_row(part, purged, RowPurger::LiveRow::kRemoveUnlessSpread))
-          << is_replaced;
-    });
-  }
-}
-
 // One node writes, others take over its rows now and then, all or one by one. Whatever it does, they
 // have the same then; and who gets an older state again stays as it is.
 TEST(CollectionHistory, CopiesOfOneWriterAreLikeIt) {

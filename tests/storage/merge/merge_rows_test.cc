@@ -342,20 +342,6 @@ TEST(ANewWriter, GoesByTheStampThatCameMostQuickly) {
   EXPECT_GT(hlc_ms(versions.stamp_above(0)), theirs_ms + 500);
 }
 
-TEST(MergeFromOwner, ReplacesWhatAFastClockHasBuriedHereAndNoDeletion) {
-  testing::MergingNode node(1000);
-  const HlcStamp now = hlc_stamp(node.clock().wall_ms(), 0);
-  const std::string key = row_key(0, "k");
-  const std::string alive = row(RowKind::kString, {now, 7}, "v", hlc_ms(now) + 60'000);
-  for (const WriterId writer : {0, 7}) {
-    node.merge({{{key, row(RowKind::kTombstone, {now + 1, writer}, "")}}, {}});
-    for (int round = 0; round < 2; ++round) {
-      node.run([&](Tick& tick) { ASSERT_TRUE(RowMerger(tick).merge_from_owner(key, alive).ok()); });
-    }
-    EXPECT_EQ(node.rows()[key] == alive, writer == 0);
-  }
-}
-
 TEST_F(MergeRow, StampFarAheadRaisesTheAlarmAndCostsNoWrite) {
   ASSERT_TRUE(merge_row(row_key(0, "k"), row(RowKind::kString, {stamp_at(kHourMs), 7}, "v")).ok());
   EXPECT_EQ(node_.keyspace().stats().clock_refusals, 1u);

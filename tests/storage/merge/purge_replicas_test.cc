@@ -5,6 +5,8 @@
 #include "storage/row/counter.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/discard.h"
+#include "storage/merge/moves/restamp.h"
+#include "storage/merge/row_purger.h"
 #include "tests/storage/merge/purge_store.h"
 
 namespace syntropy {
@@ -195,14 +197,15 @@ TEST_F(PurgeReplicas, RowsAreRemovedDeadOrAliveUnlessTheyHaveChanged) {
   };
   const std::vector<PurgedRow> rows = {seen("k"), seen("changed"), seen("dead")};
   writer_.put("changed", "w");
-  ASSERT_TRUE(writer_.applier().remove(rows).ok());
+  ASSERT_TRUE(remove_rows(writer_.keyspace(), rows).ok());
   EXPECT_FALSE(writer_.row("k"));
   EXPECT_FALSE(writer_.row("dead"));
   EXPECT_EQ(writer_.get("changed"), "w");
   EXPECT_EQ(writer_.keyspace().purged_up_to(), 0u) << "it says nothing of other rows";
   follower_.pull(writer_);
   EXPECT_EQ(follower_.rows(), writer_.rows());
-  EXPECT_TRUE(follower_.applier().remove(rows).is(StatusCode::kUnavailable));
+  const std::vector<PurgedRow> changed = {seen("changed")};
+  EXPECT_TRUE(remove_rows(follower_.keyspace(), changed).is(StatusCode::kUnavailable));
 }
 
 TEST_F(PurgeReplicas, RestampedRowsAreAsTheyWereAndAboveTheFloor) {
@@ -215,7 +218,7 @@ TEST_F(PurgeReplicas, RestampedRowsAreAsTheyWereAndAboveTheFloor) {
   const uint64_t expiry = decode_row(*writer_.row("k"))->expires_at_ms;
   const std::vector<PurgedRow> rows = {
       {row_key_of("k"), 0}, {row_key_of("n"), 0}, {row_key_of("dead"), 0}};
-  ASSERT_TRUE(writer_.applier().restamp(rows, floor).ok());
+  ASSERT_TRUE(restamp_rows(writer_.keyspace(), rows, floor).ok());
   EXPECT_GT(stamp_of(*writer_.row("k")), floor);
   EXPECT_GT(stamp_of(*writer_.row("n")), floor);
   EXPECT_EQ(writer_.get("k"), "v");
@@ -225,9 +228,7 @@ TEST_F(PurgeReplicas, RestampedRowsAreAsTheyWereAndAboveTheFloor) {
   writer_.check();
 }
 
-// A row of another shard is taken however old it is, and goes when its owner says so; rows of this
-// shard's own slots that come back are dropped if they were purged here.
-TEST_F(PurgeReplicas, WhatComesFromAnotherShardIsJudgedByWhoseTheSlotsAre) {
+TEST_F(PurgeReplicas, WhatAReplicaBringsOrHasPurgedIsJudgedByThePurgesHere) {
   writer_.put("k", "v");
   const std::string old = *writer_.row("k");
   writer_.erase("k");
@@ -235,8 +236,7 @@ TEST_F(PurgeReplicas, WhatComesFromAnotherShardIsJudgedByWhoseTheSlotsAre) {
   ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
   ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kPeer).ok());
   EXPECT_FALSE(writer_.row("k"));
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kSlotOwner).ok());
-  EXPECT_EQ(writer_.get("k"), "v");
+  writer_.put("k", "v");
   LogRecordBuilder told;
   told.add_purge_watermark(death + 100);
   told.add_purge(death + 100, row_key_of("k"));
@@ -244,9 +244,6 @@ TEST_F(PurgeReplicas, WhatComesFromAnotherShardIsJudgedByWhoseTheSlotsAre) {
   ASSERT_TRUE(writer_.applier().take_over(purges, RowSender::kPeer).ok());
   EXPECT_EQ(writer_.get("k"), "v") << "what a replica has purged says nothing here";
   EXPECT_EQ(writer_.keyspace().purged_up_to(), death);
-  ASSERT_TRUE(writer_.applier().take_over(purges, RowSender::kSlotOwner).ok());
-  EXPECT_FALSE(writer_.row("k")) << "it owns the slots";
-  EXPECT_EQ(writer_.keyspace().purged_up_to(), death) << "but not these";
 }
 
 // --- those who were away -------------------------------------------------------------------------
@@ -267,7 +264,7 @@ TEST_F(PurgeReplicas, TakesOverNoRowThatIsAsOldAsTheWatermark) {
   writer_.put("k", "v");
   const std::string row = *writer_.row("k");
   ASSERT_TRUE(
-      writer_.applier().remove(std::vector{PurgedRow{row_key_of("k"), stamp_of(row)}}).ok());
+      remove_rows(writer_.keyspace(), std::vector{PurgedRow{row_key_of("k"), stamp_of(row)}}).ok());
   ASSERT_TRUE(purge(stamp_of(row), {}).ok());
   ASSERT_TRUE(writer_.applier().take_over(record_of("k", row), RowSender::kPeer).ok());
   EXPECT_EQ(writer_.row("k"), std::nullopt);

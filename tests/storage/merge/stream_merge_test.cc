@@ -289,23 +289,6 @@ TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
   }
 }
 
-TEST(StreamInOneRow, ItsPartsStayThoughANodeThatHasOnlyTheRowLacksThem) {
-  StreamSides sides(StreamOrigin::kTwoRows);
-  sides.a.add(1, "entry");
-  sides.link_the_rows();
-  const Rows one_row = sides.a.rows();
-  const HlcStamp purged = decode_row(one_row.begin()->second)->version.stamp + 1;
-  sides.b.clock().advance_ms(1000);
-  sides.b.merge({one_row, {}});
-  const Rows spread = sides.b.rows();
-  ASSERT_GT(spread.size(), 1U);
-  sides.b.run([&](Tick& tick) {
-    for (const auto& [key, row] : spread)
-      EXPECT_FALSE(
-          *RowPurger(tick).purge_row(key, purged, RowPurger::LiveRow::kRemoveUnlessSpread));
-  });
-}
-
 TEST(StreamInOneRow, ANodeThatHasNothingOfItStoresTheRowAsItIs) {
   StreamSides sides(StreamOrigin::kOneRow);
   sides.a.add(1, "entry");

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "storage/merge/moves/background_commit.h"
+#include "storage/merge/row_merger.h"
 #include "tests/server/cluster/replication/session_pair.h"
 
 namespace syntropy {
@@ -123,11 +125,12 @@ TEST_F(ProofTest, ACopyDropsNoRowThatTheLogHasBroughtAgain) {
   const std::vector<PurgedRow> gone{{row_key("k7"), newest()}};
   ASSERT_TRUE(primary_.applier->purge(newest(), gone).ok());
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(primary_.put("beyond the backlog", "v").ok());
-  LogRecordBuilder moved_back;
-  moved_back.add_row(row_key("k7"), row);
+  bool has_moved_back = false;
   meanwhile_ = [&] {
-    if (moved_back.empty()) return;
-    EXPECT_TRUE(primary_.applier->take_over(*moved_back.take(), RowSender::kSlotOwner).ok());
+    if (std::exchange(has_moved_back, true)) return;
+    EXPECT_TRUE(commit_in_background(*primary_.keyspace, [&](Tick& tick) {
+                  return RowMerger(tick).copy_row(row_key("k7"), row).status();
+                }).ok());
   };
   copied_ = 0;
   for (int i = 0; i < 300 && replica_session_->state() != ReplicaSession::State::kFollowing; ++i)
@@ -212,24 +215,6 @@ TEST_F(ProofTest, AReplicaThatClaimsMoreThanItHasAppliedIsNotBelieved) {
   primary_session_->step(
       ReplicaAck{last_ack_.session, applied, true, applied, primary_.log().offset()}, now_);
   EXPECT_EQ(primary_session_->acknowledged(), applied);
-}
-
-// A node that owes rows may never have had what it lacks.
-TEST_F(ProofTest, APushTellsWhatWasPurgedOnlyIfTheLogHasAllRows) {
-  fill(3);
-  ASSERT_TRUE(primary_.applier->purge(newest(), {}).ok());
-  settle();
-  const auto tells_purges = [&] {
-    const auto questions = replica_.sessions->questions(RowFlow::kPush, SlotRanges::all());
-    const auto answers = primary_.sessions->answers(RowSender::kIgnored);
-    EXPECT_TRUE(answers->freeze().ok());
-    RowStep step = *questions->begin({}, {});
-    while (!step.done) step = *questions->go_on({answers->answer(step.requests.at(0))}, {});
-    return !step.purges.empty();
-  };
-  EXPECT_TRUE(tells_purges());
-  ASSERT_TRUE(replica_.applier->merge(*primary_.log().read(0, SIZE_MAX), {id('x'), 9}).ok());
-  EXPECT_FALSE(tells_purges());
 }
 
 }  // namespace

@@ -17,113 +17,76 @@ namespace {
 
 using Stage = SlotExport::Stage;
 
-// Every round of questions pushes as many rows as the next of `rounds` says, after `requests` that
-// are answered one after the other.
-class CountedRows final : public RowSessions {
+// Each round has as many rows as the next of `rounds` says, in `batches` batches.
+class CountedRows final : public ExportStore {
  public:
   std::deque<uint64_t> rounds;
-  size_t requests = 0;
-  std::string next_purges;  // of the next round
-  size_t purges = 0;  // that the target has taken over
+  size_t batches = 1;
+  size_t batch_bytes = 1;
+  bool has_spool = false;
 
-  std::shared_ptr<RowAnswers> answers(RowSender sender) override {
-    EXPECT_EQ(sender, RowSender::kSlotOwner);
-    return std::make_shared<Answers>(&purges);
-  }
-  std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges&) override {
-    EXPECT_EQ(flow, RowFlow::kPush);
-    uint64_t rows = 0;
-    if (!rounds.empty()) {
-      rows = rounds.front();
-      rounds.pop_front();
-    }
-    return std::make_shared<Questions>(rows, requests, std::exchange(next_purges, {}));
-  }
-  std::shared_ptr<RowQuestions> staged_questions(const StagedCopyPlan&) override {
-    ADD_FAILURE() << "a move stages no copy";
-    return nullptr;
-  }
+  bool has_pending_spool(const SlotRanges&) const override { return has_spool; }
+  std::shared_ptr<void> pause_spools() override { return nullptr; }
   HlcStamp latest_stamp() const override { return 0; }
 
+  void begin_anew() {
+    read_ = 0;
+    is_first_round_ = true;
+  }
+  OutgoingBatch next() {
+    OutgoingBatch batch{.bytes = std::string(batch_bytes, 'r'), .needs_commit = read_ == 0};
+    if (read_ == 0 && !rounds.empty()) {
+      batch.rows = rounds.front();
+      rounds.pop_front();
+    }
+    batch.ends_round = ++read_ == batches;
+    batch.is_paced = is_first_round_ && !batch.ends_round;
+    if (batch.ends_round) {
+      read_ = 0;
+      is_first_round_ = false;
+    }
+    return batch;
+  }
+
  private:
-  class Answers final : public RowAnswers {
-   public:
-    explicit Answers(size_t* purges) : purges_(purges) {}
-    Status freeze() override { return {}; }
-    const LogPosition& position() const override { return position_; }
-    const StoreMarks& marks() const override { return marks_; }
-    std::string answer(std::string_view) override { return {}; }
-    uint64_t rows_read() const override { return 0; }
-    Status purge(std::string_view purges) override {
-      *purges_ += purges.size();
-      return {};
-    }
-
-   private:
-    size_t* const purges_;
-    LogPosition position_;
-    StoreMarks marks_;
-  };
-  class Questions final : public RowQuestions {
-   public:
-    Questions(uint64_t rows, size_t requests, std::string purges)
-        : rows_(rows), requests_(requests), purges_(std::move(purges)) {}
-    Result<RowStep> begin(const StoreMarks&, const LogPoint&) override { return next(); }
-    Result<RowStep> go_on(const std::vector<std::string>& replies, const LogPoint&) override {
-      EXPECT_EQ(replies.size(), 1u);
-      return next();
-    }
-    Status note_log(std::string_view) override { return Status::unavailable("a move has no log"); }
-
-   private:
-    RowStep next() {
-      RowStep step;
-      step.done = requests_ == 0;
-      if (step.done) {
-        step.pushed = rows_;
-        step.purges = purges_;
-      } else {
-        step.requests.emplace_back("?");
-        --requests_;
-      }
-      return step;
-    }
-
-    const uint64_t rows_;
-    size_t requests_;
-    const std::string purges_;
-  };
+  size_t read_ = 0;  // batches of this round
+  bool is_first_round_ = true;
 };
 
 class SlotMove : public ::testing::Test {
  protected:
-  void begin(SlotExport::Kind kind = SlotExport::Kind::kMove) {
-    owner.emplace(rows, slots, kind, 7, options, now);
+  void begin() { owner.emplace(rows, slots, SlotExport::Kind::kMove, 7, options, now); }
+
+  // Messages arrive at once; what a node is asked for is done at once, but reading and storing a batch
+  // each take `takes`.
+  void turn() {
+    turn_owner();
+    if (target) turn_target();
   }
 
-  // Messages arrive at once; what a node is asked for is done at once, but for what is asked of and
-  // done with rows: that takes `takes`.
-  void turn() {
+  void turn_owner() {
     SlotExport::Ready asked = owner->take_ready(now);
     if (asked.connect) {
-      target.emplace(rows, target_rate, options.stream);
+      target.emplace(target_rate);
+      stored_at.reset();
       owner->connected(now);
     }
     for (const SlotMessage& message : asked.send) {
       if (std::holds_alternative<SlotGrant>(message)) ++grants;
-      target->step(message, now);
-    }
-    under_way.insert(under_way.end(), asked.rows.begin(), asked.rows.end());
-    for (; !under_way.empty() && deliveries > 0; --deliveries) {
-      EXPECT_TRUE(target->step(under_way.front(), now).ok());
-      under_way.pop_front();
+      EXPECT_TRUE(target->step(message).ok());
     }
     if (asked.resume) events.emplace_back("resume");
-    if (asked.ask) {
-      asking = std::move(asked.ask);
-      asked_at = now + takes;
+    if (asked.read_anew) {
+      ++beginnings;
+      rows.begin_anew();
     }
-    if (asking && now >= asked_at) owner->asked(ask_work(*std::exchange(asking, {})), now);
+    if (asked.read) {
+      reading = rows.next();
+      read_at = now + takes;
+    }
+    if (reading && now >= read_at) owner->read(*std::exchange(reading, {}), now);
+    if (asked.commit)
+      owner->committed(commits ? Status() : Status::unavailable("no majority"), now);
     if (asked.pause) {
       events.emplace_back("pause");
       owner->paused(Status(), now);
@@ -132,20 +95,19 @@ class SlotMove : public ::testing::Test {
       events.emplace_back("give");
       owner->given(Status(), now);
     }
-    if (!target) return;
-    Result<SlotImport::Ready> told = target->take_ready(now);
-    ASSERT_TRUE(told.ok());
-    if (told->judge) target->accept(0);
-    for (const SlotMessage& message : told->send) owner->step(message, now);
-    for (const PrimaryMessage& message : told->rows) owner->step(message, now);
-    if (told->answer) {
-      answering = std::move(told->answer);
-      answered_at = now + takes;
+  }
+
+  void turn_target() {
+    SlotImport::Ready told = target->take_ready(now);
+    if (told.judge) target->accept(0);
+    for (const SlotMessage& message : told.send) owner->step(message, now);
+    if (told.batch) arrived.push_back(told.batch->size());
+    if (told.store) stored_at = now + takes;
+    if (stored_at && now >= *stored_at) {
+      stored_at.reset();
+      target->stored(step, now);
     }
-    if (answering && now >= answered_at) {
-      EXPECT_TRUE(target->answered(answer_work(*std::exchange(answering, {})), now).ok());
-    }
-    if (told->secure) {
+    if (told.secure) {
       events.emplace_back("secure");
       target->secured(safe ? Status() : Status::unavailable("a replica is behind"));
     }
@@ -171,16 +133,17 @@ class SlotMove : public ::testing::Test {
   TimeMs now = 1000;
   std::optional<SlotExport> owner;
   std::optional<SlotImport> target;
-  bool safe = true;              // what the target's node says when it is asked
-  size_t deliveries = SIZE_MAX;  // of messages about rows: the others have yet to arrive
-  std::deque<ReplicaMessage> under_way;
+  bool safe = true;     // what the target's node says when it is asked
+  bool commits = true;  // the same of the owner's
+  IncomingRows::Step step = IncomingRows::Step::kDone;  // of the target's store
+  std::vector<size_t> arrived;                          // the bytes of each batch
+  int beginnings = 0;
   std::vector<std::string> events;
   int grants = 0;
   TimeMs takes = 0;
-  std::optional<ComparisonAsker::Work> asking;
-  std::optional<ComparisonAnswerer::Work> answering;
-  TimeMs asked_at = 0;
-  TimeMs answered_at = 0;
+  std::optional<OutgoingBatch> reading;
+  TimeMs read_at = 0;
+  std::optional<TimeMs> stored_at;
 };
 
 TEST_F(SlotMove, HoldsWritesOnlyWhenTheTargetHasMostOfItForSure) {
@@ -228,9 +191,10 @@ TEST_F(SlotMove, LetsWritesGoOnAndSettlesAnewWhenTheLastRowsTakeTooLong) {
 
 TEST_F(SlotMove, EndsThoughClientsWriteAsFastAsItCopies) {
   takes = 2 * options.pause_ms;
+  options.silence_ms = 100 * takes;
   rows.rounds = {50'000};
   begin();
-  for (const TimeMs end = now + 15 * takes; now < end && !owner->is_given(); ++now) {
+  for (const TimeMs end = now + 30 * takes; now < end && !owner->is_given(); ++now) {
     // The first round of a pause still finds what was written before.
     if (owner->stage() < Stage::kPausing) rows.rounds = {50'000};
     turn();
@@ -238,15 +202,45 @@ TEST_F(SlotMove, EndsThoughClientsWriteAsFastAsItCopies) {
   EXPECT_TRUE(owner->is_given());
 }
 
-TEST_F(SlotMove, OnlyAReunionLeavesTheTargetTheRowsThatItsOwnerLacks) {
-  for (const SlotExport::Kind kind : {SlotExport::Kind::kReunion, SlotExport::Kind::kMove}) {
-    rows.next_purges = "p";
-    target.reset();
-    begin(kind);
-    run_for(1000);
-    EXPECT_EQ(owner->stage(), Stage::kGranting);
-    EXPECT_EQ(rows.purges, kind == SlotExport::Kind::kMove ? 1U : 0U);
-  }
+TEST_F(SlotMove, SendsNoRowsBeforeTheyAreCommittedAndKeepsThemMeanwhile) {
+  commits = false;
+  rows.rounds = {10};
+  begin();
+  run_for(2000);
+  EXPECT_TRUE(arrived.empty());
+  EXPECT_EQ(owner->trouble(), "no majority");
+  commits = true;
+  run_for(1000);
+  EXPECT_EQ(owner->stage(), Stage::kGranting);
+  EXPECT_EQ(beginnings, 1);
+}
+
+TEST_F(SlotMove, ALongBatchArrivesWhole) {
+  rows.batch_bytes = (3 * options.frame_bytes) + 1;
+  begin();
+  run_for(100);
+  ASSERT_FALSE(arrived.empty());
+  for (const size_t bytes : arrived) EXPECT_EQ(bytes, rows.batch_bytes);
+}
+
+TEST_F(SlotMove, ReadsOnlyAFewBatchesAheadOfATargetThatIsSlow) {
+  rows.batches = 100;
+  step = IncomingRows::Step::kMore;
+  begin();
+  run_for(2 * options.silence_ms);  // the target would refuse one batch too many
+  EXPECT_EQ(beginnings, 1) << "each step is a sign of life";
+  EXPECT_TRUE(events.empty());
+  EXPECT_TRUE(target->step(SlotRows{7, true, false, 0, "r"}).is(StatusCode::kCorruption));
+}
+
+TEST_F(SlotMove, HoldsNoWritesWhileASpoolIsPending) {
+  rows.has_spool = true;
+  begin();
+  run_for(1000);
+  EXPECT_EQ(events, std::vector<std::string>{"secure"});
+  rows.has_spool = false;
+  run_for(1000);
+  EXPECT_EQ(owner->stage(), Stage::kGranting);
 }
 
 TEST_F(SlotMove, RefusalForNowIsRetriedSoonAndThenLessOften) {
@@ -272,13 +266,13 @@ TEST_F(SlotMove, GivesNothingBeforeARoundHasFoundAllThere) {
 }
 
 TEST_F(SlotMove, TheTargetSecuresNothingBeforeAllHasCome) {
-  rows.requests = 1;
-  deliveries = 2;  // the flushes and the question, not the end of the round
+  step = IncomingRows::Step::kBusy;
   begin();
   run_for(300);
-  EXPECT_EQ(owner->stage(), Stage::kSettling);
+  ASSERT_TRUE(target->step(SlotConfirm{7, owner->rounds()}).ok());
+  run_for(300);
   EXPECT_TRUE(events.empty());
-  deliveries = SIZE_MAX;
+  step = IncomingRows::Step::kDone;
   run_for(1000);
   EXPECT_EQ(owner->stage(), Stage::kGranting);
 }
@@ -310,6 +304,7 @@ TEST_F(SlotMove, BeginsAgainFromTheOfferWhenTheConnectionEnds) {
   run_for(options.retry_ms);
   EXPECT_EQ(events, (std::vector<std::string>{"secure", "pause", "secure", "give"}))
       << "the new connection's target has settled nothing";
+  EXPECT_EQ(beginnings, 2) << "and it may lack any row";
 }
 
 TEST_F(SlotMove, EndsWhenWhatWasGivenIsTakenBack) {
@@ -335,22 +330,22 @@ TEST_F(SlotMove, IsCanceledAsLongAsNothingIsGiven) {
 // In the first round `side` (0: the owner) may work for a quarter of the time.
 void SlotMove::move_gently(size_t side) {
   rows.rounds = {100'000, 100'000, 10};
-  rows.requests = 20;
+  rows.batches = 80;
   takes = 4;
   (side == 0 ? options.rate : target_rate).percent = 25;
   begin();
   std::vector<TimeMs> began;  // of each round
   TimeMs busy = 0;            // in the first
-  for (const TimeMs end = now + 5000; now < end && !owner->is_given(); ++now) {
+  for (const TimeMs end = now + 10'000; now < end && !owner->is_given(); ++now) {
     turn();
     if (owner->rounds() > began.size()) began.push_back(now);
-    if (began.size() == 1) busy += side == 0 ? asking.has_value() : answering.has_value();
+    if (began.size() == 1) busy += side == 0 ? reading.has_value() : stored_at.has_value();
   }
   ASSERT_GE(began.size(), 3u);
-  EXPECT_GE(busy, 20 * takes);
+  EXPECT_GE(busy, 80 * takes);
   EXPECT_LE(busy * 100, (began[1] - began[0]) * 30);
   // What was written meanwhile has to be caught up with.
-  EXPECT_LE(began[2] - began[1], 20 * 2 * (takes + 2));
+  EXPECT_LE(began[2] - began[1], 80 * (takes + 2));
 }
 
 TEST_F(SlotMove, TheOwnerLeavesTimeToClientsUntilMostHasMoved) { move_gently(0); }
