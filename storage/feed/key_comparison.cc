@@ -125,9 +125,13 @@ std::optional<KeyComparison::Elements> KeyComparison::written_elements() {
 std::optional<KeyChange> KeyComparison::change() {
   if (before_.expired(tick_.now_ms())) before_ = {};
   if (!store_.live(after_, noted_.db, place_.row_key)) return removal();
-  // A primary with a later date has called the key expired, so readers have dropped it.
-  if (before_.kind == RowKind::kTombstone || (is_rewritten() && is_reported(before_)))
+  if (before_.kind == RowKind::kTombstone) return whole_value();
+  // Readers have dropped a key that was called expired: by a primary with a later date, or by this node before
+  // its clock was set back. The report then follows the clock back, so only the overrun tells of that.
+  if (is_rewritten() &&
+      (is_reported(before_) || store_.expiry().drained_early(before_, place_.row_key))) {
     return whole_value();
+  }
   if (is_string(before_) && is_string(after_)) return string_change();
   return before_.kind == after_.kind ? collection_change() : whole_value();
 }

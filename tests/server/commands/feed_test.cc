@@ -149,6 +149,22 @@ TEST_F(FeedTest, AnExpiryIsReportedOnceAlsoIfAWriteComesFirst) {
   EXPECT_THAT(news_of("SET k2 b"), ElementsAre("set k2 string value=b"));
 }
 
+TEST_F(FeedTest, AKeyThatHasExpiredUnderAClockThatWasAheadIsWrittenAsANewOne) {
+  create();
+  for (const char* const line : {"SET k a PX 1000", "HSET kh a 1 b 2", "PEXPIRE kh 1000"})
+    run(line);
+  const uint64_t true_ms = now_ms();
+  advance_ms(2000);
+  expire_keys();
+  news();
+  services_.clock.set_wall_ms(true_ms);
+  EXPECT_THAT(news_of("SET k a PX 5000"), ElementsAre("set k string expires=5000 value=a"));
+  run("HSET kh a 1");
+  EXPECT_EQ(difference_of_copy(), "");
+  EXPECT_THAT(news(), ElementsAre(HasSubstr("set kh hash")));
+  EXPECT_THAT(news_of("PEXPIRE k 500"), ElementsAre("expire k string expires=500"));
+}
+
 TEST_F(FeedTest, ACommandThatDrainsReportsNoKeyOfAnotherShard) {
   create();
   run("SET k1 a PX 10");
