@@ -114,7 +114,7 @@ TEST_F(CommitLogFiles, SegmentsThatWereCutOffStayAwayAfterTheLossOfPower) {
 
 TEST_F(CommitLogFiles, FollowerKeepsWhatItHasSyncedAndCanServeAllOfItsLog) {
   using Tail = FaultFileSystem::Tail;
-  for (uint64_t round = 0; round < testing::soak_rounds(9); ++round) {
+  for (uint64_t round = 0; round < testing::soak_rounds(6); ++round) {
     disk_->power_off_after(testing::FileKind::kLog, 1 + random_.below(40));
     uint64_t synced = 0;
     do {

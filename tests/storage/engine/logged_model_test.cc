@@ -8,6 +8,7 @@
 #include <map>
 
 #include "storage/engine/logged/logged_engine.h"
+#include "storage/engine/wal/commit_cursor.h"
 #include "tests/storage/engine/logged_contents.h"
 #include "tests/support/memory_disk.h"
 #include "tests/support/soak.h"
@@ -35,11 +36,25 @@ struct LeaseFilter final : PurgeFilter {
 class LoggedModel {
  public:
   LoggedModel(uint64_t seed, bool has_long_rows)
-      : random_(seed), disk_(seed, &leases_), has_long_rows_(has_long_rows) {}
+      : random_(seed), disk_(seed, &leases_), has_long_rows_(has_long_rows) {
+    disk_.options().backlog_bytes = random_.below(2) * 50'000;
+    disk_.log().let_removed_files_return();
+  }
 
   size_t chained_writes() const { return chained_writes_; }
 
+  // The process may end in the middle of it.
   void step() {
+    if (random_.one_in(60)) disk_.plan_end_after(random_.below(random_.one_in(3) ? 20 : 3));
+    act();
+    if (disk_.has_passed_end()) crash(random_.one_in(2));
+    disk_.plan_end_after(std::nullopt);
+  }
+
+ private:
+  Engine& engine() { return disk_.engine(); }
+
+  void act() {
     const uint64_t draw = random_.below(200);
     if (has_long_rows_ && draw < 3) return renew_leases();
     if (has_long_rows_ && draw < 12) return (void)disk_.tables().compact({}, {});
@@ -51,11 +66,14 @@ class LoggedModel {
     if (draw < 180) return note_durable(engine().flush());
     if (draw < 186) return plant_fault();
     if (draw < 195) return recover();
+    if (draw == 199) close();
     crash(draw < 197);
   }
 
- private:
-  Engine& engine() { return disk_.engine(); }
+  void close() {
+    if (random_.one_in(2)) disk_.plan_end_after(random_.below(20));
+    note_durable(engine().close());
+  }
 
   std::string any_long_key() {
     return std::string(kLongRowPrefix) + std::to_string(random_.below(8));
@@ -94,7 +112,7 @@ class LoggedModel {
   bool commit(EngineBatch& batch, Contents next) {
     if (!engine().write(batch).ok()) return false;
     states_.push_back(std::move(next));
-    if (engine().health().ok()) acknowledged_ = states_.size() - 1;
+    if (engine().health().ok() && !disk_.has_passed_end()) acknowledged_ = states_.size() - 1;
     return true;
   }
 
@@ -165,7 +183,7 @@ class LoggedModel {
     if (!splice_long_rows(splices)) return;
     const Status synced = engine().sync();
     note_durable(synced);
-    if (!synced.ok()) return;
+    if (!synced.ok() || disk_.has_passed_end()) return;
     for (auto& [snapshot, then] : snapshots_) snapshot.reset();
     ++leases_.watermark;
   }
@@ -228,18 +246,32 @@ class LoggedModel {
   }
 
   void note_durable(const Status& outcome) {
-    if (!outcome.ok()) return;
+    if (!outcome.ok() || disk_.has_passed_end()) return;
     states_.erase(states_.begin(), states_.end() - 1);
     acknowledged_ = 0;
+  }
+
+  // As an archive does it.
+  void read_whole_log() {
+    const LogState state = engine().log()->state();
+    const Status read = for_each_commit(*engine().log(), state.begin, state.end,
+                                        [](const LogCommit&) { return Status(); });
+    EXPECT_TRUE(read.ok()) << read.message();
   }
 
   void crash(bool keeps_power) {
     for (auto& [snapshot, then] : snapshots_) snapshot.reset();
     cache_.clear();
-    keeps_power ? disk_.kill() : disk_.lose_power();
-    if (has_long_rows_) (void)disk_.tables().compact({}, {});
-    const Status opened = disk_.open();
-    ASSERT_TRUE(opened.ok()) << opened.message();
+    do {
+      keeps_power ? disk_.kill() : disk_.lose_power();
+      if (has_long_rows_) (void)disk_.tables().compact({}, {});
+      if (random_.one_in(4)) disk_.plan_end_after(random_.below(8));
+      const Status opened = disk_.open();
+      ASSERT_TRUE(opened.ok()) << opened.message();
+      EXPECT_TRUE(!keeps_power || !engine().stats().has_damaged_log);
+    } while (disk_.has_passed_end());
+    disk_.plan_end_after(std::nullopt);
+    read_whole_log();
     const Contents found = contents_of(engine());
     const auto oldest = states_.begin() + static_cast<ptrdiff_t>(keeps_power ? acknowledged_ : 0);
     EXPECT_NE(std::find(oldest, states_.end(), found), states_.end())

@@ -131,6 +131,7 @@ class ModelledMember final : public LogListener {
 
   Status recover() {
     if (engine().health().ok()) return {};
+    stored_ = synced_;  // it cuts the rest off its files, and writes it again
     const Status recovered = engine().recover();
     if (!recovered.ok() || disk_.has_passed_end()) return recovered;
     former_tips_.clear();
@@ -213,8 +214,7 @@ class ModelledMember final : public LogListener {
   }
 
   void lower_bounds_to(const KnownCommit* last) {
-    synced_ = synced_->common_with(last);
-    stored_ = stored_->common_with(last);
+    stored_ = synced_ = synced_->common_with(last);
     before_.reset();
   }
 
