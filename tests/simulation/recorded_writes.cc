@@ -47,17 +47,30 @@ bool has_synced(SimNode& node, const LogPoint& point) {
   return position.contains(point);
 }
 
+// Whether that member of the primary's shard has no copy. It stays a member when its node has lost its folder.
+bool is_witness_of(World& world, SimNode& primary, const NodeId& member) {
+  if (const SimNode* const node = world.find(member)) return node->is_witness();
+  const NodeId host = host_of_witness(member, primary.membership().shard());
+  if (world.find(host) != nullptr) return true;
+  const KnownShard::Node* const known = primary.membership().group().known().find(member);
+  return known != nullptr && (known->is_witness || known->host);
+}
+
 // A shard keeps the size that it was set up with, whoever is down, until an operator changes it or its
 // nodes forget it with their disks. A witness has no copy, and may stand in for the replica.
+// The members are those under which this primary writes. After a takeover, another node may have newer ones.
 size_t copies_needed(World& world, SimNode& primary, WriteAcks acks) {
-  const WatchedMembers& members = world.shards().all().at(primary.membership().shard()).members;
-  const size_t witnesses = members.witnesses != 0 ? 1 : 0;
+  const ShardGroup& group = primary.membership().group();
+  const ShardConfig& config = group.leadership().config;
+  const auto is_witness = [&](const NodeId& member) {
+    return is_witness_of(world, primary, member);
+  };
+  // While the primary asks for a term, it leads no members.
+  const std::vector<NodeId> members = (config.empty() ? group.state().config : config).nodes();
+  const size_t witnesses = std::ranges::any_of(members, is_witness) ? 1 : 0;
   size_t data_nodes = world.mix().data_nodes_beside(primary.index());
-  if (world.past().has_changed_members) {
-    const Membership& membership = primary.membership();
-    const std::vector<NodeId>& ids = membership.group().leadership().config.members;
-    data_nodes = std::max<size_t>(ids.size(), 1 + witnesses) - witnesses;
-  }
+  if (world.past().has_changed_members)
+    data_nodes = std::max<size_t>(config.members.size(), 1 + witnesses) - witnesses;
   if (acks == WriteAcks::kAll) return data_nodes;
   return std::max<size_t>(1, (data_nodes + witnesses) / 2 + 1 - witnesses);
 }

@@ -150,7 +150,9 @@ template <class Replay>
 Status MemberKeyspace::replay(const Replay& call) {
   if (!shared_.is_follower) return only_for_followers();
   if (Status listens = listen(true); !listens.ok()) return listens;
-  const std::scoped_lock lock(shared_.lock);
+  // A follower that catches up takes the lock again at once, and would keep its readers out.
+  shared_.lock.lock_after_waiters();
+  const std::scoped_lock lock(std::adopt_lock, shared_.lock);
   if (shared_.records == RecordsState::kUnloaded) {
     const OddEpoch odd(shared_.databases);
     if (Status loaded = reload(); !loaded.ok()) return loaded;
