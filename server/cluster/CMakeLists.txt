@@ -35,7 +35,6 @@ syntropy_library(
           state_store.cc
           write_fence.cc
           broadcasts.cc
-          replication/witness.cc
           replication/witness_marks.cc
           sets/direct_link.cc
           sets/disk_watch.cc

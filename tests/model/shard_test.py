@@ -1,4 +1,4 @@
-"""Checks shard.pml with spin: no setting has a counterexample, and each deliberate bug has one.
+"""Checks shard.pml and log.pml with spin: no setting has a counterexample, and each deliberate bug has one.
 
 SYNTROPY_SOAK=1 adds larger settings and most of the bugs, which take some minutes.
 """
@@ -11,7 +11,7 @@ import sys
 import tempfile
 import unittest
 
-MODEL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "shard.pml")
+HERE = os.path.dirname(os.path.abspath(__file__))
 SKIPPED = 77
 SOAK = bool(os.environ.get("SYNTROPY_SOAK"))
 
@@ -34,15 +34,36 @@ BUGS = {
 }
 QUICK_BUGS = (11,)  # it shows that a search can fail
 
+# Terms, writes of clients, leaders that lose power, snapshots, and whether those may be uncommitted.
+LOG_QUICK = ((2, 1, 0, 1, 0),)
+LOG_LARGE = ((2, 1, 1, 1, 0), (3, 0, 0, 1, 0), (2, 1, 0, 1, 1), (3, 0, 0, 1, 1), (3, 1, 0, 0, 0),
+             (4, 0, 0, 0, 0))
+LOG_BUGS = {
+    1: ("a member that installs a snapshot votes for any log", (2, 1, 0, 1, 0)),
+    2: ("a leader's own copy counts before it is synced", (2, 1, 1, 0, 0)),
+    3: ("a log commits before the first commit of its lineage", (4, 0, 0, 0, 0)),
+    4: ("a follower truncates on the word of a stale leader", (2, 1, 0, 0, 0)),
+    5: ("an acknowledgement counts under a later promise", (2, 0, 0, 0, 0)),
+    6: ("a snapshot doesn't wait for its commit", (2, 0, 0, 1, 0)),
+    7: ("a snapshot is older than what its replica has acknowledged", (2, 0, 0, 1, 0)),
+    8: ("a follower takes the commit point before it has truncated", (2, 1, 0, 0, 0)),
+    9: ("a segment is written back before it is committed", (2, 0, 0, 0, 0)),
+}
+LOG_QUICK_BUGS = (9,)
 
-def search(setting, bug=0):
+PARAMETERS = {
+    "shard.pml": ("NODES", "FIRST", "TERMS", "CHANGES", "LOSSES", "BUG"),
+    "log.pml": ("TERMS", "WRITES", "CRASHES", "INSTALLS", "EARLY", "BUG"),
+}
+
+
+def search(model, setting, bug=0):
     """Returns the number of counterexamples and the number of states."""
-    names = ("NODES", "FIRST", "TERMS", "CHANGES", "LOSSES", "BUG")
-    defines = [f"-D{name}={value}" for name, value in zip(names, (*setting, bug))]
+    defines = [f"-D{name}={value}" for name, value in zip(PARAMETERS[model], (*setting, bug))]
     with tempfile.TemporaryDirectory() as folder:
         def run(*command):
             return subprocess.run(command, cwd=folder, check=True, capture_output=True, text=True)
-        run("spin", *defines, "-a", MODEL)
+        run("spin", *defines, "-a", os.path.join(HERE, model))
         run("cc", "-O0" if bug else "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-o", "pan", "pan.c")
         report = run("./pan", "-m10000", "-w24", "-n", "-E").stdout
     errors = int(re.search(r"errors: (\d+)", report)[1])
@@ -52,19 +73,31 @@ def search(setting, bug=0):
 
 
 class Shard(unittest.TestCase):
-    def test_no_leader_lacks_a_committed_write(self):
-        for setting in QUICK + (LARGE if SOAK else ()):
+    def check_settings(self, model, settings):
+        for setting in settings:
             with self.subTest(setting):
-                errors, states = search(setting)
-                print(f"{setting}: {states:,} states", flush=True)
+                errors, states = search(model, setting)
+                print(f"{model} {setting}: {states:,} states", flush=True)
                 self.assertEqual(errors, 0)
 
-    def test_each_deliberate_bug_is_found(self):
-        for bug, (name, setting) in BUGS.items():
-            if not SOAK and bug not in QUICK_BUGS:
+    def check_bugs(self, model, bugs, quick_bugs):
+        for bug, (name, setting) in bugs.items():
+            if not SOAK and bug not in quick_bugs:
                 continue
             with self.subTest(name):
-                self.assertEqual(search(setting, bug)[0], 1)
+                self.assertEqual(search(model, setting, bug)[0], 1)
+
+    def test_no_leader_lacks_a_committed_write(self):
+        self.check_settings("shard.pml", QUICK + (LARGE if SOAK else ()))
+
+    def test_each_deliberate_bug_is_found(self):
+        self.check_bugs("shard.pml", BUGS, QUICK_BUGS)
+
+    def test_logs_are_cut_and_written_back_without_loss(self):
+        self.check_settings("log.pml", LOG_QUICK + (LOG_LARGE if SOAK else ()))
+
+    def test_each_deliberate_bug_of_the_logs_is_found(self):
+        self.check_bugs("log.pml", LOG_BUGS, LOG_QUICK_BUGS)
 
 
 if __name__ == "__main__":

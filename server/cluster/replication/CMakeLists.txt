@@ -15,5 +15,6 @@ syntropy_library(
           tail/tail_keeper.cc
           tail/tail_verdict.cc
           tree_sessions.cc
+          witness.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees)
-syntropy_lump(syntropy_replication 14)
+syntropy_lump(syntropy_replication 15)

@@ -152,6 +152,20 @@ Status write_tail_entries(Keyspace& keyspace, std::vector<EncodedRow> rows, bool
 }
 
 Status set_tail_aside(Keyspace& keyspace, std::string_view request) {
+  if (Status writes = keyspace.replication_log()->check_writer(); !writes.ok()) return writes;
+  const Result<bool> has_written = write_tail_batch(keyspace, request);
+  Status done = has_written.status();
+  // The replica may send a batch again whose reply it has missed.
+  if (done.ok() && !*has_written) return keyspace.engine().sync();
+  // The replica removes its rows next, and the entries may not be on a majority yet. So if this node is
+  // replaced, it must pass them on.
+  if (done.ok()) done = store_entries_end(keyspace);
+  return done.ok() ? keyspace.engine().sync() : done;
+}
+
+}  // namespace
+
+Result<bool> write_tail_batch(Keyspace& keyspace, std::string_view request) {
   Result<TailBatch> batch = decode_tail_request(request);
   if (!batch.ok()) return batch.status();
   Result<std::vector<EncodedRow>> lost = take_lost_rows(keyspace, *batch);
@@ -160,20 +174,14 @@ Status set_tail_aside(Keyspace& keyspace, std::string_view request) {
   if (!own_flushes.ok()) return own_flushes.status();
   const Result<bool> has_lost_flush = has_later_flush(batch->flushes, *own_flushes);
   if (!has_lost_flush.ok()) return has_lost_flush.status();
-  Status done = keyspace.replication_log()->check_writer();
-  if (done.ok() && (!lost->empty() || *has_lost_flush)) {
-    const bool is_rollback = batch->filter.is_rollback;
-    done = write_tail_entries(keyspace, *std::move(lost), *has_lost_flush,
-                              is_rollback ? SetAsideKind::kRollback : SetAsideKind::kUnconfirmed);
-    // The replica removes its rows next, and the entries may not be on a majority yet. So if this node is
-    // replaced, it must pass them on.
-    if (done.ok()) done = store_entries_end(keyspace);
-  }
-  // Also without new entries: the replica may send a batch again whose reply it has missed.
-  return done.ok() ? keyspace.engine().sync() : done;
+  if (lost->empty() && !*has_lost_flush) return false;
+  const bool is_rollback = batch->filter.is_rollback;
+  const Status written =
+      write_tail_entries(keyspace, *std::move(lost), *has_lost_flush,
+                         is_rollback ? SetAsideKind::kRollback : SetAsideKind::kUnconfirmed);
+  if (!written.ok()) return written;
+  return true;
 }
-
-}  // namespace
 
 std::string encode_tail_request(const TailBatch& batch) {
   std::string request(1, kTailMessage);

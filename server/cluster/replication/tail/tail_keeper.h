@@ -35,6 +35,10 @@ struct TailBatch {
 std::string encode_tail_request(const TailBatch& batch);
 bool is_tail_request(std::string_view request);
 
+/// Writes the entries for such a request, and doesn't sync. Returns false if the keyspace lacks nothing of it.
+/// kCorruption: the request is ill-formed. Other errors are those of write_set_aside().
+Result<bool> write_tail_batch(Keyspace& keyspace, std::string_view request);
+
 /// Answers such a request. The keyspace is the primary's.
 std::string keep_tail(Keyspace& keyspace, std::string_view request);
 
