@@ -157,7 +157,7 @@ TEST_F(FeedTest, AKeyThatHasExpiredUnderAClockThatWasAheadIsWrittenAsANewOne) {
   advance_ms(2000);
   expire_keys();
   news();
-  services_.clock.set_wall_ms(true_ms);
+  dynamic_cast<testing::ManualClock&>(server().clock).set_wall_ms(true_ms);
   EXPECT_THAT(news_of("SET k a PX 5000"), ElementsAre("set k string expires=5000 value=a"));
   run("HSET kh a 1");
   EXPECT_EQ(difference_of_copy(), "");
