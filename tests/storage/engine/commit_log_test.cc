@@ -141,6 +141,19 @@ TEST_F(CommitLogTest, SegmentOfWhichTheTablesMayHaveAPartIsNeitherCutNorContinue
   EXPECT_TRUE(leader().log()->append(testing::first_commit_bytes(lineage_of('b'), end)).ok());
 }
 
+TEST_F(CommitLogTest, CutTakesBackCommittedCommitsThatTheReplayHasReadAhead) {
+  const uint64_t cut = state_of(leader()).end;
+  ASSERT_TRUE(put(leader(), "key", "cut off").ok() && copy_log(leader(), follower()).ok());
+  follower().log()->set_committed(UINT64_MAX);
+  ASSERT_TRUE(follower().log()->apply(1).ok());
+  ASSERT_EQ(state_of(follower()).applied, cut);
+  ASSERT_TRUE(follower().log()->truncate(cut).ok());
+  const std::string other = commit_bytes({.offset = cut}, put_new_change("key", "another"));
+  ASSERT_TRUE(follower().log()->append(other).ok() && follower().sync().ok());
+  EXPECT_EQ(state_of(follower()).committed, cut);
+  EXPECT_EQ(commit_and_apply(follower()), (Contents{{"key", "another"}}));
+}
+
 TEST_F(CommitLogTest, LeaderRefusesWritesWhileTooMuchWaitsAndTakesThemAgainAfterACommit) {
   Status written;
   bool was_behind = false;
