@@ -51,7 +51,8 @@ bool has_synced(SimNode& node, const LogPoint& point) {
 bool is_witness_of(World& world, SimNode& primary, const NodeId& member) {
   if (const SimNode* const node = world.find(member)) return node->is_witness();
   const NodeId host = host_of_witness(member, primary.membership().shard());
-  if (world.find(host) != nullptr) return true;
+  if (world.find(host) != nullptr || std::ranges::contains(world.past().former_ids, host))
+    return true;
   const KnownShard::Node* const known = primary.membership().group().known().find(member);
   return known != nullptr && (known->is_witness || known->host);
 }
