@@ -128,8 +128,10 @@ Status ArchiveReader::read_commits(const Bounds& bounds, Chunk* chunk) {
 Status ArchiveReader::replay(const LogCommit& commit) {
   if (commit.header.begins_segment()) {
     segment_ = SegmentReplay();
-    // Another primary has another clock.
-    if (std::exchange(last_lineage_, commit.lineage) != commit.lineage) last_commit_ms_ = 0;
+    // Another primary has another clock, which may be a little behind.
+    constexpr uint64_t kMaxSkewMs = 4000;
+    if (std::exchange(last_lineage_, commit.lineage) != commit.lineage)
+      last_commit_ms_ -= std::min(last_commit_ms_, kMaxSkewMs);
   }
   // The keys of the changes point into the commit or into the table, and stay valid until the next commit.
   const bool fits = logged_.decode(commit.changes) && segment_.describe(logged_.all(), &changes_) &&

@@ -103,7 +103,7 @@ class ArchiveReader {
 
   uint64_t floor_ms_;
   uint64_t last_now_ms_ = 0;     // the greatest Bounds::now_ms so far
-  uint64_t last_commit_ms_ = 0;  // the greatest time in the log since last_lineage_ began
+  uint64_t last_commit_ms_ = 0;  // the greatest time in the log, less some skew for each lineage
   LineageId last_lineage_;
 
   std::optional<CommitCursor> cursor_;  // made by the first read of a commit

@@ -84,7 +84,8 @@ TEST_F(BackupSessionTest, SessionKeepsTheLogUntilItsClientIsGone) {
   session_.reset();
   client_->shared.closing = true;
   feed_.tend();
-  EXPECT_EQ(write_back(), log.state().written_back);
+  const uint64_t later_begin = write_back();
+  EXPECT_EQ(later_begin, log.state().written_back);
   EXPECT_EQ(node_.keyspace->interest().in_archive, 0U);
 }
 
