@@ -219,9 +219,10 @@ TEST_F(MemberKeyspaceTest, WatchOnAFollowerSeesAKeyThatComesAndGoes) {
 }
 
 TEST_F(MemberKeyspaceTest, PendingSpoolLocksItsKeyUntilAPromotedFollowerFinishesIt) {
-  std::vector<std::string> words = {"SADD", "s"};
+  std::vector<std::string> words = {"SADD", "source"};
   for (int i = 0; i < 40; ++i) words.push_back(std::to_string(i));
   replicate(words);
+  replicate({"SUNIONSTORE", "s", "source"});
   ASSERT_EQ(follower_.keyspace().spools().pending_count(), 1U);
   EXPECT_EQ(follower_.ask({"SMEMBERS", "s"}), "waits");
   follower_.lead();

@@ -57,10 +57,15 @@ class CoveredRowsCopy final : public CommitListener {
     if (commit.number() == 0) return;
     const RowChanges& changes = commit.row_changes();
     unnamed_kills += changes.killed != KilledRows::kNone ? 1 : 0;
+    for (const RowBlock* const row : changes.dropped) {
+      if (!is_row_key(row->key())) continue;
+      EXPECT_EQ(rows.erase(std::string(row->key())), 1U);
+    }
     for (const RowChange& change : changes.rows) {
-      const std::string row_key(change.row_key());
-      EXPECT_EQ(rows.erase(row_key), change.before != nullptr ? 1U : 0U);
-      if (change.after != nullptr) rows[row_key] = change.after->value();
+      const std::string row_key(change.written->key());
+      if (!is_row_key(row_key)) continue;
+      EXPECT_EQ(rows.erase(row_key), change.was_covered ? 1U : 0U);
+      if (change.is_covered) rows[row_key] = change.written->value();
     }
     for (const SlotKeys& slot : changes.keys) keys += slot.delta;
   }
