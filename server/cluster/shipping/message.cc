@@ -43,6 +43,7 @@ void put_fields(const Piece& piece, std::string* out) {
 
 void put_fields(const FollowRequest& request, std::string* out) {
   put_promise(request.promise, out);
+  put_varint64(out, request.buffer_bytes);
   put_position(request.position, out);
 }
 
@@ -119,7 +120,8 @@ bool read_fields(ByteReader& reader, Piece* piece) {
 }
 
 bool read_fields(ByteReader& reader, FollowRequest* request) {
-  return read_promise(reader, &request->promise) && read_position(reader, &request->position);
+  return read_promise(reader, &request->promise) && reader.read_varint64(&request->buffer_bytes) &&
+         read_position(reader, &request->position);
 }
 
 bool read_fields(ByteReader& reader, Append* append) {

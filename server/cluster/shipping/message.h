@@ -20,7 +20,7 @@
 //   SnapshotRequest := (nothing)
 //   SnapshotOffer   := committed:varint position
 //   Piece           := topic:u8 is_last:u8 bytes:rest
-//   FollowRequest   := promise position
+//   FollowRequest   := promise buffer_bytes:varint position
 //   Append          := offset:varint log_end:varint committed:varint bytes:rest
 //   AppendAck       := taken:varint synced:varint promise
 //   Heartbeat       := (nothing)
@@ -85,6 +85,7 @@ struct Piece {
 struct FollowRequest {
   LogPosition position = {};
   Promise promise = {};
+  uint64_t buffer_bytes = 0;  // Options::buffer_bytes
 
   bool operator==(const FollowRequest&) const = default;
 };

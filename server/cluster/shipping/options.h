@@ -23,6 +23,9 @@ struct Options {
   uint64_t hold_bytes = uint64_t{4} << 30;
   /// How fast a primary sends a snapshot to one replica. 0: as fast as it can.
   uint64_t snapshot_bytes_per_second = 0;
+  /// The write buffer of this node's engine. A replica replays each segment into memory, so its primary cuts none
+  /// that is larger. 0: this node takes any.
+  uint64_t buffer_bytes = 0;
   /// Of one batch of a replica's replay.
   uint64_t replay_bytes = uint64_t{128} << 10;
   /// With more than this to replay, a replica that has caught up slows its appends down.

@@ -26,6 +26,7 @@ void Primary::promoted(const Status& status, TimeMs now) {
   phase_ = Phase::kLeading;
   lineage_start_ = own.start;
   ready_.is_promoted = true;
+  log_.limit_segments(0);
   for (auto& [id, link] : links_) link.offer();
 }
 
@@ -74,9 +75,21 @@ void Primary::step(LinkId link, const Message& message, TimeMs now) {
   const bool was_streaming = replica.state() == ReplicaLink::State::kStreaming;
   replica.step(message, now);
   if (replica.state() != ReplicaLink::State::kStreaming) return;
-  if (!was_streaming) ++(replica.has_copied() ? ready_.copied : ready_.continued);
+  if (!was_streaming) {
+    ++(replica.has_copied() ? ready_.copied : ready_.continued);
+    fit_segments_to(std::get<FollowRequest>(message).buffer_bytes);
+  }
   acks_.acknowledged(link, replica.synced(), replica.progress_until());
   counted_sync_.reset();
+}
+
+// The limit outlasts the link, because a replica that is away is going to read these segments too.
+void Primary::fit_segments_to(uint64_t buffer_bytes) {
+  // Each segment is a file and a write-back, so no replica may make them tiny.
+  constexpr uint64_t kMinSegmentBytes = uint64_t{64} << 10;
+  if (buffer_bytes == 0 || buffer_bytes >= min_buffer_bytes_) return;
+  min_buffer_bytes_ = buffer_bytes;
+  log_.limit_segments(std::max(buffer_bytes, kMinSegmentBytes));
 }
 
 void Primary::finished(LinkId link, LinkJobOutcome outcome, TimeMs now) {

@@ -134,6 +134,7 @@ class Primary {
   enum class Phase : uint8_t { kElected, kPromoting, kLeading };
 
   void forget(LinkId link);
+  void fit_segments_to(uint64_t buffer_bytes);
   /// Rule 3.
   bool has_first_commit(uint64_t offset) const { return offset > lineage_start_; }
   void advance_commit_point(uint64_t synced);
@@ -151,6 +152,7 @@ class Primary {
   TimeMs retry_at_ = 0;  // of the promotion or the sync; kNever: none has failed
 
   std::map<LinkId, ReplicaLink> links_;
+  uint64_t min_buffer_bytes_ = UINT64_MAX;  // of the replicas that have followed in this term
   WitnessFeed witnesses_;
   std::vector<NodeId> in_other_zones_;
   Leadership leadership_;

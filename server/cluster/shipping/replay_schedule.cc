@@ -51,7 +51,7 @@ void ReplaySchedule::replayed(TimeMs not_before) {
 
 void ReplaySchedule::reset() {
   batch_at_ = kNever;
-  owed_to_ = 0;
+  not_before_ = owed_to_ = 0;
 }
 
 void ReplaySchedule::add_read(const LogState& state, TimeMs now) {

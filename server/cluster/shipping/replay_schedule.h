@@ -40,7 +40,7 @@ class ReplaySchedule {
   bool delays_append(const LogState& state) const;
   /// `has_caught_up`: the replica has had all of its primary's log at some moment of this conversation.
   void appended(const LogState& state, uint64_t bytes, bool has_caught_up);
-  /// A batch has ended. The next one waits until `not_before`.
+  /// A batch has ended. The next one waits until `not_before`, or until reset().
   void replayed(TimeMs not_before);
   /// When is_due() may change by time alone.
   TimeMs next_batch_at() const { return batch_at_; }

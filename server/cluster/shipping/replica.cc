@@ -171,7 +171,7 @@ void Replica::begin_following() {
   talk_.commits = CommitBuffer(position.offset);
   talk_.ack = {.taken = position.offset, .synced = position.offset};
   talk_.sent_ack = {position.offset, position.offset, promise_};
-  ready_.send.emplace_back(FollowRequest{std::move(position), promise_});
+  ready_.send.emplace_back(FollowRequest{std::move(position), promise_, options_.buffer_bytes});
 }
 
 void Replica::on(const Append& append, TimeMs now) {
@@ -258,7 +258,8 @@ void Replica::job_failed(JobKind kind, const Status& status, TimeMs now) {
   std::string reason =
       fmt::format("this replica can't take the primary's log: {}", status.message());
   if (kind == JobKind::kReplay) {
-    replay_.replayed(now + options_.retry_ms);
+    // Each attempt at a damaged log would degrade the engine again, and so fail the install that replaces it.
+    replay_.replayed(blames_log(status) ? kNever : now + options_.retry_ms);
     // The log is sound, so the acknowledgements stay true while the replay waits for the disk.
     if (!blames_log(status) || !is_connected()) return note(std::move(reason));
   }

@@ -8,4 +8,6 @@ syntropy_test(
           sim_member.cc
           sim_shard.cc
           simulation_test.cc
-  LINK memory_engine memory_network syntropy_shipping)
+          whole_store_test.cc
+          ../snapshot/snapshot_member.cc
+  LINK memory_engine memory_network syntropy_cli syntropy_shipping syntropy_snapshot syntropy_types)

@@ -128,6 +128,20 @@ TEST_F(PrimaryCore, AWitnessIsMarkedAndCommitsInThePlaceOfAReplica) {
   EXPECT_EQ(log().state().committed, end());
 }
 
+TEST_F(PrimaryCore, SegmentsFitTheSmallestReplica) {
+  FollowRequest request = request_from(end());
+  request.buffer_bytes = uint64_t{128} << 10;
+  answers_to({request});
+  primary_.disconnected(link_);
+  const std::unique_ptr<EngineBatch> batch = disk_.engine().new_batch();
+  for (int i = 0; i < 200; ++i) {
+    batch->clear();
+    batch->put(std::to_string(i), std::string(1000, 'x'));
+    ASSERT_TRUE(disk_.engine().write(*batch).ok());
+  }
+  EXPECT_GT(log().segment_of(end()), 0U);
+}
+
 TEST_F(PrimaryCore, AZoneCountsWithItsReplica) {
   primary_.set_places({}, {third_});
   answers_to({request_from(end())});

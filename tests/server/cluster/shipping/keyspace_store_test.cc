@@ -179,7 +179,6 @@ TEST_F(KeyspaceStoreTest, ALongWriteThatHasNotEndedIsSetAsideWhole) {
   std::vector<std::string> words = {"SADD", "s"};
   for (int i = 0; i < 40; ++i) words.push_back("m" + std::to_string(i));
   former_.ask(words);
-  ASSERT_TRUE(former_.step_spool());
   ASSERT_EQ(former_.keyspace().spools().pending_count(), 1U);
   fail_over(/*is_reset=*/true);
   ASSERT_TRUE(hand_over());

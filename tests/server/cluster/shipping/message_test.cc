@@ -35,7 +35,7 @@ TEST(ShippingMessage, EachKindSurvivesEncoding) {
                                          SnapshotRequest{},
                                          SnapshotOffer{sample_position(), 950},
                                          Piece{Topic::kTail, false, "rows"},
-                                         FollowRequest{sample_position(), {5, true}},
+                                         FollowRequest{sample_position(), {5, true}, 4096},
                                          Append{900, 1000, 800, "bytes"},
                                          AppendAck{1000, 900, {5, false}},
                                          Heartbeat{},

@@ -38,8 +38,10 @@ SimProcess::SimProcess(MemoryNetwork& network, Engine& engine, const DiskPace& p
       snapshots_(engine) {
   setup.events.pumped = [this] { set_alarm(); };
   driver_ = std::make_unique<Driver>(
-      Driver::Parts{store_, snapshots_, *transport_, work_, network.random()}, setup.options,
-      std::move(setup.events));
+      Driver::Parts{setup.store != nullptr ? *setup.store : store_,
+                    setup.snapshots != nullptr ? *setup.snapshots : snapshots_, *transport_, work_,
+                    network.random()},
+      setup.options, std::move(setup.events));
   Status started = transport_->listen({setup.host, kPort});
   if (started.ok()) started = transport_->start(*this);
   assert(started.ok());

@@ -60,6 +60,9 @@ class SimProcess final : public TransportHandler {
     Options options;
     Driver::Events events;  // `pumped` is this class's
     std::function<void()> after_job;
+    // In the place of store() and snapshots(), unless they are null.
+    MemberStore* store = nullptr;
+    SnapshotStore* snapshots = nullptr;
   };
 
   SimProcess(MemoryNetwork& network, Engine& engine, const DiskPace& pace, Setup setup);

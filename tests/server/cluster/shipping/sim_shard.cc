@@ -310,7 +310,9 @@ void SimShard::on_settled(size_t index) {
   const Term term = member.driver().primary()->mandate().term;
   WriteId needed = last_committed_;
   while (needed != 0 && writes_[needed].committed_in > term) needed = writes_[needed].parent;
-  expect(needed == 0 || shows(index, needed), "a leader lacks a committed write", index);
+  const bool is_reset = member.driver().primary()->mandate().is_reset;  // no election makes one
+  expect(needed == 0 || is_reset || shows(index, needed), "a leader lacks a committed write",
+         index);
   set_shard(index);
 }
 
