@@ -73,7 +73,12 @@ void SlotMover::store_step(const Import& import, std::optional<std::string> batc
   work_.change([this, stream = import.pipe.id(), serial = import.serial, rows = import.rows,
                 batch = std::move(batch)]() mutable {
     const Status begun = batch ? rows->begin(*std::move(batch)) : Status();
-    const Result<IncomingRows::Step> step = begun.ok() ? rows->step() : begun;
+    // A usual batch takes one job, because the way through the loop is slow on a busy node.
+    constexpr int kMaxStepsPerJob = 4;
+    Result<IncomingRows::Step> step = IncomingRows::Step::kMore;
+    if (!begun.ok()) step = begun;
+    for (int i = 0; i < kMaxStepsPerJob && step.ok() && *step == IncomingRows::Step::kMore; ++i)
+      step = rows->step();
     transport_.post([this, stream, serial, step] {
       const auto at = imports_.find(stream);
       if (at == imports_.end() || at->second.serial != serial) return;

@@ -500,12 +500,20 @@ void SlotMover::restamp(uint64_t serial, HlcStamp floor, SlotRanges rest, std::s
     Result<PurgeScan> scan =
         scan_rows(keyspace_, range.first, range.last, floor, from, max_rows);
     const Status done = scan.ok() ? restamp_rows(keyspace_, scan->rows, floor) : scan.status();
-    std::string next = scan.ok() ? std::move(scan->next) : std::string();
+    std::string next = done.ok() ? std::move(scan->next) : std::move(from);
     if (done.ok() && next.empty()) rest.remove(range);
     transport_.post([this, serial, floor, done, rest = std::move(rest), next = std::move(next)] {
       if (find_export(serial) == nullptr) return;
-      if (!done.ok()) return restamped(serial, done);
-      restamp(serial, floor, rest, next);
+      if (done.ok()) return restamp(serial, floor, rest, next);
+      if (!done.is(StatusCode::kIncomplete)) return restamped(serial, done);
+      // The spools go on at the pace of the replicas. No new one becomes pending until the step has run again.
+      watch([=, this, pause = pause_spools()] {
+        if (find_export(serial) == nullptr) return true;
+        if (has_pending_spool(rest)) return false;
+        restamp(serial, floor, rest, next);
+        work_.change([pause] {});
+        return true;
+      });
     });
   });
 }

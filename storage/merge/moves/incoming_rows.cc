@@ -116,9 +116,12 @@ Status IncomingRows::plan_row(const RowCoverage& coverage, std::string_view row_
       plan->erasures.push_back({std::string(row_key), Successor::kNone});
     return {};
   }
-  if (!stored.empty()) {
-    // A clock that was ahead has expired the stored row, which lives at the source.
-    const bool is_drained_early = key->subkey.empty() && coverage.drained_early(*ours, row_key);
+  // A clock that was ahead has expired the row here. If compaction has dropped it, the cache may still have it.
+  const bool is_drained_early =
+      key->subkey.empty() && coverage.drained_early(stored.empty() ? *theirs : *ours, row_key);
+  if (stored.empty() && is_drained_early) {
+    plan->erasures.push_back({std::string(row_key), Successor::kRow});
+  } else if (!stored.empty()) {
     if (stored == incoming && !is_drained_early) return {};
     const bool replicas_differ = keyspace_.replication_log() != nullptr &&
                                  !merges_as_replaced(*key, *ours, *theirs, incoming);

@@ -87,7 +87,8 @@ Status OutgoingRows::take_snapshot() {
   now_ms_ = std::max(frozen_.coverage.watermark.expires_at_ms,
                      terms_.is_reunion ? keyspace_.clock().wall_ms() : 0);
   has_sent_snapshot_ = false;
-  walk_debt_ = 0;
+  // Any change may have added a row. A walk that is slower than that could take almost for ever.
+  walk_debt_ = changes_.size();
   owners_.clear();
 
   // In a reunion, the target has keys that the flushes of this store were never about.

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "storage/base/last_stamp.h"
-#include "storage/keyspace/spool/spool_applier.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/merge/moves/background_commit.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
@@ -37,14 +37,6 @@ Status check_site_is_above_flush(Keyspace& keyspace, std::span<const PurgedRow> 
   return {};
 }
 
-Status apply_all_spools(Keyspace& keyspace) {
-  const SpoolTable::Pause pause(keyspace.spools());
-  keyspace.between_commits([] {});  // the commit that is under way may make one more pending
-  Status finished = SpoolApplier(keyspace).finish();
-  if (!finished.ok() || keyspace.spools().pending_count() == 0) return finished;
-  return Status::unavailable("this node can't finish its long writes now");
-}
-
 }  // namespace
 
 WriteFloor::WriteFloor(Keyspace& keyspace, HlcStamp floor) : keyspace_(keyspace) {
@@ -57,7 +49,14 @@ WriteFloor::~WriteFloor() { keyspace_.shared().moves.floor = 0; }
 Status restamp_rows(Keyspace& keyspace, std::span<const PurgedRow> rows, HlcStamp floor) {
   Status done = check_stamp(floor, "flush of the node that gets the rows");
   if (keyspace.site().is_linked()) return check_site_is_above_flush(keyspace, rows, floor);
+  // The elements of a spool keep its version. They would stay below the floor, or lose to rewritten rows.
+  const auto has_spool = [&keyspace](const PurgedRow& row) {
+    const Result<RowKeyView> key = decode_row_key(row.row_key);
+    return key.ok() && keyspace.spools().is_locked(key->key, /*for_writing=*/false);
+  };
   const auto restamp_some = [&](Tick& tick) {
+    if (std::ranges::any_of(rows, has_spool))
+      return Status::incomplete("a long write is under way");
     RowMerger(tick).observe(floor);
     for (; !rows.empty(); rows = rows.subspan(1)) {
       const Result<bool> whole = RowPurger(tick).restamp_row(rows.front().row_key, floor);
@@ -65,12 +64,6 @@ Status restamp_rows(Keyspace& keyspace, std::span<const PurgedRow> rows, HlcStam
     }
     return Status();
   };
-  // The elements of a spool keep its version. They would stay below the floor, or lose to rewritten rows.
-  const auto has_spool = [&keyspace](const PurgedRow& row) {
-    const Result<RowKeyView> key = decode_row_key(row.row_key);
-    return key.ok() && keyspace.spools().is_locked(key->key, /*for_writing=*/false);
-  };
-  if (done.ok() && std::ranges::any_of(rows, has_spool)) done = apply_all_spools(keyspace);
   if (done.ok()) done = commit_in_background(keyspace, restamp_some);
   while (done.ok() && !rows.empty()) done = commit_in_background(keyspace, restamp_some);
   return done;

@@ -31,10 +31,10 @@ class WriteFloor {
 };
 
 /// Writes those of the rows that are alive anew, with versions above `floor` (RowPurger::restamp_row()), and
-/// has the clock follow that. A large collection takes several commits. If one has a pending spool, all spools
-/// are applied first. Any thread that may wait for the disk.
-/// kUnavailable: this node may not write now. kInvalidArgument: this is a linked site, and a flush at `floor`
-/// would kill one of the rows.
+/// has the clock follow that. A large collection takes several commits. Any thread that may wait for the disk.
+///   kIncomplete       one of the rows has a pending spool, so try again when that is applied
+///   kUnavailable      this node may not write now
+///   kInvalidArgument  this is a linked site, and a flush at `floor` would kill one of the rows
 Status restamp_rows(Keyspace& keyspace, std::span<const PurgedRow> rows, HlcStamp floor);
 
 }  // namespace syntropy

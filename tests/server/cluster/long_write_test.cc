@@ -233,6 +233,7 @@ TEST_F(LongWriteTest, RemovalHoldsWhenItsSlotMovesToAFlushedShard) {
   spool(/*removes=*/true);
   primary().cluster().mover().start(slots_, node(1).id());
   run(3000);
+  EXPECT_EQ(pending(primary()), 1U) << "a burst of its commits would leave the replicas behind";
   finish(primary());
   ASSERT_TRUE(run_until([&] { return node(1).serves(0); }, kLongMs));
   EXPECT_EQ(members_at(node(1), key_).size(), 1U);

@@ -142,7 +142,9 @@ TEST_F(SlotMoverTest, TargetThatCannotSyncGetsNoSlots) {
   run(900);
   EXPECT_FALSE(is_given());
   EXPECT_TRUE(owns(0));
-  EXPECT_TRUE(run_until([&] { return moved(); }, kLongMs)) << "once the disk is well";
+  // A node that can't store is silent, and may be replaced for that.
+  ASSERT_TRUE(run_until([&] { return owns(1) || owns(4); }, kLongMs)) << "once a disk is well";
+  expect_durable(owns(1) ? 1 : 4, "when the shard took the slots");
 }
 
 TEST_F(SlotMoverTest, SlotsStayWhileAReplicaOfTheTargetIsAway) {

@@ -322,9 +322,10 @@ TEST(MovedRowsInALog, ReachAReplicaThatMergesThem) {
     LogApplier applier(*replica.keyspace);
     ASSERT_TRUE(applier.follow(log.position().history, 0, std::nullopt).ok());
     for (uint64_t offset = 0; offset < log.offset();) {
-      const std::string records = *log.read(offset, 1);
-      ASSERT_TRUE(applier.append(offset, records).ok());
-      offset += records.size();
+      std::string record = *log.read(offset, SIZE_MAX);
+      record.resize(*log_record_size(record));
+      ASSERT_TRUE(applier.append(offset, record).ok());
+      offset += record.size();
     }
     EXPECT_TRUE(replica.rows() == move.target.rows());
   }
@@ -357,6 +358,19 @@ TEST_P(MovedRows, TheFirstRoundEndsThoughChangesComeFasterThanBatches) {
   } while (!move_.send_batch()->ends_round);
   move_.finish();
   move_.expect_equal();
+}
+
+TEST_P(MovedRows, TheWalkKeepsUpWithClientsThatAddKeys) {
+  move_.limits.max_changes = 100;
+  int keys = 0;
+  while (keys < 500) source_.put(moved_key(keys++), "v");
+  move_.begin();
+  for (Result<OutgoingBatch> batch = move_.send_batch(); !batch->ends_round;
+       batch = move_.send_batch()) {
+    ASSERT_LT(keys, 2000);
+    // Clients write ten times as fast as a paced walk reads.
+    for (int i = 0; i < 40 && batch->is_paced; ++i) source_.put(moved_key(keys++), "v");
+  }
 }
 
 TEST_P(MovedRows, LeftoversGoAndOtherSlotsStay) {

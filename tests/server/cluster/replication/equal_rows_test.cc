@@ -6,6 +6,7 @@
 
 #include "storage/merge/purge_scan.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "tests/server/cluster/replication/session_pair.h"
 
 namespace syntropy::testing {
@@ -34,7 +35,7 @@ TEST_F(EqualRowsTest, CheckDropsNoRowThatTheLogHasBroughtAgain) {
   };
   const HlcStamp watermark = primary_.keyspace->freeze({}).clock;
   const PurgedRow moved{rows.front().first, watermark};
-  ASSERT_TRUE(primary_.applier->remove({&moved, 1}).ok());
+  ASSERT_TRUE(remove_rows(*primary_.keyspace, {&moved, 1}).ok());
   ASSERT_TRUE(primary_.applier->purge(watermark, {}).ok());
   pass(100);
 
