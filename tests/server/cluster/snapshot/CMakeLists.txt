@@ -5,4 +5,4 @@ syntropy_test(
           false_snapshot_test.cc
           snapshot_member.cc
           snapshot_test.cc
-  LINK memory_engine syntropy_cli syntropy_snapshot syntropy_types)
+  LINK memory_engine syntropy_cli syntropy_cluster syntropy_snapshot syntropy_types)

@@ -33,6 +33,7 @@ class SnapshotMember {
 
   MemoryDisk& disk() { return *disk_; }
   Engine& engine() { return disk_ ? disk_->engine() : *rocks_; }
+  MemberKeyspace& member() { return *member_; }
   CommitLog& log() { return member_->log(); }
   Keyspace& keyspace() { return *keyspace_; }
   RowTrees& trees() { return *trees_; }

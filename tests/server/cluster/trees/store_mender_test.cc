@@ -48,6 +48,7 @@ class MendedStore : public ::testing::Test {
     options.write_buffer_bytes = 64 << 10;
     options.target_file_bytes = 64 << 10;
     options.compression = "none";
+    options.awaits_listener = true;
     Result<std::unique_ptr<Engine>> engine = open_rocks_engine(options, &purge_);
     ASSERT_TRUE(engine.ok()) << engine.status().message();
     engine_ = std::move(*engine);
