@@ -175,10 +175,10 @@ TEST_F(KeyspaceStoreTest, ARemovedElementIsSetAsideAndItsNeighborsAreNot) {
 }
 
 TEST_F(KeyspaceStoreTest, ALongWriteThatHasNotEndedIsSetAsideWhole) {
-  replicate({"SET", "a", "one"});
-  std::vector<std::string> words = {"SADD", "s"};
+  std::vector<std::string> words = {"SADD", "source"};
   for (int i = 0; i < 40; ++i) words.push_back("m" + std::to_string(i));
-  former_.ask(words);
+  replicate(words);
+  former_.ask({"SUNIONSTORE", "s", "source"});
   ASSERT_EQ(former_.keyspace().spools().pending_count(), 1U);
   fail_over(/*is_reset=*/true);
   ASSERT_TRUE(hand_over());
