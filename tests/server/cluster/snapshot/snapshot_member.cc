@@ -62,7 +62,7 @@ SnapshotMember::SnapshotMember(uint64_t seed, RocksOptions files) : random_(seed
 void SnapshotMember::open() {
   KeyspaceOptions options;
   options.databases = kMemberDatabases;
-  options.row_cache_bytes = size_t{1} << 20;
+  options.row_cache_bytes = size_t{32} << 20;  // chains begin only on rows that it holds
   options.new_writer_id = random_.next() | 1;
   options.part_limits.elements = options.part_limits.ordered_elements = 6;
   options.part_limits.wide_elements = 0;

@@ -215,7 +215,7 @@ TEST_F(SnapshotInstall, SweepSumsUpASlotWithMoreRowsThanItKeepsMarksOf) {
   }
   ASSERT_TRUE(primary_.trees().read_slots({slot_of("t"), slot_of("t")}).ok());
   follower_.replay(primary_);
-  follower_.lose_power();
+  follower_.snapshots().suspect_damage();
   primary_.put("{t}7", "changed");
   const SnapshotOutcome outcome = install();
   EXPECT_TRUE(outcome.has_swept);
@@ -323,9 +323,7 @@ void run_snapshot_seed(uint64_t seed) {
   draw_past(random, primary, follower, /*must_lead=*/false);
   follower.follow();
   if (random.one_in(5)) follower.lose_power();
-  if (!random.one_in(5)) {
-    ASSERT_TRUE(follower.trees().make_ready().ok());
-  }
+  if (random.one_in(8)) follower.snapshots().suspect_damage();
   // A store that has kept tombstones never stops doing so. So both primaries keep them, or neither does.
   if (random.one_in(8)) primary.keep_tombstones();
   if (primary.keyspace().covers_dead_rows()) other.keep_tombstones();
