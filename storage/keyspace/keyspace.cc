@@ -134,6 +134,10 @@ Status Keyspace::start_replication(const ReplicationLogOptions& options, const L
   shared_.owned_log = std::move(*log);
   shared_.log.store(shared_.owned_log.get(), std::memory_order_release);
   shared_.expiry.role = ExpiryRole::kWriter;
+  // The cache may hold dead rows that compaction has dropped, and dead rows are covered from here on. A cache
+  // that has never been used keeps its knowledge of which rows are absent.
+  const RowCacheStats cached = shared_.cache.stats();
+  if (cached.rows + cached.ghosts + cached.misses != 0) shared_.cache.clear();
   shared_.listeners.reset_rows(KilledRows::kSome);
   return {};
 }
