@@ -1,4 +1,4 @@
-"""Checks shard.pml and log.pml with spin: no setting has a counterexample, and each deliberate bug has one.
+"""Checks both models with spin: no setting has a counterexample, and each deliberate bug has one.
 
 SYNTROPY_SOAK=1 adds larger settings and most of the bugs, which take some minutes.
 """
@@ -34,7 +34,7 @@ BUGS = {
 }
 QUICK_BUGS = (11,)  # it shows that a search can fail
 
-# Terms, writes of clients, leaders that lose power, snapshots, and whether those may be uncommitted.
+# Terms, writes of clients, leaders that lose power, snapshots, whether those may be uncommitted.
 LOG_QUICK = ((2, 1, 0, 1, 0),)
 LOG_LARGE = ((2, 1, 1, 1, 0), (3, 0, 0, 1, 0), (2, 1, 0, 1, 1), (3, 0, 0, 1, 1), (3, 1, 0, 0, 0),
              (4, 0, 0, 0, 0))
