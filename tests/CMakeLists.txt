@@ -80,7 +80,6 @@ foreach(
   folder
   storage
   storage/base
-  storage/own
   merkle
   membership
   rpc
@@ -88,6 +87,8 @@ foreach(
   server/protocol
   server/config
   server/cluster
+  server/follow
+  server/cluster/moves
   server/cluster/replication
   server/cluster/shipping
   server/cluster/snapshot

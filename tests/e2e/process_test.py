@@ -92,7 +92,7 @@ class ProcessTest(E2ETest):
         self.assertEqual({tuple(line)
                           for line in lines}, {("pid", "timestamp", "level", "message")})
         self.assertRegex(lines[0]["timestamp"], r"^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$")
-        self.assertRegex(lines[0]["message"], r"^syntropyd \d+\.\d+\.\d+ \(commit .*store format 3")
+        self.assertRegex(lines[0]["message"], r"^syntropyd \d+\.\d+\.\d+ \(commit .*store format 4")
         self.assertEqual(len([line for line in lines if "DEBUG LOG: " in line["message"]]), 1)
 
     def test_a_daemon_that_cant_start_says_so_at_the_terminal(self):

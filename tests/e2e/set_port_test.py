@@ -130,7 +130,8 @@ class Formed(E2ETest):
         client = self.at(self.replica)
         fill(client, 100)
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        self.run_cli("status")
+        wait_until(lambda: cli("status", "-p", self.ports[self.replica].port)[0] == 0, 30,
+                   "all members count, and the status says so")
         self.run_cli("backup", "create", folder)
         client.text("FLUSHALL")
         self.run_cli("restore", folder)

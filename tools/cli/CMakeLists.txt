@@ -38,7 +38,7 @@ add_library(
   inner_ports.cc)
 target_link_libraries(
   syntropy_cli PUBLIC syntropy_flags syntropy_protocol syntropy_services syntropy_keyspace syntropy_trees
-                      syntropy_routing syntropy_feed syntropy_feed_reader
+                      syntropy_routing syntropy_cluster syntropy_feed syntropy_feed_reader
                       CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL
                       OpenSSL::Crypto)
 syntropy_use_precompiled(syntropy_cli precompiled_cli)

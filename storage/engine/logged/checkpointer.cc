@@ -69,7 +69,7 @@ LogCheckpoint Checkpointer::checkpoint_behind(const Segment& segment) const {
   if (segment.last) return *segment.last;
   // The file of a later segment may not exist, if the log has just failed.
   const uint64_t newest_file =
-      log_.index().last_from(log_.synced() - 1).value_or(LogSegment()).file;
+      log_.index().last_from(log_.synced() - 1).value_or(SegmentSpan()).file;
   return {.first_file = segment.next_file,
           .last_file = std::max(segment.next_file, newest_file),
           .offset = segment.end,

@@ -69,8 +69,10 @@ Result<FoundLog> replay_ended_log(SegmentFiles& files, LogCheckpoint checkpoint,
   LoggedChanges decoded;
   const auto apply = [&](LogPlace place, const LogCommit& commit) {
     const bool is_decoded = decoded.decode(commit.changes);
-    if (is_decoded && commit.header.kind == CommitKind::kRestart)
-      replay.complete_chains(decoded.all());
+    if (is_decoded && commit.header.kind == CommitKind::kRestart) {
+      for (const std::shared_ptr<DirtyTable>& table : ended.segments)
+        SegmentReplay(table).complete_chains(decoded.all());
+    }
     if (place.position == 0) {
       replay = SegmentReplay();
       ended.segments.push_back(replay.table());

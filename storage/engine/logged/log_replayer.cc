@@ -60,7 +60,7 @@ Status LogReplayer::apply(const LogCommit& commit) {
     SegmentReplay(active_.table()).complete_chains(decoded_.all());
   if (header.begins_segment()) {
     active_.freeze(std::make_shared<DirtyTable>(active_.table()->entries(), header.offset),
-                   index_.last_from(header.offset).value_or(LogSegment()).file);
+                   index_.last_from(header.offset).value_or(SegmentSpan()).file);
   }
   SegmentReplay segment(active_.table());
   assert(segment.table()->segment() <= header.offset);

@@ -118,7 +118,7 @@ Status LoggedEngine::start_as_follower() {
   // The rest may be gigabytes, for which apply() is called.
   if (done.ok())
     done = replayer_.replay(log_.committed(), UINT64_MAX, room_for_long_replay()).status();
-  const std::optional<LogSegment> newest = log_.index().last_from(log_.end());
+  const std::optional<SegmentSpan> newest = log_.index().last_from(log_.end());
   if (newest && !checkpointer_.has_taken(newest->begin)) append_check_.reset(newest->begin);
   return done;
 }
@@ -514,7 +514,7 @@ LogState LoggedEngine::state() const {
 }
 
 std::optional<uint64_t> LoggedEngine::segment_of(uint64_t offset) const {
-  if (const std::optional<LogSegment> segment = log_.index().last_from(offset))
+  if (const std::optional<SegmentSpan> segment = log_.index().last_from(offset))
     return segment->begin;
   return offset == log_.index().begin() ? std::optional(offset) : std::nullopt;
 }

@@ -53,7 +53,7 @@ void LogIndex::reset(History history, uint64_t end) {
   begin_ = end_ = end;
 }
 
-void LogIndex::add_older_segment(const LogSegment& segment) {
+void LogIndex::add_older_segment(const SegmentSpan& segment) {
   const std::lock_guard lock(mutex_);
   assert(segment.begin <= segment.end);
   assert(segment.end <= begin_);
@@ -81,7 +81,7 @@ void LogIndex::extend(uint64_t end) {
 
 void LogIndex::distrust(uint64_t offset) {
   const std::lock_guard lock(mutex_);
-  for (LogSegment& segment : segments_)
+  for (SegmentSpan& segment : segments_)
     segment.end = std::clamp(offset, segment.begin, segment.end);
 }
 
@@ -113,24 +113,24 @@ History LogIndex::history_up_to(uint64_t offset) const {
   return newest_lineages(lineages_up_to(history_, offset));
 }
 
-std::optional<LogSegment> LogIndex::find(uint64_t offset) const {
+std::optional<SegmentSpan> LogIndex::find(uint64_t offset) const {
   const std::lock_guard lock(mutex_);
-  auto found = std::ranges::upper_bound(segments_, offset, {}, &LogSegment::end);
+  auto found = std::ranges::upper_bound(segments_, offset, {}, &SegmentSpan::end);
   while (found != segments_.end() && found->begin == found->end) ++found;
   if (found == segments_.end()) return std::nullopt;
   return *found;
 }
 
-std::optional<LogSegment> LogIndex::last_from(uint64_t offset) const {
+std::optional<SegmentSpan> LogIndex::last_from(uint64_t offset) const {
   const std::lock_guard lock(mutex_);
-  const auto after = std::ranges::upper_bound(segments_, offset, {}, &LogSegment::begin);
+  const auto after = std::ranges::upper_bound(segments_, offset, {}, &SegmentSpan::begin);
   if (after == segments_.begin()) return std::nullopt;
   return *std::prev(after);
 }
 
-std::vector<LogSegment> LogIndex::segments_after(uint64_t offset) const {
+std::vector<SegmentSpan> LogIndex::segments_after(uint64_t offset) const {
   const std::lock_guard lock(mutex_);
-  return {std::ranges::upper_bound(segments_, offset, {}, &LogSegment::end), segments_.end()};
+  return {std::ranges::upper_bound(segments_, offset, {}, &SegmentSpan::end), segments_.end()};
 }
 
 void LogIndex::set_backlog_bytes(uint64_t bytes) {
@@ -143,10 +143,12 @@ std::unique_ptr<LogHold> LogIndex::hold(uint64_t offset, uint64_t max_bytes) {
   return std::make_unique<Hold>(*this, holds_.insert(holds_.end(), {offset, max_bytes}));
 }
 
-bool LogIndex::is_kept(const LogSegment& segment) const {
+bool LogIndex::is_kept(const SegmentSpan& segment) const {
   const uint64_t bytes_behind = end_ - segment.end;
   return bytes_behind < backlog_bytes_ || std::ranges::any_of(holds_, [&](const Held& held) {
-           return held.offset < segment.end && bytes_behind < held.max_bytes;
+           // A restart may have left nothing of the segment that begins at the held offset.
+           const bool is_reached = held.offset < segment.end || held.offset <= segment.begin;
+           return is_reached && bytes_behind < held.max_bytes;
          });
 }
 

@@ -23,7 +23,7 @@
 namespace syntropy {
 
 /// The file has the log from `begin` up to `end`, from its first byte on.
-struct LogSegment {
+struct SegmentSpan {
   uint64_t file = 0;
   uint64_t begin = 0;
   uint64_t end = 0;
@@ -34,7 +34,7 @@ class LogIndex {
   /// The log has no segment from here on, and ends at `end`.
   void reset(History history, uint64_t end);
   /// Puts a segment before all others.
-  void add_older_segment(const LogSegment& segment);
+  void add_older_segment(const SegmentSpan& segment);
   /// An empty segment follows. `begin` is not below the log's end.
   void add_segment(uint64_t file, uint64_t begin, const LineageId& lineage);
   /// The newest segment has grown.
@@ -49,11 +49,11 @@ class LogIndex {
   /// The last kMaxLineages lineages that start at `offset` or before.
   History history_up_to(uint64_t offset) const;
   /// The first segment that ends beyond `offset`. It begins beyond `offset` if no file has that byte.
-  std::optional<LogSegment> find(uint64_t offset) const;
+  std::optional<SegmentSpan> find(uint64_t offset) const;
   /// The last segment that begins at `offset` or before.
-  std::optional<LogSegment> last_from(uint64_t offset) const;
+  std::optional<SegmentSpan> last_from(uint64_t offset) const;
   /// Those that end beyond `offset`.
-  std::vector<LogSegment> segments_after(uint64_t offset) const;
+  std::vector<SegmentSpan> segments_after(uint64_t offset) const;
 
   // As in CommitLog.
   void set_backlog_bytes(uint64_t bytes);
@@ -69,10 +69,10 @@ class LogIndex {
     uint64_t max_bytes = 0;
   };
 
-  bool is_kept(const LogSegment& segment) const;
+  bool is_kept(const SegmentSpan& segment) const;
 
   mutable std::mutex mutex_;  // guards all below
-  std::deque<LogSegment> segments_;
+  std::deque<SegmentSpan> segments_;
   History history_;  // may be longer than kMaxLineages, so that a truncation finds the older ones
   uint64_t begin_ = 0;
   uint64_t end_ = 0;

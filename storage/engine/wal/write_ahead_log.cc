@@ -59,7 +59,7 @@ Status WriteAheadLog::open() {
     files_.write_mark(encode_synced_mark({}), /*is_durable=*/true);
   if (Status emptied = empty_files_after(next_file_ - 1); !emptied.ok()) return emptied;
   // What the scan has read may have been in the page cache alone.
-  for (const LogSegment& segment : index_.segments_after(0)) {
+  for (const SegmentSpan& segment : index_.segments_after(0)) {
     if (segment.file < first_loaded_file_) continue;
     Result<std::unique_ptr<SegmentFile>> file =
         files_.reopen(segment.file, segment.end - segment.begin);
@@ -116,7 +116,7 @@ Result<CommitLog::Piece> WriteAheadLog::read(uint64_t offset, size_t max_bytes, 
     return Status::not_found("the write-ahead log does not reach back to offset " +
                              std::to_string(offset));
   };
-  const std::optional<LogSegment> segment = index_.find(offset);
+  const std::optional<SegmentSpan> segment = index_.find(offset);
   if (is_gone()) return gone();
   if (!segment) return CommitLog::Piece{offset, {}};
   const uint64_t from = std::max(offset, segment->begin);
@@ -263,8 +263,10 @@ Status WriteAheadLog::append_copies(std::string_view commits) {
     assert(header && header->offset == end() + (at - written));
     if (header->begins_segment()) {
       write_up_to(at);
-      if (const Status made = health().ok() ? prepare_segment() : Status(); !made.ok())
-        (void)fail(made);
+      append_timer_.begin(0);
+      const Status made = health().ok() ? prepare_segment() : Status();
+      append_timer_.end();
+      if (!made.ok()) (void)fail(made);
       switch_to(std::move(spare_), read_commit(commits.substr(at)).value_or(LogCommit()).lineage);
     }
     seal_commit(&copies_[at], synced(),
@@ -368,12 +370,12 @@ Status WriteAheadLog::rewrite_unsynced() {
     closed.swap(unsynced_);
   }
   // The segment in which the synced part ends may have lost its end to truncate().
-  const std::vector<LogSegment> segments =
+  const std::vector<SegmentSpan> segments =
       index_.segments_after(std::max<uint64_t>(synced(), 1) - 1);
   Status done = empty_files_after(segments.empty() ? next_file_ - 1 : segments.front().file);
   if (!done.ok()) return done;
   std::unique_ptr<SegmentFile> file;
-  for (const LogSegment& segment : segments) {
+  for (const SegmentSpan& segment : segments) {
     const uint64_t from = std::max(synced(), segment.begin);
     last_used_file_ = std::max(last_used_file_, segment.file);
     Result<std::unique_ptr<SegmentFile>> opened =
@@ -402,7 +404,7 @@ Status WriteAheadLog::rewrite_unsynced() {
 Status WriteAheadLog::truncate(uint64_t offset) {
   assert(is_shared_ && offset >= index_.begin() && offset <= end());
   const std::lock_guard no_sync(sync_mutex_);
-  for (const LogSegment& segment : index_.segments_after(offset)) {
+  for (const SegmentSpan& segment : index_.segments_after(offset)) {
     if (segment.begin >= offset) next_file_ = std::min(next_file_, segment.file);
   }
   {

@@ -138,7 +138,7 @@ class WriteAheadLog {
 
   // Of the writer.
   std::shared_ptr<SegmentFile> newest_;  // null: no segment is open, or the log has failed
-  LogSegment newest_segment_;            // its `end` is not kept up to date
+  SegmentSpan newest_segment_;           // its `end` is not kept up to date
   std::unique_ptr<SegmentFile> spare_;   // of next_file_, if it was made in advance
   uint64_t first_loaded_file_ = 0;       // the checkpoint's, at load()
   uint64_t next_file_ = 0;
