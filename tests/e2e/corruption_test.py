@@ -10,6 +10,7 @@ import shutil
 
 from harness.case import E2ETest, main, wait_until
 from harness.resp import encode
+from harness.table_files import await_compactions
 
 KEYS = 3000
 ADVICE = r"(?i)restore|backup|repair|check-aof|replica"
@@ -31,6 +32,8 @@ class Corruption(E2ETest):
         self.write(server, 0)
         server.kill()
         server.start()  # recovery writes table files
+        if not server.is_redis:
+            await_compactions(server)
         self.write(server, 1)
         server.kill()
         return server
@@ -122,6 +125,7 @@ class SyntropyFiles(Corruption):
         for i in range(KEYS):
             connection.call("SET", f"k{i}", f"{i}" * 500)
         server.restart()  # what was in the log is in table files then
+        await_compactions(server)
         server.stop()
         path = max(glob.glob(os.path.join(server.directory, "*.sst")), key=os.path.getsize)
         flip(path, os.path.getsize(path) // 2, 64)

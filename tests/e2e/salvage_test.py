@@ -82,16 +82,15 @@ class SalvageCase(E2ETest):
 class NodeAlone(SalvageCase):
     def test_goes_on_with_what_is_left_and_counts_it_rightly(self):
         server = self.start_server()
-        for part in range(3):  # each in a table file of its own; four would be merged into one
-            connection = self.connect(server)
+        connection = self.connect(server)
+        for part in range(3):
             self.fill(connection.call, (f"k{number}" for number in range(part, KEYS, 3)),
                       "value" + "x" * 100)
             for number in range(part, KEYS, 30):
                 connection.call("DEL", f"k{number}")
                 connection.call("PEXPIRE", f"k{number + 3}", 10_000_000)
-            server.restart() if part % 2 else server.kill()
-            if server.process is None:
-                server.start()
+            # A table file for each part. Restarts would make more files, and eight are merged.
+            connection.text("SAVE")
         await_compactions(server)
         server.kill()
         self.assertGreater(len(tables(server)), 1)
@@ -160,7 +159,6 @@ class NodeOfACluster(SalvageCase):
         self.expected = KEYS - KEYS // 8
         self.wait_copied(self.expected)
         self.restart_replica()
-        await_compactions(self.replica.server)
         self.replica.kill()
 
     def restart_replica(self):
@@ -168,6 +166,7 @@ class NodeOfACluster(SalvageCase):
         self.replica.kill()
         self.replica.start()
         wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows")
+        await_compactions(self.replica.server)
 
     def write(self, numbers, value):
         self.fill(self.primary.text, map(key, numbers), value)

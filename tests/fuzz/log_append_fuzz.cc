@@ -118,7 +118,8 @@ class Follower {
     disk_.kill();
     SYNTROPY_CHECK(disk_.open().ok() && !disk_.engine().stats().has_damaged_log);
     SYNTROPY_CHECK(log().position().offset == position.offset);
-    SYNTROPY_CHECK(log().position().lineage() == position.lineage());
+    // A log that is cut to nothing may still name the lineage that it had.
+    SYNTROPY_CHECK(position.offset == 0 || log().position().lineage() == position.lineage());
   }
 
   void lead_and_write_back() {

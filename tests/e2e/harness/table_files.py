@@ -8,15 +8,33 @@ from harness.resp import Connection
 from harness.server import wait_until
 
 
+def _table_paths(server):
+    return glob.glob(os.path.join(glob.escape(server.directory), "*.sst"))
+
+
 def tables(server):
-    return sorted(glob.glob(os.path.join(server.directory, "*.sst")), key=os.path.getsize)
+    """The smallest first."""
+    return sorted(_table_paths(server), key=os.path.getsize)
 
 
 def await_compactions(server):
-    """Before a kill. At the end of a compaction, files are left that the store no longer needs."""
+    """Waits until the table files stay as they are, and the store needs each of them.
+
+    A start writes its log back in the background, and that may begin a compaction. A compaction's
+    new file exists before the store uses it, and its old files exist for a moment afterwards."""
+    busy = ("write_back_in_progress", "rocksdb_running_flushes", "pending_compaction_bytes",
+            "rocksdb_running_compactions")
     with Connection(server.port) as connection:
-        wait_until(lambda: "rocksdb_running_compactions:0" in connection.text("INFO", "storage"),
-                   SETTLE_TIMEOUT_S, "no compaction runs")
+        def figures():
+            lines = connection.text("INFO", "storage").splitlines()
+            fields = dict(line.split(":", 1) for line in lines if ":" in line)
+            return [int(fields["storage_" + name]) for name in ("files", *busy)]
+
+        def is_settled():
+            # The figures of one reply are not of one moment, so they must hold twice.
+            before = figures()
+            return before == [len(_table_paths(server))] + [0] * len(busy) and before == figures()
+        wait_until(is_settled, SETTLE_TIMEOUT_S, "the table files have settled")
 
 
 def damage_largest_table(server, part=2):

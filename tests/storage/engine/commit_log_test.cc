@@ -527,6 +527,18 @@ TEST_F(LoneLogTest, ReaderPassesOverCommitsThatARestartOfTheLogRepeats) {
   EXPECT_EQ(listener.seen, "restart:bc");
 }
 
+// The copy of a store needs that file, because the copy's checkpoint names it.
+TEST_F(LoneLogTest, HoldKeepsASegmentOfWhichNothingWasSynced) {
+  ASSERT_TRUE(put(engine(), "a", "1").ok() && engine().flush().ok());
+  log().set_backlog_bytes(0);
+  const uint64_t file = disk_.log().list()->back();
+  const std::unique_ptr<LogHold> hold = log().hold(state_of(engine()).written_back, UINT64_MAX);
+  disk_.log().fail_next_append(disk_error());
+  ASSERT_FALSE(put(engine(), "b", "1").ok());
+  ASSERT_TRUE(engine().recover().ok() && engine().flush().ok());
+  EXPECT_EQ(disk_.log().list()->front(), file);
+}
+
 // A start empties the files behind a lost tail. A failed restart of the log then removes the first of them.
 TEST_F(LoneLogTest, GapAmongEmptyFilesIsNoMissingSegment) {
   ASSERT_TRUE(put(engine(), "key", "1").ok() && engine().sync().ok());

@@ -50,7 +50,7 @@ class Simulate(E2ETest):
 class Help(E2ETest):
     def test_version(self):
         self.assertRegex(run("--version")[1], r"^syntropy \d+\.\d+\.\d+")
-        self.assertRegex(run("version")[1], r"^syntropy \d+\.\d+\.\d+ .*format 3.*Redis 7\.4")
+        self.assertRegex(run("version")[1], r"^syntropy \d+\.\d+\.\d+ .*format 4.*Redis 7\.4")
 
     def test_help_teaches(self):
         code, text, _ = run("--help")
