@@ -66,7 +66,9 @@ Result<SnapshotInstaller::Step> StoreInstaller::receive(std::string_view reply) 
     asked_.clear();
     return body.status();
   }
-  const ReadAroundDamage around;
+  // The write-back that begins the install must not take an older value for the base of a patch chain.
+  std::optional<ReadAroundDamage> around;
+  if (phase_ != Phase::kOutline) around.emplace();
   Status taken = take(asked.request, *body);
   if (taken.ok()) taken = target_.write();
   if (taken.ok() && asked_.empty()) taken = next_phase();

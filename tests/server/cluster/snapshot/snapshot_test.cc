@@ -168,6 +168,8 @@ TEST_F(SnapshotInstall, LaterPatchChainsFindTheirBases) {
     const std::vector<std::string_view> pair = {field, value};
     primary_.write([&](Tick& tick) { set_fields(tick, 0, "hash" + std::to_string(key), pair); });
   };
+  // Chains begin only while the cache has much room.
+  primary_.keyspace().set_row_cache_bytes(size_t{256} << 20);
   for (int key = 0; key < 40; ++key) set_field(key, "long", std::string(6000, 'v'));
   for (int key = 0; key < 40; ++key) set_field(key, "short", "before");
   install();
