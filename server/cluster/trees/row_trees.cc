@@ -64,7 +64,7 @@ RowTrees::RowTrees(Keyspace& keyspace, const RowTreesOptions& options)
       log_(keyspace.engine().log()),
       options_(options),
       pending_(log_ != nullptr),
-      recover_(std::bind_front(recover_marks, std::ref(keyspace), std::cref(pending_))),
+      recover_(std::bind_front(recover_marks, std::ref(keyspace))),
       journal_(options.dir),
       sums_(pending_, log_, recover_, /*shrinks_at_once=*/!options.background) {
   keyspace_.listeners().add(this);

@@ -217,12 +217,17 @@ TEST_F(LoggedTrees, ARowWhoseChainHasLostItsBaseIsReportedAsLost) {
 }
 
 TEST_F(LoggedTrees, TheNextChangeOfSuchARowTellsItsMark) {
+  EXPECT_TRUE(node_.run([](Tick& tick) { tick.put(1, key_of(0), RowKind::kString, "first", 0); }));
   lose_base_of_chain();
   ASSERT_TRUE(node_.engine().log()->begin_segment().ok());
-  node_.put(key_of(0), "short");
-  expect_ready(2);
+  // The same key in another database has the same position.
+  EXPECT_TRUE(node_.run([](Tick& tick) {
+    tick.put(1, key_of(0), RowKind::kString, "second", 0);
+    tick.put(0, key_of(0), RowKind::kString, "short", 0);
+  }));
+  expect_ready(3);
   write_back();
-  expect_ready(2);
+  expect_ready(3);
 }
 
 TEST_F(LoggedTrees, SuchARowThatNobodyKnowsMakesItsSlotStale) {
