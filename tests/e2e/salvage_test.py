@@ -346,15 +346,16 @@ class PrimaryOfACluster(SalvageCase):
         send_all(self.primary, (("SET", name, f"value of {name} {'x' * 100}") for name in names))
         self.keys = len(names)
         self.wait_all_keys(self.replica)
+        # A restart would write the rows to a table file too. But the witness may then hear of the
+        # primary's new term before the replica does, and would not vote for the replica.
+        self.primary.text("SAVE")
+        await_compactions(self.primary.server)
 
     def wait_all_keys(self, *nodes):
         for node in nodes:
             wait_until(lambda node=node: node.keys() == self.keys, SETTLE_TIMEOUT_S, "all keys are there")
 
     def salvage_primary(self):
-        self.primary.kill()
-        self.primary.start()  # what was in its log is in a table file then
-        await_compactions(self.primary.server)
         self.primary.kill()
         self.lose_and_salvage(self.primary.server)
 
