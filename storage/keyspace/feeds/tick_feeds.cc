@@ -30,7 +30,17 @@ void write_feed_row(TickStore& store, std::string_view key,
 
 void report_drained_expiries(TickStore& store) {
   if (!store.shared().has_log()) return;
-  write_feed_row(store, reported_expiry_key(), encode_watermark(store.expiry().watermark()));
+  RowPlace at = find_feed_row(store.rows(), reported_expiry_key());
+  if (!at.known) return;
+  // A report counts only for rows that are not newer than itself (is_reported()). Those may be far ahead of
+  // the clock. Without a drain, the report is for rows that were dead already, and any of them may be newest.
+  const std::vector<DueKey>& drained = store.expiry().drained();
+  const HlcStamp newest = drained.empty()
+                              ? store.shared().versions.highest()
+                              : std::ranges::max_element(drained, {}, &DueKey::stamp)->stamp;
+  Version version = store.next_version(at);
+  if (version.stamp < newest) version.stamp = store.stamp_above(newest - 1);
+  store.write_row(at, {RowKind::kString, version, 0, encode_watermark(store.expiry().watermark())});
 }
 
 std::optional<RowView> read_feed_row(TickRows& rows, std::string_view key) {
