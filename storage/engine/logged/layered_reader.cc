@@ -79,8 +79,10 @@ Status LayeredReader::read_dirty(uint64_t segment, uint32_t number, std::string*
       return Status::corruption("a patch chain has lost its base");
     if (!read.ok()) return read;
   }
-  // A read around damage may have found an older value below the base.
-  if (!dirty->apply_chains(&bytes) && ReadAroundDamage::active())
+  // A chain fits no value if a write-back has stored its outcome already. But a read around damage may also
+  // have found an older value below the base.
+  if (!dirty->apply_chains(&bytes) && ReadAroundDamage::active() &&
+      !tables_.damaged_files().empty())
     return Status::corruption("a patch chain has lost its base");
   return {};
 }
