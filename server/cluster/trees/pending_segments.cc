@@ -317,21 +317,6 @@ std::shared_ptr<const TreeChanges> PendingSegments::finish(uint64_t offset, cons
   return changes;
 }
 
-// A segment seldom removes two marks at one position. If the other one is taken, the row is reported as lost.
-void PendingSegments::find_replaced_after(uint64_t segment,
-                                          std::map<uint64_t, RowMark>* marks) const {
-  if (marks->empty()) return;
-  const std::lock_guard lock(mutex_);
-  for (const Segment& later : segments_) {
-    if (later.offset <= segment) continue;
-    for (const RowMark& mark : later.changes.removed) {
-      const auto wanted = marks->find(position_of(mark.element));
-      if (wanted != marks->end() && wanted->second.element == 0 && !is_index_mark(mark))
-        wanted->second = mark;
-    }
-  }
-}
-
 // --- for the sums --------------------------------------------------------------------------------
 
 PendingSegments::News PendingSegments::take_news(Segment& segment, const SlotRange& slots) {

@@ -22,7 +22,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -75,8 +74,6 @@ class PendingSegments {
   /// Returns all that the segment at `offset` has changed. Null: it was finished before.
   std::shared_ptr<const TreeChanges> finish(uint64_t offset, const LogPoint& end,
                                             const MarkRecovery& recover);
-  /// `marks` has empty marks, by position. Each becomes the first one that a later segment removes there, if any.
-  void find_replaced_after(uint64_t segment, std::map<uint64_t, RowMark>* marks) const;
 
   // --- for the sums (counted_sums.h), by one thread at a time ----------------------------------------
 
