@@ -201,6 +201,17 @@ const ShardSlots* ShardGroup::committed_slots() const {
 // --- elections -----------------------------------------------------------------------------------
 
 bool ShardGroup::may_be_elected() const {
+  // The primaries vote for one shard at a time. A candidate that can't win in its shard would hold their votes
+  // again and again, and keep other shards from electing. The stored config may be out of date, though, if a
+  // member has left, or if another node of the shard is in reach.
+  const auto may_count_later = [this](const NodeId& n) { return has_left(n) || may_answer(n); };
+  const auto may_know_more = [this](const KnownShard::Node& node) {
+    return node.id != self_ && !node.silent && !state_.config.contains(node.id);
+  };
+  if (!state_.config.empty() && !state_.config.has_majority(may_count_later) &&
+      std::ranges::none_of(known_.nodes, may_know_more)) {
+    return false;
+  }
   return (mark_.is_whole && !state_.recovering) ||
          state_.config.has_all([this](const NodeId& n) { return may_answer(n) || has_left(n); });
 }

@@ -155,7 +155,7 @@ class ShardGroup {
   const ShardSlots& slots() const { return next_slots_ ? *next_slots_ : state_.config.slots; }
   /// Those that a majority has stored last. Null unless this node leads with a lease, or alone.
   const ShardSlots* committed_slots() const;
-  /// Whether the members could elect this replica, as far as its own log tells.
+  /// Whether the members could elect this replica, as far as its own log and their silence tell.
   bool may_be_elected() const;
   /// Of the stored config.
   bool has_majority_in_reach() const;

@@ -52,6 +52,22 @@ TEST_F(MajorityTest, ShardsThatKeepAMajorityServeWhenTwoOfFiveMachinesAreLost) {
   for (const size_t shard : {0, 4}) EXPECT_FALSE(is_served(shard)) << shard;
 }
 
+// With form(5, 15), nodes s + 5 and s + 10 replicate node s.
+TEST_F(MajorityTest, TheLastReplicaOfOneShardHoldsNoVotesThatAnotherShardNeeds) {
+  form(5, 15);
+  node(5).kill();
+  run(3 * settings_.node_timeout);
+  node(0).kill();
+  run(3 * settings_.node_timeout);
+  EXPECT_FALSE(remembered(node(2)).ownership.voted_over) << "no vote is open";
+  node(1).kill();
+  const auto is_promoted = [&](size_t index) { return !node(index).membership().primary(); };
+  EXPECT_TRUE(
+      run_until([&] { return is_promoted(6) || is_promoted(11); }, 3 * settings_.node_timeout));
+  node(5).start();
+  EXPECT_TRUE(run_until([&] { return is_promoted(5) || is_promoted(10); }, kFailoverMs));
+}
+
 TEST_F(MajorityTest, MembersElectAfterARestartThoughTheyHaveNotHeardFromTheirPrimary) {
   form(1, 3);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
