@@ -38,8 +38,12 @@ void InstallTarget::begin(Sums sums) {
   changed_bytes_.clear();
 }
 
-bool InstallTarget::fits(const RowCoverage& primary) const {
+bool InstallTarget::fits(const SnapshotOutline& outline) const {
   if (!is_known_) return false;
+  // Dead rows of this store's own tail would stay, with versions that the primary's clock has not reached.
+  const Result<uint64_t> clock_bound = read_number(engine(), clock_record_key());
+  if (!clock_bound.ok() || *clock_bound > outline.clock_bound) return false;
+  const RowCoverage& primary = outline.coverage;
   const RowCoverage& view = sums_.view;
   // One side's trees cover tombstones, and the other's don't.
   if (view.dead_rows != primary.dead_rows) return false;

@@ -64,7 +64,7 @@ class InstallTarget {
 
   /// Whether the primary's rows can be installed over this store without a sweep. That needs a view in which
   /// nothing is dead that is alive at the primary.
-  bool fits(const RowCoverage& primary) const;
+  bool fits(const SnapshotOutline& outline) const;
 
   // The changes below are collected. They reach the tables when they are many, and with write().
 

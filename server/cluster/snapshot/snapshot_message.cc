@@ -130,6 +130,7 @@ std::string encode_outline(const SnapshotOutline& outline) {
   for (const HlcStamp stamp : coverage.flush_stamps) put_fixed64_le(&body, stamp);
   put_text(&body, encode_watermark(coverage.watermark));
   put_text(&body, coverage.overrun.until_ms == 0 ? "" : encode_overrun(coverage.overrun));
+  put_fixed64_le(&body, outline.clock_bound);
   put_fixed64_le(&body, outline.root_check);
   for (size_t slot = 0; slot < kSlotCount; ++slot) {
     put_varint64(&body, outline.rows[slot]);
@@ -144,6 +145,7 @@ Result<SnapshotOutline> decode_outline(std::string_view body) {
   SnapshotOutline outline;
   if (!read_log_point(&reader, &outline.point) || !read_coverage(&reader, &outline.coverage))
     return ill_formed_reply();
+  reader.read_fixed64_le(&outline.clock_bound);
   reader.read_fixed64_le(&outline.root_check);
   outline.rows.resize(kSlotCount);
   outline.keys.resize(kSlotCount);

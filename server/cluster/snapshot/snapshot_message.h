@@ -7,7 +7,7 @@
 //
 //   reply   := body check:u64                     packed as in merkle/reply_packing.h
 //   body    := point dead_rows:u8 n:varint (flush_stamp:u64)*n watermark:text overrun:text
-//              root_check:u64 (rows:varint keys:varint index_sum:u64)*16384              to 00
+//              clock:u64 root_check:u64 (rows:varint keys:varint index_sum:u64)*16384    to 00
 //            | the reply of the session                                                  to 01
 //            | next:text (key:text value:text)*                                          to 02
 //            | next:text (slot:u16 sum:u64)*                                             to 03
@@ -55,8 +55,9 @@ Result<std::string> unseal_snapshot_reply(std::string_view reply, uint64_t reque
 /// What a primary has frozen. Each vector has an element for each slot.
 struct SnapshotOutline {
   LogPoint point;
-  RowCoverage coverage;     // without an engine
-  uint64_t root_check = 0;  // over all rows
+  RowCoverage coverage;      // without an engine
+  HlcStamp clock_bound = 0;  // its record `clock`
+  uint64_t root_check = 0;   // over all rows
   std::vector<uint64_t> rows;
   std::vector<int64_t> keys;
   std::vector<uint64_t> index_sums;

@@ -206,7 +206,7 @@ Status StoreInstaller::next_phase() {
   switch (phase_) {
     case Phase::kOutline:
       if (is_suspect_.exchange(false)) target_.distrust();
-      if (target_.fits(outline_.coverage) && target_.engine().damaged_files().empty()) {
+      if (target_.fits(outline_) && target_.engine().damaged_files().empty()) {
         begin_field_sums();
       } else {
         phase_ = Phase::kSweep;

@@ -65,9 +65,15 @@ Result<std::string> StoreSource::body_for(const InstallRequest& request) {
   std::unreachable();
 }
 
-std::string StoreSource::outline() const {
+Result<std::string> StoreSource::outline() const {
   const RowTrees::Frozen& frozen = rows_.frozen();
+  std::string clock;
+  const Status read = engine_.get_at(*frozen.rows.snapshot, clock_record_key(), &clock);
+  if (!read.ok() && !read.is(StatusCode::kNotFound)) return read;
+  const Result<uint64_t> clock_bound = read.ok() ? decode_u64(clock) : Result<uint64_t>(0);
+  if (!clock_bound.ok()) return clock_bound.status();
   SnapshotOutline outline;
+  outline.clock_bound = *clock_bound;
   outline.point = {position_.lineage(), position_.offset};
   outline.coverage = frozen.rows.coverage;
   outline.root_check = tree().root(SlotRanges::all()).check;

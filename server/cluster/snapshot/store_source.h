@@ -29,7 +29,7 @@ class StoreSource final : public SnapshotSource, private ReconcileStore {
 
   // The bodies of the replies.
   Result<std::string> body_for(const InstallRequest& request);
-  std::string outline() const;
+  Result<std::string> outline() const;
   Result<std::string> rows(std::string_view request);
   Result<std::string> records(const InstallRequest& request) const;
   Result<std::string> sums(const InstallRequest& request) const;

@@ -1,6 +1,6 @@
 // StoreSweep: reads all of a follower's store, and establishes the invariants of an InstallTarget whose view is
 // the primary's. It trusts no sum and no index, so it also suits a store in which an install was cut short, or
-// a file is damaged. It is needed only then, and if the follower has flushed or drained more than its primary.
+// a file is damaged. It is needed only then, and if the follower's flushes, drains or clock are ahead.
 //
 //   1. It erases the expiry index of keys.
 //   2. It erases the index records that are void for either side, and sums up the others.

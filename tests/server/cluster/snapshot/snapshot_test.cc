@@ -85,6 +85,7 @@ TEST_F(SnapshotInstall, RowsThatOnlyTheFollowersFlushHasKilledDoNotComeBack) {
     put_large_hash(follower_, "hash of the tail", 60'000);
     follower_.write([](Tick& tick) { tick.flush_db(0); });
   });
+  primary_.clock().advance_ms(20'000);  // so that the follower's clock is not ahead
   primary_.write([](Tick& tick) { tick.erase(0, "deleted"); });
   EXPECT_TRUE(install().has_swept);
   follower_.compact();
@@ -98,11 +99,24 @@ TEST_F(SnapshotInstall, RowsThatOnlyTheFollowerHasDrainedDoNotComeBack) {
     follower_.advance_ms(5000);
     ASSERT_TRUE(follower_.keyspace().settle_purge().ok());
   });
+  primary_.clock().advance_ms(
+      20'000);  // so that the follower's clock is not ahead; nothing is drained
   primary_.write([](Tick& tick) { tick.erase(0, "deleted"); });
   EXPECT_TRUE(install().has_swept);
   follower_.compact();
   expect_same_store(primary_, follower_);
   EXPECT_EQ(follower_.keyspace().key_count(0), 1U);
+}
+
+TEST_F(SnapshotInstall, TombstonesOfATailWhoseClockWasAheadDoNotStay) {
+  primary_.put("deleted", "v");
+  diverge([&] {
+    follower_.clock().advance_ms(30'000);
+    follower_.put("of the tail", "v");
+    follower_.write([](Tick& tick) { tick.erase(0, "of the tail"); });
+  });
+  EXPECT_TRUE(install().has_swept);
+  EXPECT_EQ(scan(follower_.engine(), {}, kRowKeysEnd).size(), 1U);
 }
 
 TEST_F(SnapshotInstall, EqualRowsLoseTheirExpiryRecordsWhereThePrimaryHasDrainedThem) {
