@@ -13,7 +13,8 @@
 // visible, as what a failed sync() covered does, and is durable once recover() has succeeded;
 // without that it may be gone or there after a restart, and no later one is there without it. So
 // whoever acknowledges a write asks health() after it. A failed sync is never retried in place:
-// recover() rewrites what was not durable into new files.
+// recover() rewrites what was not durable into new files. A member of a shard cuts its log at the synced offset
+// for that, so the end of the process during recover() may take its unsynced batches.
 //
 // Thread safety: all functions may be called from any thread at any time.
 #pragma once

@@ -558,7 +558,8 @@ Status LoggedEngine::write_to_tables(std::span<const TableRecord> records) {
     if (Status written = tables_->write(*batch); !written.ok()) return degrade(written);
   }
   // The tables keep their writes in memory until they are synced.
-  if ((unsynced_table_bytes_ += batch->bytes() + 1) < options_.buffer_bytes) return health();
+  unsynced_table_bytes_ += batch->bytes() + 1;
+  if (unsynced_table_bytes_ < options_.buffer_bytes) return health();
   unsynced_table_bytes_ = 0;
   return degrade(tables_->sync());
 }

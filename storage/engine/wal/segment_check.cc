@@ -3,9 +3,9 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <random>
 #include <utility>
 
+#include "storage/base/random.h"
 #include "storage/engine/commit_log.h"
 #include "storage/engine/wal/patch_chain.h"
 
@@ -15,11 +15,8 @@ namespace {
 // Clients choose the keys. With a known seed they could write two that have one hash, and every follower
 // would refuse the commit.
 uint64_t hash_of_name(std::string_view key) {
-  static const uint64_t seed = [] {
-    std::random_device device;
-    return uint64_t{device()} << 32 | device();
-  }();
-  return XXH3_64bits_withSeed(key.data(), key.size(), seed) | uint64_t{1} << 63;
+  static const uint64_t kSeed = system_seed();
+  return XXH3_64bits_withSeed(key.data(), key.size(), kSeed) | uint64_t{1} << 63;
 }
 
 bool insert_name(std::span<uint64_t> slots, uint64_t hash) {
