@@ -251,7 +251,7 @@ void PendingSegments::kill(KilledRows killed) {
 
 PendingSegments::LastValues& PendingSegments::last_values_of(uint64_t segment) {
   if (last_values_ && last_values_->offset == segment) return *last_values_;
-  LastValues& values = last_values_.emplace();
+  LastValues& values = last_values_.emplace(LastValues());
   values.offset = segment;
   {
     const std::lock_guard lock(mutex_);
