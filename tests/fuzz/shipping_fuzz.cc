@@ -93,7 +93,7 @@ void check_replica(const std::vector<Message>& messages) {
       if (!ready.job) continue;
       JobOutcome outcome = jobs.run(*ready.job);
       if (outcome.status.ok()) outcome.status = store.engine().sync();
-      replica.finished(std::move(outcome), now);
+      replica.finished(outcome, now);
     }
   };
   settle();

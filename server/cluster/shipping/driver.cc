@@ -60,7 +60,7 @@ void Driver::applied(const AppliedCommit& /*commit*/) {
 }
 
 template <class Outcome, class Take>
-std::function<void(Outcome)> Driver::to_loop(Take take) {
+std::function<void(Outcome)> Driver::to_loop(const Take& take) {
   return [this, role = role_, take](Outcome outcome) {
     transport_.post([this, role, take, outcome = std::move(outcome)]() mutable {
       if (role != role_) return;
@@ -359,7 +359,7 @@ void Driver::release_snapshot(Downstream& replica) {
 
 void Driver::run(ReplicaJob job) {
   const auto done = to_loop<JobOutcome>(
-      [this](JobOutcome outcome, TimeMs now) { replica_->finished(std::move(outcome), now); });
+      [this](const JobOutcome& outcome, TimeMs now) { replica_->finished(outcome, now); });
   work_.change([this, job = std::move(job), done] {
     JobOutcome outcome = follower_jobs_.run(job);
     if (std::holds_alternative<AppendJob>(job) && outcome.status.ok())

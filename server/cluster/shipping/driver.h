@@ -153,7 +153,7 @@ class Driver final : private LogListener {
   void leave_role();
   /// A function for any thread, which passes its argument to `take` on the loop, unless the role has changed by then.
   template <class Outcome, class Take>
-  std::function<void(Outcome)> to_loop(Take take);
+  std::function<void(Outcome)> to_loop(const Take& take);
 
   void pump();
   void carry_out(Primary::Ready ready, TimeMs now);

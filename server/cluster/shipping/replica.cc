@@ -221,7 +221,7 @@ void Replica::acknowledge() {
 
 // --- jobs ----------------------------------------------------------------------------------------
 
-void Replica::finished(JobOutcome outcome, TimeMs now) {
+void Replica::finished(const JobOutcome& outcome, TimeMs now) {
   const JobKind kind = std::exchange(job_, JobKind::kNone);
   const bool is_orphaned = std::exchange(is_job_orphaned_, false);
   if (kind == JobKind::kExchange) has_exchange_ = outcome.status.ok() && !outcome.is_done;

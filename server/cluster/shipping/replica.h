@@ -117,7 +117,7 @@ class Replica {
   /// The stream is gone, or could not be opened.
   void disconnected(TimeMs now);
   void step(const Message& message, TimeMs now);
-  void finished(JobOutcome outcome, TimeMs now);
+  void finished(const JobOutcome& outcome, TimeMs now);
   /// What the acknowledgements say from here on. It is stored.
   void set_promise(const Promise& promise) { promise_ = promise; }
   /// A read waits for the replay of all that this replica has acknowledged, while there is hope of that.

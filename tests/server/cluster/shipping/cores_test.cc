@@ -196,7 +196,7 @@ class ReplicaCore : public PrimaryCore {
     while (const std::optional<ReplicaJob> job = replica_.take_ready(now_).job) {
       JobOutcome outcome = jobs_.run(*job);
       if (outcome.status.ok()) outcome.status = store_.engine().sync();
-      replica_.finished(std::move(outcome), now_);
+      replica_.finished(outcome, now_);
     }
   }
   void expect_refused(const Message& message) {
