@@ -134,11 +134,6 @@ void Tree::prefetch_leaf(uint64_t position) const {
   prefetch_line(&levels.nodes[static_cast<ptrdiff_t>(leaf_offset(levels.depth, position))]);
 }
 
-void Tree::correct(uint64_t position, const Summary& difference) {
-  change(position, [&](Summary& node) { node += difference; });
-  rows_ += difference.rows;
-}
-
 void Tree::sum_up() {
   if (unsettled_.empty()) return;
   const auto sum_up = [](const Summary* children) {

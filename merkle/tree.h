@@ -90,8 +90,6 @@ class Tree {
   /// slot, then, a few changes later, for that of its leaf.
   void prefetch_slot(uint64_t position) const;
   void prefetch_leaf(uint64_t position) const;
-  /// Adds to the leaf that covers `position` by how much it is wrong.
-  void correct(uint64_t position, const Summary& difference);
 
   /// Levels below the slot; even.
   unsigned depth(uint16_t slot) const { return slots_[slot].depth; }

@@ -431,6 +431,11 @@ uint64_t PendingSegments::databases() const {
   return totals_.databases;
 }
 
+bool PendingSegments::covers_dead_rows() const {
+  const std::lock_guard lock(mutex_);
+  return totals_.dead_rows;
+}
+
 PendingSegments::Stats PendingSegments::stats() const {
   const std::lock_guard lock(mutex_);
   Stats stats{.rows = static_cast<uint64_t>(std::max<int64_t>(rows_, 0)),

@@ -125,6 +125,7 @@ class PendingSegments {
   std::vector<int64_t> keys(const SlotRanges& slots, uint64_t* stale) const;
   TreeSlots stale() const;
   uint64_t databases() const;
+  bool covers_dead_rows() const;
 
   struct Stats {
     uint64_t rows = 0;  // that the tree has when it has caught up

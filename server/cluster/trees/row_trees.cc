@@ -334,6 +334,7 @@ FrozenRows RowTrees::freeze_rows(const SlotRange& range,
     if (hashed_bytes <= kFewBytes) break;
   }
   return keyspace_.freeze([&](uint64_t) {
+    pending_.set_dead_rows(keyspace_.covers_dead_rows());
     {
       const std::lock_guard lock(tree_mutex_);
       with_sums(sums_.catch_up(range));
@@ -497,21 +498,9 @@ Result<RowTrees::FrozenLeaf> RowTrees::freeze_leaf(const TreeLeaf& leaf) {
     const std::span<const Summary> leaves = sums_.tree().leaves(slot);
     is_there = !caught_up.wrong[slot] && leaves.size() == size_t{1} << (leaf.level - kSlotLevel);
     if (is_there) frozen.sum = leaves[leaf.index & (leaves.size() - 1)];
-    frozen.clears = sums_.clears();
   });
   if (!is_there) return Status::unavailable(kBeingBuilt);
   return frozen;
-}
-
-bool RowTrees::correct_leaf(const FrozenLeaf& frozen, uint64_t position,
-                            const Summary& difference) {
-  const std::lock_guard lock(tree_mutex_);
-  sums_.add_finished();  // and so hears of a commit that has cleared the trees
-  if (sums_.clears() != frozen.clears) return false;
-  sums_.tree().correct(position, difference);
-  pending_.correct_rows(static_cast<int64_t>(difference.rows));
-  wants_save_ = true;
-  return true;
 }
 
 void RowTrees::rebuild_later(uint16_t slot) {
@@ -591,6 +580,10 @@ Status RowTrees::save_if_due() {
 
 // Returns how long to wait for the next one.
 std::chrono::milliseconds RowTrees::upkeep() {
+  // The commit by which a store begins or ceases to cover dead rows may carry no marks. A follower's keyspace
+  // tells no listener of it.
+  if (pending_.covers_dead_rows() != keyspace_.covers_dead_rows())
+    keyspace_.between_commits([this] { pending_.set_dead_rows(keyspace_.covers_dead_rows()); });
   const uint64_t changes = pending_.stats().changes;
   const bool is_quiet = std::exchange(changes_at_upkeep_, changes) == changes;
   idle_rounds_ = is_quiet ? std::min(idle_rounds_ + 1, kIdleRoundsBeforeRest) : 0;

@@ -137,7 +137,7 @@ class RowTrees final : private CommitListener, private LogListener {
   /// Databases that have, or had, covered rows, by physical number, ascending.
   std::vector<uint16_t> databases() const;
 
-  /// Writes the file now, so that the next start needs no journal, and has all that was rebuilt or corrected.
+  /// Writes the file now, so that the next start needs no journal, and has all that was rebuilt.
   /// It may flush the engine for that.
   Status save();
   /// Does not wait for the tree's lock, which a save or a comparison may hold for long.
@@ -183,14 +183,10 @@ class RowTrees final : private CommitListener, private LogListener {
   struct FrozenLeaf {
     FrozenRows rows;
     Summary sum;
-    uint64_t clears = 0;  // for correct_leaf()
   };
   /// kUnavailable if a slot is stale, or if the slot no longer has such a leaf.
   Result<FrozenLeaves> freeze_leaves(const SlotRange& range);
   Result<FrozenLeaf> freeze_leaf(const TreeLeaf& leaf);
-  /// Adds `difference` to the leaf at the position. False, and no change, if the tree was cleared
-  /// since `frozen`. Upkeep must have been paused since then.
-  bool correct_leaf(const FrozenLeaf& frozen, uint64_t position, const Summary& difference);
   /// Has the slot rebuilt from its rows in the background.
   void rebuild_later(uint16_t slot);
   /// Rebuilds the slots from their rows now. Errors are the engine's.

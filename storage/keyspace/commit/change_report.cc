@@ -35,7 +35,7 @@ bool ChangeReport::covers(const RowView& row, uint16_t physical_db, std::string_
                           const ExpiryWatermark& watermark) const {
   const auto is_drained = [&] { return watermark.covers(row.expires_at_ms, row_key); };
   return is_covered(life_of(row, databases_.flush_stamp(physical_db), is_drained),
-                    shared_.has_log(), row_key);
+                    shared_.keeps_dead_rows(), row_key);
 }
 
 // Until this tick drained the row that it replaces, if it did.
@@ -46,7 +46,7 @@ bool ChangeReport::was_covered(const Overlay::Entry& entry) {
     return false;
   const bool in_doubt = !has_subkey(entry.base->key()) && row->expires_at_ms != 0 &&
                         row->expires_at_ms <= shared_.expiry.overrun.until_ms;
-  return shared_.has_log() || !in_doubt ||
+  return shared_.keeps_dead_rows() || !in_doubt ||
          expiry_.is_indexed(row->expires_at_ms, entry.base->key());
 }
 
@@ -70,7 +70,7 @@ const RowChanges& ChangeReport::collect() {
   collect_slot_keys();
   KilledRows unnamed = killed();
   if (unnamed == KilledRows::kSome && add_flushed()) unnamed = KilledRows::kNone;
-  if (!shared_.has_log() && !add_drained_changes() && unnamed == KilledRows::kNone) {
+  if (!shared_.keeps_dead_rows() && !add_drained_changes() && unnamed == KilledRows::kNone) {
     unnamed = KilledRows::kSome;
   }
   if (unnamed == KilledRows::kAll && !add_libraries()) {

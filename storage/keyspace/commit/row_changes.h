@@ -2,8 +2,8 @@
 // (the trees of sums that find differences between nodes, docs/internals/merkle.md).
 //
 // Covered rows. Rows of flushed databases are nobody's. Dead rows of other kinds (tombstones, and
-// rows whose expiry was drained) are covered where other nodes may have to hear of them, which is
-// in a replicated store; where they may be purged at once, they aren't.
+// rows whose expiry was drained) are covered where other sites may have to hear of them, which is
+// in a site's store; where they may be purged at once, they aren't.
 //
 // Index records are the summaries, directories, order indexes and sweep records of large values
 // (storage/row/part_records.h). They belong to a slot, and depend on the order in which its rows were

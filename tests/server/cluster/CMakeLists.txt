@@ -9,7 +9,6 @@ syntropy_test(
   cluster_node_tests
   SOURCES
     own_address_test.cc
-    replication_codec_test.cc
     state_store_test.cc
     write_fence_test.cc
   LINK memory_engine syntropy_cluster)
@@ -22,13 +21,12 @@ syntropy_test(
     faulty_disk_test.cc
     late_feed_test.cc
     long_write_test.cc
-    staged_copy_test.cc
+    catch_up_test.cc
     long_write_in_a_set_test.cc
     element_removal_test.cc
     majority_test.cc
     promotion_clock_test.cc
-    purger_test.cc
-    replication_driver_test.cc
+    shard_roles_test.cc
     set_aside_test.cc
     slot_mover_test.cc
     replica_set_test.cc

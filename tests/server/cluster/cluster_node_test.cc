@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "rpc/codec.h"
 #include "server/cluster/redirect.h"
@@ -35,7 +36,7 @@ class ClusterNodeTest : public testing::ClusterScene {
   /// What await() tells within `ms`.
   Status await(SimNode& node, WriteAcks acks, uint64_t ms) {
     std::optional<Status> told;
-    const Copies copies{acks, node.cluster().gate().routing()->quorum.term, node.log().offset()};
+    const Copies copies{acks, node.cluster().gate().routing()->quorum.term, node.last_write_end()};
     node.cluster().await(copies, ms, [&told](const Status& status) { told = status; });
     run_until([&told] { return told.has_value(); }, ms + 100);
     return told.value_or(Status::unavailable("nothing is told"));
@@ -57,7 +58,7 @@ TEST_F(ClusterNodeTest, RestartedPrimarySaysOkOnlyOnceItServes) {
   };
   ASSERT_TRUE(run_until(says_ok, 30'000));
   EXPECT_TRUE(primary.serves(0));
-  EXPECT_TRUE(primary.log().writer());
+  EXPECT_TRUE(primary.is_writer());
 }
 
 TEST_F(ClusterNodeTest, VoteIsOnDiskBeforeItLeaves) {
@@ -231,7 +232,7 @@ TEST_F(ClusterNodeTest, PrimaryThatIsCutOffHasStoppedWhenItsReplicaServes) {
   EXPECT_FALSE(node(0).serves(0));
 }
 
-// Its log can't be closed, for that is stored; and the disk works again before it is tried anew.
+// The disk works again before the node tries anew to change its role.
 TEST_F(ClusterNodeTest, ReplacedPrimaryWhoseDiskFailsExecutesNothingThatWasJudgedBefore) {
   form(3, 6);
   SimNode& old = node(0);
@@ -245,10 +246,9 @@ TEST_F(ClusterNodeTest, ReplacedPrimaryWhoseDiskFailsExecutesNothingThatWasJudge
   ASSERT_TRUE(run_until([&] { return old.membership().primary() == node(3).id(); }, 5000));
   run(10);
   ASSERT_TRUE(old.engine().recover().ok() || old.engine().recover().ok());
-  ASSERT_TRUE(old.log().writer());
   EXPECT_FALSE(
       old.write(judged, [&](Tick& tick) { tick.put(0, key, RowKind::kString, "late", 0); }).ok());
-  EXPECT_TRUE(run_until([&] { return !old.log().writer(); }, 5000));
+  EXPECT_TRUE(run_until([&] { return !old.is_writer(); }, 5000));
 }
 
 TEST_F(ClusterNodeTest, CopyOfANodeNeitherServesNorSpeaks) {
@@ -313,21 +313,21 @@ TEST_F(ClusterNodeTest, ReplicasThatAreAwayCountAmongAllAndAmongTheMajority) {
   EXPECT_FALSE(await(node(0), WriteAcks::kMajority, 300).ok()) << "nor when they are FAIL";
 }
 
-TEST_F(ClusterNodeTest, NothingIsPurgedWhileAPrimaryThatWasReplacedIsAway) {
+// A snapshot carries no tombstone, and the log that had the deletion is gone.
+TEST_F(ClusterNodeTest, DeletedKeyDoesNotComeBackWithAPrimaryThatWasReplaced) {
   form(3, 7);  // 3 and 6 replicate 0
-  const std::string key = keys_in({{0, 100}}, 1).front();
-  ASSERT_TRUE(put(node(0), key).ok());
+  const std::vector<std::string> keys = keys_in({{0, 100}}, 2);
+  ASSERT_TRUE(put(node(0), keys[0]).ok());
   ASSERT_TRUE(await(node(0), WriteAcks::kAll, 300).ok());
   node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(3).log().writer() || node(6).log().writer(); }, 30'000));
-  SimNode& heir = node(3).log().writer() ? node(3) : node(6);
-  ASSERT_TRUE(erase(heir, key).ok());
-  run(20'000);
-  EXPECT_TRUE(has_row(heir, key)) << "without its tombstone the key would come back with node 0";
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0) || node(6).serves(0); }, 30'000));
+  SimNode& heir = node(3).serves(0) ? node(3) : node(6);
+  ASSERT_TRUE(erase(heir, keys[0]).ok());
+  outrun_backlog(heir, keys[1]);
   node(0).start();
-  EXPECT_TRUE(run_until([&] { return !has_row(heir, key); }, 30'000));
-  run(1000);
-  EXPECT_FALSE(has_row(node(0), key));
+  ASSERT_TRUE(run_until([&] { return is_in_sync(node(0), heir); }, 30'000));
+  EXPECT_FALSE(has_key(node(0), keys[0]) || has_key(heir, keys[0]));
+  EXPECT_TRUE(heir.set_aside().empty());
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ class ClusterScene : public ::testing::Test {
     node(0).cluster().obey_membership();
     // A node that has met no other publishes nothing.
     ASSERT_TRUE(
-        run_until([&] { return count == 1 ? node(0).log().writer() : all_have_met(); }, 30'000));
+        run_until([&] { return count == 1 ? node(0).is_writer() : all_have_met(); }, 30'000));
     for (size_t i = 0; i < count; ++i) {
       const SlotRange share{static_cast<uint16_t>(kSlotCount * i / primaries),
                             static_cast<uint16_t>(kSlotCount * (i + 1) / primaries - 1)};
@@ -116,6 +116,8 @@ class ClusterScene : public ::testing::Test {
     node.disk().log().fail_next_sync(error);
     (void)testing::erase(node.engine(), meta_key("something to sync"));
     (void)node.engine().sync();
+    // A follower refuses that write, so it may have had nothing to sync.
+    if (node.engine().health().ok()) (void)node.engine().put_own("something to sync", "");
     node.disk().log().fail_next_create(error);
   }
 
@@ -135,7 +137,13 @@ class ClusterScene : public ::testing::Test {
   static bool has_row(SimNode& node, const std::string& key) {
     return get(node.engine(), row_key_of(key)).has_value();
   }
-  /// The same, after the loss of power.
+  /// Whether a client would see the key.
+  static bool has_key(SimNode& node, const std::string& key) {
+    Tick tick(node.keyspace());
+    tick.begin_command(node.clock().wall_ms(), ReadTier::kDisk);
+    return tick.get(0, key).has_value();
+  }
+  /// has_row() after the loss of power. Of a member, it counts all of the synced log.
   static bool has_durable(SimNode& node, const std::string& key) {
     std::string value;
     return node.disk().get_durable(row_key_of(key), &value).ok();
@@ -154,6 +162,26 @@ class ClusterScene : public ::testing::Test {
       if (slots.contains(slot_of(key))) keys.push_back(std::move(key));
     }
     return keys;
+  }
+
+  /// Writes the key until the primary has dropped all of its present log. A replica that is away meanwhile
+  /// needs a snapshot. The others must be a majority.
+  void outrun_backlog(SimNode& primary, const std::string& key) {
+    const uint64_t end = primary.log_end();
+    for (int writes = 0; primary.log().state().begin <= end; ++writes) {
+      ASSERT_LT(writes, 20'000) << "the primary keeps its log";
+      const auto write = [&](Tick& tick) {
+        tick.put(0, key, RowKind::kString, std::string(200, static_cast<char>(writes)), 0);
+      };
+      ASSERT_TRUE(primary.write(primary.generation(), write).ok());
+      run(1);
+    }
+  }
+  /// The replica follows by the log, and shows all of it.
+  static bool is_in_sync(SimNode& replica, SimNode& primary) {
+    return replica.cluster().replication().primary.state ==
+               ReplicationStatus::Link::State::kConnected &&
+           replica.is_level_with(primary);
   }
 
   bool all_have_met() {

@@ -16,17 +16,16 @@
 namespace syntropy::testing {
 namespace {
 
-class ElementRemoval : public CopyScene {
+class ElementRemoval : public QuorumScene {
  protected:
   static constexpr int kSpread = 20;  // so many members are parts
 
   // Node 0 becomes the primary.
   void SetUp() override {
-    settings_.part_limits.elements = 12;
+    settings_.part_limits.elements = settings_.part_limits.wide_elements = 12;
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 4;
     form(1, 3);
     ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
-    run(5000);  // until each replica's first check has ended
   }
 
   void write(size_t at, const std::function<void(Tick&)>& command) {
@@ -63,30 +62,18 @@ class ElementRemoval : public CopyScene {
   std::string first_row(size_t index) {
     return testing::get(node(index).engine(), row_key_of(key_)).value_or("");
   }
-  ReplicationStatus::Link::State link_of(size_t index) {
-    return node(index).cluster().replication().primary.state;
-  }
   void await_sync(size_t index, size_t primary = 0) {
-    const auto is_in_sync = [&] {
-      return link_of(index) == ReplicationStatus::Link::State::kConnected &&
-             node(index).log().position() == node(primary).log().position();
-    };
-    ASSERT_TRUE(run_until(is_in_sync, kFailoverMs));
+    ASSERT_TRUE(run_until([&] { return is_in_sync(node(index), node(primary)); }, kFailoverMs));
   }
-  /// Node 2 misses `writes`, and then has to compare its rows.
+  /// Node 2 misses `writes`, and then needs a snapshot.
   void miss(const std::function<void()>& writes) {
     await_sync(2);
     node(2).kill();
     run(100);
     writes();
-    for (const uint64_t end = node(0).log().offset() + 2 * settings_.backlog_bytes;
-         node(0).log().offset() < end;) {
-      ASSERT_TRUE(put(node(0), other_key_).ok());
-      run(1);
-    }
+    outrun_backlog(node(0), other_key_);
     node(2).start();
   }
-  /// Looks as soon as the replicas follow, so before a check could mend anything.
   void expect_members(int from, int to, size_t primary = 0) {
     std::set<std::string> wanted;
     for (int i = from; i < to; ++i) wanted.insert(std::to_string(i));
@@ -98,7 +85,7 @@ class ElementRemoval : public CopyScene {
   }
 };
 
-TEST_P(ElementRemoval, AShortQueueStaysOneRow) {
+TEST_F(ElementRemoval, AShortQueueStaysOneRow) {
   add(0, 10);
   for (int job = 0; job < 1000; ++job) {
     add(job + 10, job + 11);
@@ -111,7 +98,7 @@ TEST_P(ElementRemoval, AShortQueueStaysOneRow) {
   EXPECT_EQ(stored_parts(0), 0U);
 }
 
-TEST_P(ElementRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
+TEST_F(ElementRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
   add(0, kSpread);
   remove(0, 5);
   remove_by_spool(5, 15);
@@ -123,13 +110,13 @@ TEST_P(ElementRemoval, APartGoesAtOnceAndAnEmptiedCollectionIsOneRowAgain) {
   for (size_t i = 0; i < 3; ++i) EXPECT_EQ(stored_parts(i), 0U) << i;
 }
 
-TEST_P(ElementRemoval, AReplicaThatComparesDropsTheParts) {
+TEST_F(ElementRemoval, AReplicaThatInstallsASnapshotDropsTheParts) {
   add(0, kSpread);
   miss([&] { remove(0, 5); });
   expect_members(5, kSpread);
 }
 
-TEST_P(ElementRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading) {
+TEST_F(ElementRemoval, AReplicaThatInstallsASnapshotDropsWhatWasRemovedBeforeTheSpreading) {
   add(0, 10);
   miss([&] {
     remove(0, 5);
@@ -138,7 +125,7 @@ TEST_P(ElementRemoval, AReplicaThatComparesDropsWhatWasRemovedBeforeTheSpreading
   expect_members(5, 2 * kSpread);
 }
 
-TEST_P(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
+TEST_F(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
   add(0, 10);
   miss([&] {
     add(10, kSpread);
@@ -147,7 +134,7 @@ TEST_P(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatACommandHasRemoved) {
   expect_members(5, kSpread);
 }
 
-TEST_P(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
+TEST_F(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
   add(0, 10);
   miss([&] {
     add(10, kSpread);
@@ -156,44 +143,26 @@ TEST_P(ElementRemoval, AReplicaWithOneRowMakesNoPartsThatASpoolHasRemoved) {
   expect_members(5, kSpread);
 }
 
-TEST_P(ElementRemoval, PartsLeaveTombstonesWhileAReplicaCopies) {
+TEST_F(ElementRemoval, PartsThatGoDuringASnapshotGoAtItsReplicaToo) {
   add(0, kSpread);
   miss([] {});
-  const auto copies = [&] { return link_of(2) == ReplicationStatus::Link::State::kSyncing; };
-  ASSERT_TRUE(run_until(copies, kFailoverMs));
+  ASSERT_TRUE(run_until([&] { return node(2).is_installing(); }, kFailoverMs));
   remove(0, 5);
-  EXPECT_EQ(stored_parts(0), size_t{kSpread});
   expect_members(5, kSpread);
+  for (size_t i = 0; i < 3; ++i) EXPECT_EQ(stored_parts(i), size_t{kSpread - 5}) << i;
 }
 
-TEST_P(ElementRemoval, ARemovalThatWasNotCommittedLeavesNoWatermark) {
+TEST_F(ElementRemoval, ARemovalThatWasNotCommittedIsTakenBack) {
   add(0, kSpread);
   expect_members(0, kSpread);
   cut_off(0);
   add(kSpread, kSpread + 1);
   remove(kSpread - 1, kSpread + 1);
-  const HlcStamp uncommitted = node(0).keyspace().purged_up_to();
   const SimNode* const heir = await_heir(1, 2);
   ASSERT_NE(heir, nullptr);
   heal(0);
-  expect_members(0, kSpread, heir == &node(1) ? 1 : 2);
-  EXPECT_LT(node(0).keyspace().purged_up_to(), uncommitted);
+  expect_members(0, kSpread, heir->index());
 }
-
-// WATCH goes by that stamp when a failover has brought it to another node.
-TEST_P(ElementRemoval, RemovedElementsPutNoAbsentKeyInDoubt) {
-  const HlcStamp watched_since = node(0).keyspace().latest_stamp();
-  run(1);
-  add(0, kSpread);
-  remove(0, 5);
-  expect_members(5, kSpread);
-  for (size_t i = 0; i < 3; ++i) {
-    EXPECT_GT(node(i).keyspace().purged_up_to(), watched_since) << i;
-    EXPECT_LE(node(i).keyspace().purged_keys_up_to(), watched_since) << i;
-  }
-}
-
-INSTANTIATE_TEST_SUITE_P(, ElementRemoval, ::testing::Bool(), CopyScene::name_of);
 
 }  // namespace
 }  // namespace syntropy::testing

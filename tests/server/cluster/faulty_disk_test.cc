@@ -1,5 +1,4 @@
 // A set whose disks lose synced writes, hang, or are slow.
-#include "server/cluster/replication/tail/known_commit.h"
 #include "server/cluster/replication/term_lineage.h"
 #include "tests/server/cluster/quorum_scene.h"
 
@@ -85,7 +84,7 @@ class FaultyDisk : public QuorumScene {
     std::unique_ptr<MemoryDisk> copy = node(restored).copy_disk();
     node(2).kill();
     acknowledge_keys();
-    run(4 * KnownCommit::kStoreIntervalMs);
+    run(kCommitStoredMs);
     node(0).kill();
     node(1).kill();
     node(restored).replace_disk(std::move(copy));
@@ -134,7 +133,7 @@ TEST_F(FaultyDisk, AMemberWhoseLogIsCutShortDoesNotVoteAfterAnotherRestartEither
 
 TEST_F(FaultyDisk, AMemberWithATornWriteVotes) {
   acknowledge_without_node_2();
-  last_segment(1).append("Ltorn");
+  last_segment(1).append("Mtorn");
   node(1).start();
   node(2).start();
   expect_keys(keys_.size());
@@ -162,7 +161,7 @@ TEST_F(FaultyDisk, ASalvagedMemberSetsAsideTheLastCopyOfAWrite) {
   form_set();
   node(2).kill();
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
-  run(4 * KnownCommit::kStoreIntervalMs);
+  run(kCommitStoredMs);
   node(0).kill();
   node(1).kill();
   node(0).empty_disk();
@@ -176,7 +175,7 @@ TEST_F(FaultyDisk, ASalvagedMemberSetsAsideTheLastCopyOfAWrite) {
 TEST_F(FaultyDisk, AMemberWhoseSalvageBringsOlderRecordsSetsAsideItsNewerRows) {
   form_set();
   ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
-  run(4 * KnownCommit::kStoreIntervalMs);
+  run(kCommitStoredMs);
   const std::unique_ptr<MemoryDisk> older = node(1).copy_disk();
   node(2).kill();
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
@@ -194,7 +193,7 @@ TEST_F(FaultyDisk, AMemberWhoseSalvageBringsOlderRecordsSetsAsideItsNewerRows) {
 TEST_F(FaultyDisk, ASalvagedMemberSetsNothingAsideThatItsPrimaryHasOverwritten) {
   form_set();
   ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
-  run(4 * KnownCommit::kStoreIntervalMs);
+  run(kCommitStoredMs);
   const std::unique_ptr<MemoryDisk> older = node(1).copy_disk();
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   run(100);

@@ -7,17 +7,15 @@
 #include <optional>
 #include <string>
 
-#include "server/cluster/replication/tail/known_commit.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/types/element_writer.h"
-#include "storage/types/hash.h"
 #include "tests/server/cluster/quorum_scene.h"
 #include "tests/simulation/long_writes.h"
 
 namespace syntropy::testing {
 namespace {
 
-class LongWriteInASet : public CopyScene {
+class LongWriteInASet : public QuorumScene {
  protected:
   static constexpr size_t kMembers = 40;
   static constexpr size_t kLongRecordBytes = size_t{1} << 20;
@@ -57,26 +55,16 @@ class LongWriteInASet : public CopyScene {
     return scan(node(index).engine(), kSpoolRecordsBegin, kSpoolRecordsEnd);
   }
 
-  bool is_in_sync(size_t index, size_t primary) {
-    return node(index).cluster().replication().primary.state ==
-               ReplicationStatus::Link::State::kConnected &&
-           node(index).is_member() &&
-           node(index).log().position() == node(primary).log().position();
+  bool is_synced_member(size_t index, size_t primary) {
+    return is_in_sync(node(index), node(primary)) && node(index).is_member();
   }
   void await_sync(size_t index, size_t primary = 0) {
-    ASSERT_TRUE(run_until([&] { return is_in_sync(index, primary); }, kFailoverMs));
+    ASSERT_TRUE(run_until([&] { return is_synced_member(index, primary); }, kFailoverMs));
   }
   void restart_empty(size_t index) {
     node(index).kill();
     node(index).new_disk();
     node(index).start();
-  }
-  void outrun_backlog() {
-    for (const uint64_t end = node(0).log().offset() + 2 * settings_.backlog_bytes;
-         node(0).log().offset() < end;) {
-      ASSERT_TRUE(put(node(0), other_key_).ok());
-      run(1);
-    }
   }
   void hand_over(size_t from, size_t to) {
     ASSERT_TRUE(run_until(
@@ -103,7 +91,7 @@ class LongWriteInASet : public CopyScene {
     ClusterNode& primary = node(0).cluster();
     auto result = std::make_shared<std::optional<Status>>();
     primary.await(
-        {WriteAcks::kMajority, primary.gate().routing()->quorum.term, node(0).log().offset()},
+        {WriteAcks::kMajority, primary.gate().routing()->quorum.term, node(0).last_write_end()},
         SimNode::kWriteAcksTimeoutMs, [result](const Status& ended) { *result = ended; });
     return result;
   }
@@ -122,7 +110,7 @@ class LongWriteInASet : public CopyScene {
     node(2).kill();
     write();
     EXPECT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
-    run(4 * KnownCommit::kStoreIntervalMs);
+    run(kCommitStoredMs);
     node(0).kill();
     node(1).kill();
     node(1).replace_disk(std::move(copy));
@@ -141,9 +129,9 @@ class LongWriteInASet : public CopyScene {
   std::string padding_;  // of each member
 };
 
-// --- a copy brings the spools ----------------------------------------------------------------------
+// --- a snapshot brings the spools ------------------------------------------------------------------
 
-TEST_P(LongWriteInASet, CopiedMemberFinishesItAfterAHandOver) {
+TEST_F(LongWriteInASet, CopiedMemberFinishesItAfterAHandOver) {
   spool();
   step(0);
   restart_empty(1);
@@ -152,12 +140,12 @@ TEST_P(LongWriteInASet, CopiedMemberFinishesItAfterAHandOver) {
   expect_members(1, kMembers);
 }
 
-TEST_P(LongWriteInASet, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
+TEST_F(LongWriteInASet, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
   spool();
   finish(0);
   node(1).kill();
   spool(/*removes=*/true);
-  outrun_backlog();
+  outrun_backlog(node(0), other_key_);
   node(1).start();
   await_sync(1);
   node(2).kill();
@@ -169,7 +157,7 @@ TEST_P(LongWriteInASet, CopiedMemberFinishesARemovalAfterThePrimaryIsKilled) {
   expect_members(1, 1);
 }
 
-TEST_P(LongWriteInASet, CopyBringsTheChunksOfAnOpenSpool) {
+TEST_F(LongWriteInASet, CopyBringsTheChunksOfAnOpenSpool) {
   spool(/*removes=*/false, [&] {
     restart_empty(1);
     await_sync(1);
@@ -178,44 +166,38 @@ TEST_P(LongWriteInASet, CopyBringsTheChunksOfAnOpenSpool) {
   expect_members(1, kMembers);
 }
 
-TEST_P(LongWriteInASet, CopyBringsManyPagesWhileThePrimaryErasesThem) {
+TEST_F(LongWriteInASet, CopyBringsManyPagesWhileThePrimaryErasesThem) {
   padding_.assign(20'000, 'x');
   node(1).kill();
-  node(2).kill();
   spool();
+  outrun_backlog(node(0), other_key_);
   network_.set_link(node(0).host(), node(1).host(), 5, 10);
   node(1).start();
-  // A staged copy stores no page before its end.
-  const auto has_begun = [&] {
-    const auto link = node(1).cluster().replication().primary.state;
-    return GetParam() ? link == ReplicationStatus::Link::State::kSyncing : pending(1) == 1;
-  };
-  ASSERT_TRUE(run_until(has_begun, kFailoverMs));
-  // The last chunk is erased here, as if it were applied, while the first page is all that has come.
+  ASSERT_TRUE(run_until([&] { return node(1).is_installing(); }, kFailoverMs));
+  // The last chunk is erased here, as if it were applied, while the snapshot is under way.
   const auto erase_last = [&](Tick& tick) {
     put_spool_record(tick.store_to_write(), *decode_spool_key(spool_records(0).rbegin()->first),
                      {});
   };
-  ASSERT_LT(spool_records(1).size(), spool_records(0).size());
   ASSERT_TRUE(node(0).write(kSpoolGeneration, erase_last).ok());
   await_sync(1);
   EXPECT_TRUE(spool_records(1) == spool_records(0));
 }
 
-TEST_P(LongWriteInASet, CopyEndsASpoolThatThePrimaryHasFinished) {
+TEST_F(LongWriteInASet, CopyEndsASpoolThatThePrimaryHasFinished) {
   spool();
   await_sync(1);
   node(1).kill();
   finish(0);
-  outrun_backlog();
+  outrun_backlog(node(0), other_key_);
   node(1).start();
   expect_members(0, kMembers);
   EXPECT_TRUE(spool_records(1).empty());
 }
 
-TEST_P(LongWriteInASet, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
+TEST_F(LongWriteInASet, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
   restart_empty(1);
-  for (int steps = 0; !is_in_sync(1, 0); ++steps) {
+  for (int steps = 0; !is_synced_member(1, 0); ++steps) {
     ASSERT_LT(steps, 2000);
     step(0);
     if (pending(0) == 0) spool();
@@ -228,7 +210,7 @@ TEST_P(LongWriteInASet, EmptyNodeBecomesAMemberThoughASpoolIsAlwaysPending) {
 
 // --- a failover ------------------------------------------------------------------------------------
 
-TEST_P(LongWriteInASet, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
+TEST_F(LongWriteInASet, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
   spool(/*removes=*/false, [&] {
     await_sync(2);
     node(2).kill();
@@ -240,7 +222,7 @@ TEST_P(LongWriteInASet, ReplicaKeepsChunksWhoseHeaderComesFromTheNextPrimary) {
   expect_members(2, kMembers);
 }
 
-TEST_P(LongWriteInASet, MembersLeaveItToTheNextPrimary) {
+TEST_F(LongWriteInASet, MembersLeaveItToTheNextPrimary) {
   spool();
   hand_over(0, 1);
   await_sync(0, 1);
@@ -252,7 +234,7 @@ TEST_P(LongWriteInASet, MembersLeaveItToTheNextPrimary) {
   expect_members(1, kMembers);
 }
 
-TEST_P(LongWriteInASet, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) {
+TEST_F(LongWriteInASet, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) {
   spool();
   await_sync(1);
   await_sync(2);
@@ -266,48 +248,32 @@ TEST_P(LongWriteInASet, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) 
   expect_members(0, kMembers);
 }
 
-TEST_P(LongWriteInASet, StepsWaitForTheSlowestReplicaUntilItStalls) {
+TEST_F(LongWriteInASet, StepsWaitForTheSlowestReplicaUntilItStalls) {
   spool();
   await_sync(2);
   run(100);
   node(2).stop();
   finish(0);
   run(500);
-  ASSERT_TRUE(is_in_sync(1, 0));
+  ASSERT_TRUE(is_synced_member(1, 0));
   const SpoolApplier applier(node(0).keyspace());
   EXPECT_TRUE(applier.is_ahead_of_replicas());
   EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 1000));
 }
 
-TEST_P(LongWriteInASet, ReplicaThatHasMissedAPatchIsNotElected) {
-  const auto set_field = [&](std::string_view field, std::string_view value) {
-    const std::string_view pair[] = {field, value};
-    return node(0).write(node(0).generation(),
-                         [&](Tick& tick) { set_fields(tick, 0, key_, pair); });
-  };
-  ASSERT_TRUE(set_field("long", std::string(1000, 'x')).ok());
-  await_sync(1);
-  ASSERT_TRUE(LogApplier(node(1).keyspace()).discard({{row_key_of(key_)}}).ok());
-  ASSERT_TRUE(set_field("short", "y").ok());
-  const auto has_missed = [&] { return node(1).cluster().replication().missed_patches != 0; };
-  ASSERT_TRUE(run_until(has_missed, kFailoverMs));
-  node(0).kill();
-  EXPECT_TRUE(node(1).log().position().owed.has_value());
-}
-
 // --- a long record ---------------------------------------------------------------------------------
 
-TEST_P(LongWriteInASet, RequestWaitsWhileReplicasReceiveALongRecord) {
+TEST_F(LongWriteInASet, RequestWaitsWhileReplicasReceiveALongRecord) {
   for (const size_t index : {1, 2}) network_.set_link(node(0).host(), node(index).host(), 30, 40);
   expect_late_commit();
 }
 
-TEST_P(LongWriteInASet, RequestWaitsWhileReplicasStoreALongRecord) {
+TEST_F(LongWriteInASet, RequestWaitsWhileReplicasStoreALongRecord) {
   for (const size_t index : {1, 2}) node(index).work().set_sync_delay(3000);
   expect_late_commit();
 }
 
-TEST_P(LongWriteInASet, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites) {
+TEST_F(LongWriteInASet, RequestEndsThoughReplicasWhoseSyncsHangReceiveLaterWrites) {
   for (const size_t index : {1, 2}) node(index).work().set_sync_delay(kFailoverMs);
   const auto result = write_record(1);
   for (TimeMs waited = 0; waited < 2 * SimNode::kWriteAcksTimeoutMs; waited += 50) {
@@ -318,17 +284,17 @@ TEST_P(LongWriteInASet, RequestEndsThoughReplicasWhoseSyncsHangApplyLaterWrites)
   EXPECT_FALSE((*result)->ok());
 }
 
-TEST_P(LongWriteInASet, ARolledBackWriteIsSetAsideFromItsSpool) {
+TEST_F(LongWriteInASet, ARolledBackWriteIsSetAsideFromItsSpool) {
   SimNode* const heir = roll_back([&] { spool(); });
   ASSERT_NE(heir, nullptr);
   ASSERT_TRUE(run_until([&] { return heir->keyspace().set_aside().entries != 0; }, kFailoverMs));
-  EXPECT_EQ(pending(0), 1U) << "the node has taken the time to apply its spool";
+  EXPECT_EQ(pending(0), 1U) << "the node sets the rows aside without applying its spool";
   await_sync(0, heir->index());
   EXPECT_EQ(rows_set_aside(*heir), kMembers + 2) << "with the head and the other key";
   expect_members(heir->index(), 0);
 }
 
-TEST_P(LongWriteInASet, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
+TEST_F(LongWriteInASet, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
   spool();
   await_sync(1);
   await_sync(2);
@@ -340,8 +306,6 @@ TEST_P(LongWriteInASet, ASpoolThatTheNewPrimaryHasIsNotSetAside) {
   EXPECT_EQ(rows_set_aside(*heir), 1U);
   expect_members(heir->index(), kMembers);
 }
-
-INSTANTIATE_TEST_SUITE_P(, LongWriteInASet, ::testing::Bool(), CopyScene::name_of);
 
 }  // namespace
 }  // namespace syntropy::testing

@@ -40,12 +40,10 @@ class LongWriteTest : public ClusterScene {
   static size_t pending(SimNode& node) { return node.keyspace().spools().pending_count(); }
   static void finish(SimNode& node) { ASSERT_TRUE(SpoolApplier(node.keyspace()).finish().ok()); }
   void await_replica() {
-    ASSERT_TRUE(
-        run_until([&] { return replica().log().offset() == primary().log().offset(); }, kLongMs));
+    ASSERT_TRUE(run_until([&] { return replica().is_level_with(primary()); }, kLongMs));
   }
   void await_promotion() {
-    ASSERT_TRUE(
-        run_until([&] { return replica().log().writer() && replica().serves(0); }, kLongMs));
+    ASSERT_TRUE(run_until([&] { return replica().is_writer() && replica().serves(0); }, kLongMs));
   }
   void expect_members_everywhere(size_t count) {
     const auto is_whole = [&](SimNode& node) {
@@ -97,13 +95,12 @@ TEST_F(LongWriteTest, SpoolWaitsForNoReplicaThatIsGone) {
   EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 1000));
 }
 
-// A replica that owes rows is not elected.
-TEST_F(LongWriteTest, ReplicaThatRestartsOwesNothing) {
+TEST_F(LongWriteTest, ReplicaThatRestartsKeepsItsSpoolAndNeedsNoSnapshot) {
   spool();
   await_replica();
   replica().kill();
   replica().start();
-  EXPECT_FALSE(run_until([&] { return replica().log().position().owed.has_value(); }, 3000));
+  EXPECT_FALSE(run_until([&] { return replica().is_installing(); }, 3000));
   EXPECT_EQ(pending(replica()), 1U);
   finish(primary());
   expect_members_everywhere(kMembers);
@@ -151,11 +148,7 @@ TEST_F(LongWriteTest, OldPrimarySetsAsideAllOfASpoolThatItHasAnsweredEarly) {
 TEST_F(LongWriteTest, CopiedReplicaFinishesItWithoutTheOldPrimary) {
   replica().kill();
   spool();
-  const std::string other = keys_in(slots_, 2).back();
-  for (const uint64_t end = primary().log().offset() + 2 * settings_.backlog_bytes;
-       primary().log().offset() < end;) {
-    ASSERT_TRUE(put(primary(), other).ok());
-  }
+  outrun_backlog(primary(), keys_in(slots_, 2).back());
   replica().start();
   run(5000);
   await_replica();
@@ -179,22 +172,6 @@ TEST_F(LongWriteTest, OldPrimaryLeavesASpoolToTheNewOneThatHoldsIt) {
   EXPECT_EQ(pending(primary()), 1U);
   finish(replica());
   expect_members_everywhere(kMembers);
-}
-
-TEST_F(LongWriteTest, NothingIsPurgedOnAProofFromBeforeItsLastRows) {
-  spool();
-  finish(primary());
-  spool(/*removes=*/true);
-  const HlcStamp version = primary().keyspace().latest_stamp();
-  const std::string deleted = keys_in(slots_, 2).back();  // something to purge
-  ASSERT_TRUE(put(primary(), deleted).ok() && erase(primary(), deleted).ok());
-  run(10'000);
-  EXPECT_LT(primary().keyspace().purged_up_to(), version);
-  const HlcStamp proved = primary().keyspace().freeze({}).clock;
-  finish(primary());
-  EXPECT_LT(primary().keyspace().spools().limit_proof(proved), version);
-  EXPECT_TRUE(run_until([&] { return primary().keyspace().purged_up_to() >= version; }, kLongMs));
-  expect_members_everywhere(1);
 }
 
 TEST_F(LongWriteTest, SlotsMoveWithTheWholeValue) {

@@ -274,7 +274,7 @@ TEST_F(MajorityTest, ForgottenReplicaIsElectedOnlyWhenItHasCaughtUp) {
   forget(1, 3);
   ASSERT_TRUE(run_until([&] { return members(0) == 1; }, kFailoverMs));
   ASSERT_TRUE(erase(node(0), key_).ok());
-  ASSERT_TRUE(run_until([&] { return !has_row(node(0), key_); }, kFailoverMs)) << "it is purged";
+  outrun_backlog(node(0), other_key_);  // so only a snapshot tells of the deletion
   node(0).kill();
   meet(1, 3);
   EXPECT_FALSE(run_until([&] { return node(3).serves(0); }, 10'000));

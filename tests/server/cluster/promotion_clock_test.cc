@@ -21,7 +21,7 @@ class PromotionClockTest : public ClusterScene {
   }
   void fail_over() {
     primary().kill();
-    ASSERT_TRUE(run_until([&] { return replica().log().writer(); }, kLongMs));
+    ASSERT_TRUE(run_until([&] { return replica().is_writer(); }, kLongMs));
     ASSERT_TRUE(run_until([&] { return replica().serves(0); }, kLongMs));
   }
 
@@ -39,7 +39,7 @@ TEST_F(PromotionClockTest, WritesWinOverAClockThatWasSeenThroughASlowLink) {
   ASSERT_TRUE(put(primary(), key_).ok());
   run(100);
   primary().kill();
-  ASSERT_TRUE(run_until([&] { return replica().log().writer(); }, kLongMs));
+  ASSERT_TRUE(run_until([&] { return replica().is_writer(); }, kLongMs));
   const uint64_t former_ms = primary().clock().wall_ms();
   ASSERT_TRUE(run_until([&] { return replica().serves(0); }, kLongMs));
   EXPECT_GT(hlc_ms(stamp_of_a_write(replica(), key_)), former_ms);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "server/cluster/shipping/commit_recorder.h"
 #include "tests/server/cluster/cluster_scene.h"
 #include "tests/simulation/request_path.h"
 
@@ -16,6 +17,8 @@ class QuorumScene : public ClusterScene {
  protected:
   enum class Reply { kNotAdmitted, kFailed, kAbsent, kPresent };
   static constexpr TimeMs kFailoverMs = 30'000;
+  /// After a pause so long, each member has stored the commit point.
+  static constexpr TimeMs kCommitStoredMs = 4 * shipping::CommitRecorder::kPauseMs;
 
   /// SET key NX, or a GET. The reply says whether the key was there before.
   Reply request(SimNode& at, const std::string& key, const Wish& wish) {
@@ -67,17 +70,6 @@ class QuorumScene : public ClusterScene {
   // Of node 0, in different slots.
   const std::string key_ = keys_in({{0, 1000}}, 1).front();
   const std::string other_key_ = keys_in({{1001, 2000}}, 1).front();
-};
-
-/// A QuorumScene that runs once with staged copies, and once with copies in place.
-class CopyScene : public QuorumScene, public ::testing::WithParamInterface<bool> {
- public:
-  static std::string name_of(const ::testing::TestParamInfo<bool>& is_staged) {
-    return is_staged.param ? "Staged" : "InPlace";
-  }
-
- protected:
-  CopyScene() { settings_.staged_bytes = GetParam() ? settings_.staged_bytes : 0; }
 };
 
 }  // namespace syntropy::testing

@@ -163,7 +163,7 @@ TEST_F(SeededNodes, ARecoveringNodeBeginsItsLogAfterATakeover) {
   EXPECT_TRUE(admits(node(1)));
 }
 
-TEST_F(SeededNodes, APrimaryThatIsCutOffPurgesNothingPastANodeThatItHasForgotten) {
+TEST_F(SeededNodes, APrimaryThatIsCutOffUndoesNoWriteOfANodeThatItHasForgotten) {
   settings_.places[0].priority = 1;
   settings_.places[2].is_witness = true;
   declare({"shop", 1, 2}, 3);
@@ -175,7 +175,6 @@ TEST_F(SeededNodes, APrimaryThatIsCutOffPurgesNothingPastANodeThatItHasForgotten
   run(20'000);
   ASSERT_TRUE(put(node(0), other_key_).ok() && erase(node(0), other_key_).ok());
   run(20'000);
-  EXPECT_TRUE(has_row(node(0), other_key_));
   heal(0);
   ASSERT_TRUE(node(0).membership().meet(node(1).host(), SimNode::kBusPort, node(0).now()).ok());
   start_all();
@@ -301,10 +300,14 @@ TEST_F(SeededNodes, AWitnessOfVersionOneKeepsTheMarkThatItsLogHolds) {
   const NodeId shard = node(0).membership().shard();
   node(0).kill();
   run(100);
-  ASSERT_TRUE(LogApplier(node(2).keyspace()).arrive(mark.history, mark.offset).ok());
+  node(2).kill();
+  // The first start on such a store leaves a log without commits at the old position.
+  ASSERT_TRUE(node(2).disk().open().ok());
+  ASSERT_TRUE(node(2).log().begin_install().ok());
+  ASSERT_TRUE(node(2).log().finish_install(mark.history, mark.offset).ok());
   const std::string record = "cluster/witness-mark/" + std::string(shard.bytes());
   ASSERT_TRUE(node(2).engine().put_own(record, std::nullopt).ok());
-  node(2).kill();
+  node(2).disk().kill();
   node(2).start();
   node(1).start();
   EXPECT_EQ(node(2).witnessed(shard).offset, mark.offset);
@@ -338,7 +341,7 @@ TEST_F(SeededNodes, AFailedHandOverDoesNotKeepAPrimaryThatReachesNoMajority) {
   ASSERT_TRUE(put(node(0), key_).ok());
   ClusterNode& primary = node(0).cluster();
   primary.await(
-      {WriteAcks::kMajority, primary.gate().routing()->quorum.term, node(0).log().offset()},
+      {WriteAcks::kMajority, primary.gate().routing()->quorum.term, node(0).last_write_end()},
       100'000, [](const Status&) {});
   run(2 * settings_.node_timeout);
   ASSERT_TRUE(primary.hand_over({node(1).id()}).ok());
@@ -384,8 +387,7 @@ TEST_F(SlowLinks, APrimaryDoesNotWaitForACopyThatItsLeaseDoesNotNeed) {
     const auto write = [&](Tick& tick) { tick.put(0, key, RowKind::kString, value, 0); };
     ASSERT_TRUE(node(0).write(node(0).generation(), write).ok());
   }
-  ASSERT_TRUE(
-      run_until([&] { return node(1).log().offset() == node(0).log().offset(); }, kFailoverMs));
+  ASSERT_TRUE(run_until([&] { return node(1).is_level_with(node(0)); }, kFailoverMs));
   run(2 * settings_.node_timeout);
   node(2).start();
   const auto copies = [&] {
@@ -429,7 +431,7 @@ class SlowHandOver : public SeededNodes {
     EXPECT_TRUE(put(node(0), key_).ok());
     ClusterNode& primary = node(0).cluster();
     const auto copied = std::make_shared<Status>(Status::incomplete("it still waits"));
-    primary.await({acks, primary.gate().routing()->quorum.term, node(0).log().offset()}, 10'000,
+    primary.await({acks, primary.gate().routing()->quorum.term, node(0).last_write_end()}, 10'000,
                   [copied](const Status& result) { *copied = result; });
     EXPECT_TRUE(primary.hand_over({}).ok());
     EXPECT_TRUE(run_until([&] { return owns_slots(1); }, limit_ms));

@@ -1,12 +1,11 @@
 // What a failover leaves out, although a client may have seen it acknowledged, is set aside by whole nodes.
-// replication/tail_test.cc has the rules for single rows.
+// KeyspaceStoreTest in tests/server/follow has the rules for single rows.
 #include <gtest/gtest.h>
 
 #include <set>
 #include <string>
 #include <vector>
 
-#include "server/cluster/replication/tail/known_commit.h"
 #include "tests/server/cluster/quorum_scene.h"
 #include "tests/simulation/feed_clients.h"
 #include "tests/support/feed_copy.h"
@@ -28,7 +27,7 @@ class SetAsideTest : public QuorumScene {
   void lose_early_reply() {
     ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
     ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
-    run(4 * KnownCommit::kStoreIntervalMs);
+    run(kCommitStoredMs);
     cut_off(0);
     ASSERT_EQ(set_nx(node(0), key_, WriteAcks::kOne), Reply::kAbsent);
     replace_node_0();
@@ -81,14 +80,22 @@ TEST_F(SetAsideTest, WhatATakeoverLeavesOutIsSetAside) {
   EXPECT_EQ(node(2).keyspace().set_aside().rollbacks, 0U);
 }
 
-TEST_F(SetAsideTest, AReplicaThatOwesRowsLeadsAfterATakeover) {
+TEST_F(SetAsideTest, AReplicaWithAPartOfASnapshotLeadsAfterATakeover) {
   form(1, 2);
   ASSERT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
   ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+  ASSERT_TRUE(run_until([&] { return node(1).is_level_with(node(0)); }, kFailoverMs));
+  run(kCommitStoredMs);
   node(0).kill();
-  LogApplier applier(node(1).keyspace());
-  ASSERT_TRUE(applier.begin_discard().ok() && applier.discard({{row_key_of(key_)}}).ok());
+  node(1).kill();
+  ASSERT_TRUE(node(1).disk().open().ok());
+  const std::string row_key = row_key_of(key_);
+  const TableRecord erased{row_key, std::nullopt};
+  ASSERT_TRUE(node(1).log().begin_install().ok());
+  ASSERT_TRUE(node(1).log().write_to_tables({&erased, 1}).ok() && node(1).engine().flush().ok());
+  node(1).disk().kill();
+  node(1).start();
   take_over(1);
   EXPECT_EQ(get(node(1), other_key_), Reply::kPresent);
   rejoin(0);
@@ -105,7 +112,7 @@ TEST_F(SetAsideTest, AnEntryThatOnlyAReplacedPrimaryHasIsPassedOn) {
   ASSERT_TRUE(
       run_until([&] { return first_heir.keyspace().set_aside().entries != 0; }, kFailoverMs));
   for (size_t other = 1; other < nodes_.size(); ++other) cut(first_heir.index(), other);
-  ASSERT_TRUE(run_until([&] { return !has_row(node(0), key_); }, kFailoverMs));
+  ASSERT_TRUE(run_until([&] { return !has_durable(node(0), key_); }, kFailoverMs));
   node(0).kill();
   first_heir.kill();
   heir = await_leader();
@@ -125,7 +132,7 @@ TEST_F(SetAsideTest, AtTheLimitTheNodeKeepsItsRowsAndWaits) {
   heir->keyspace().shared().set_aside.bytes = kMaxSetAsideBytes;
   node(0).start();
   EXPECT_FALSE(run_until([&] { return has_rejoined(0); }, 5000));
-  EXPECT_TRUE(has_row(node(0), key_));
+  EXPECT_TRUE(has_durable(node(0), key_));
   ASSERT_TRUE(count_set_aside(heir->keyspace()).ok());
   ASSERT_TRUE(run_until([&] { return has_rejoined(0); }, kFailoverMs));
   run(500);
@@ -146,9 +153,7 @@ TEST_F(SetAsideTest, AShardKeepsItsLastSlotsUntilItsEntriesAreDropped) {
   const auto drop = [](Tick& tick) { (void)drop_set_aside(tick, list_set_aside(tick)->at(0).id); };
   ASSERT_TRUE(node(3).write(node(3).generation(), drop).ok());
   run(1000);
-  ASSERT_TRUE(moves_all());
-  run(10'000);
-  EXPECT_EQ(node(1).cluster().replication().mended_rows, 0U);
+  EXPECT_TRUE(moves_all());
 }
 
 // The salvaged member has a 6 that was never committed. To set it aside changes no key, so it is no event.
@@ -163,7 +168,7 @@ TEST_F(SetAsideTest, AFeedRepeatsNoValueWhenASalvagedMemberSetsARowAside) {
     run(100);
   };
   for (int i = 0; i < 5; ++i) count(node(0));
-  run(4 * KnownCommit::kStoreIntervalMs);
+  run(kCommitStoredMs);
   cut_off(0);
   count(node(0));
   replace_node_0();

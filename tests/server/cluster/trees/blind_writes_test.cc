@@ -4,11 +4,9 @@
 #include <memory>
 #include <string>
 
-#include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/random.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/size_ledger.h"
-#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/types/hash.h"
 #include "storage/upkeep/size_census.h"
@@ -95,19 +93,19 @@ void compare_with_plain_path(TreeNode& blind, TreeNode& plain) {
 }
 
 TEST(BlindWrites, LeaveWhatThePlainPathLeavesOnAStandaloneNode) {
-  TreeNode blind(/*replicated=*/false);
-  TreeNode plain(/*replicated=*/false);
+  TreeNode blind(/*is_site=*/false);
+  TreeNode plain(/*is_site=*/false);
   compare_with_plain_path(blind, plain);
 }
 
-TEST(BlindWrites, LeaveWhatThePlainPathLeavesOnAPrimary) {
-  TreeNode blind(/*replicated=*/true);
-  TreeNode plain(/*replicated=*/true);
+TEST(BlindWrites, LeaveWhatThePlainPathLeavesAtASite) {
+  TreeNode blind(/*is_site=*/true);
+  TreeNode plain(/*is_site=*/true);
   compare_with_plain_path(blind, plain);
 }
 
 TEST(BlindWrites, GhostGivesTheMarkOfTheRowThatItStandsFor) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   make_ghost(node, "key");
   node.keyspace().set_row_cache_bytes(size_t{128} << 20);
   node.put("key", std::string(3000, 'v'));
@@ -121,7 +119,7 @@ TEST(BlindWrites, GhostGivesTheMarkOfTheRowThatItStandsFor) {
 }
 
 TEST(BlindWrites, AreNotMadeWhileSizesAreKept) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   make_ghost(node, "key");
   node.keyspace().sizes().set_wanted(true);
   node.put("key", "new");
@@ -129,7 +127,7 @@ TEST(BlindWrites, AreNotMadeWhileSizesAreKept) {
 }
 
 TEST(BlindWrites, LeaveExactSizesIfTheseAreFirstWantedWithinTheTick) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   make_ghost(node, "key");
   SizeLedger& sizes = node.keyspace().sizes();
   ASSERT_TRUE(node.run([&](Tick& tick) {
@@ -145,7 +143,7 @@ TEST(BlindWrites, LeaveExactSizesIfTheseAreFirstWantedWithinTheTick) {
 }
 
 TEST(BlindWrites, NewKeysAndWritesThatReadFirstLeaveTheCacheToRows) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   node.keyspace().set_row_cache_bytes(kGhostCacheBytes);
   const std::string value(3000, 'v');
   node.put("key", value);
@@ -153,27 +151,6 @@ TEST(BlindWrites, NewKeysAndWritesThatReadFirstLeaveTheCacheToRows) {
     if (tick.get(0, "key")) tick.put(0, "key", RowKind::kString, value, 0);
   }));
   EXPECT_EQ(node.keyspace().stats().row_cache.ghosts, 0U);
-}
-
-TEST(BlindWrites, RowThatAReplicaHasGivenUpLeavesNoGhost) {
-  TreeNode node(/*replicated=*/true);
-  make_ghost(node, "key");
-  std::string row_key;
-  encode_row_key(0, "key", {}, &row_key);
-  node.rot({{row_key, std::nullopt}});
-  LogApplier applier(node.keyspace());
-  const LogPosition position = node.keyspace().replication_log()->position();
-  ASSERT_TRUE(applier.stop_writing().ok());
-  ASSERT_TRUE(applier.follow(position.history, position.offset, std::nullopt).ok());
-  TreeVerifier verifier(node.trees());
-  ASSERT_TRUE(verifier.adopt_leaf({kSlotLevel, slot_of("key")}, {}).ok());
-  ASSERT_TRUE(verifier.settle_adopted().ok());
-
-  SeededRandom random(9);
-  ASSERT_TRUE(applier.begin_lineage(LineageId::random(random)).ok());
-  node.put("key", "new");
-  EXPECT_EQ(node.keyspace().key_count(0), 1U);
-  EXPECT_EQ(node.expect_right(), 1U);
 }
 
 }  // namespace

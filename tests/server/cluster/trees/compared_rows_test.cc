@@ -19,7 +19,7 @@ void put_keys(TreeNode& node, const std::string& prefix, int count) {
 }
 
 TEST(ComparedRows, TreeHasTheRowsThatPassAndTheDepthThatTheyAskFor) {
-  TreeNode node(/*replicated=*/true);
+  TreeNode node(/*is_site=*/true);
   put_keys(node, "in{few}", 3);
   put_keys(node, "in{many}", 2000);
   const Summary passing = node.root();

@@ -33,7 +33,7 @@ FrozenTreeRows freeze(TreeNode& node) {
 }
 
 TEST(FrozenTreeRows, StayWhatTheyWere) {
-  TreeNode node(/*replicated=*/true);
+  TreeNode node(/*is_site=*/true);
   for (int i = 0; i < 300; ++i) node.put("{a}" + std::to_string(i), "before");
   const FrozenTreeRows frozen = freeze(node);
   const Summary before = frozen.tree().node(0, 0);
@@ -46,7 +46,7 @@ TEST(FrozenTreeRows, StayWhatTheyWere) {
 }
 
 TEST(FrozenTreeRows, NameTheClockOfTheirMoment) {
-  TreeNode node(/*replicated=*/true);
+  TreeNode node(/*is_site=*/true);
   node.put("a", "1");
   const HlcStamp clock = freeze(node).frozen().rows.clock;
   HlcStamp stamp = 0;
@@ -59,7 +59,7 @@ TEST(FrozenTreeRows, NameTheClockOfTheirMoment) {
 
 // Writers, the trees' own upkeep, and several who freeze, all at once.
 TEST(FrozenTreeRows, BelongTogetherWhileOthersWrite) {
-  TreeNode node(/*replicated=*/true, /*shrink_interval=*/std::chrono::hours(1));
+  TreeNode node(/*is_site=*/true, /*shrink_interval=*/std::chrono::hours(1));
   std::atomic<bool> done{false};
   std::thread writer([&] {
     SeededRandom random(9);

@@ -67,7 +67,7 @@ class LoggedTrees : public ::testing::Test {
     ASSERT_TRUE(tables.write(*batch).ok());
   }
 
-  TreeNode node_{/*replicated=*/false};
+  TreeNode node_{/*is_site=*/false};
 };
 
 TEST_F(LoggedTrees, OnlyARowsFirstChangeInASegmentLogsAMark) {

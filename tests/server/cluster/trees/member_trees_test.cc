@@ -274,6 +274,18 @@ TEST(MemberTrees, AFlushThatIsTakenBackHasTheRowsReadAgain) {
   }
 }
 
+TEST(MemberTrees, AFollowerCoversDeadRowsOnceItsLeaderIsASite) {
+  TreeShard shard(1);
+  shard.put("key");
+  shard.run([](Tick& tick) { tick.erase(0, "key"); });
+  shard.expect_equal();
+  ASSERT_TRUE(shard.leader().keyspace().become_site().ok());
+  shard.put("other");
+  shard.run([](Tick& tick) { tick.erase(0, "other"); });
+  shard.expect_equal();
+  EXPECT_GE(shard.follower().trees().stats().rows, 1U);
+}
+
 TEST(MemberTrees, AreTakenWithASnapshotAndGoOnFromItsOffset) {
   TreeShard shard(1);
   for (int i = 0; i < 50; ++i) shard.put("key" + std::to_string(i));

@@ -15,7 +15,7 @@ namespace syntropy::testing {
 namespace {
 
 struct Side {
-  explicit Side(bool replicated) : node(replicated) {}
+  explicit Side(bool is_site) : node(is_site) {}
   std::map<std::string, std::string> rows() {
     std::map<std::string, std::string> rows;
     for (auto& [key, value] : scan(node.engine(), {}, kRowKeysEnd)) rows.emplace(key, value);
@@ -83,7 +83,7 @@ class Conversation : public ::testing::TestWithParam<bool> {
 };
 
 INSTANTIATE_TEST_SUITE_P(, Conversation, ::testing::Bool(),
-                         [](const auto& param) { return param.param ? "Replicated" : "Alone"; });
+                         [](const auto& param) { return param.param ? "Site" : "Alone"; });
 
 TEST_P(Conversation, FindsEachDifferenceAndItsKind) {
   const Outcome outcome = reconcile(mine_, theirs_, {});

@@ -32,7 +32,7 @@ class RowTreesOf : public ::testing::TestWithParam<bool> {
 };
 
 INSTANTIATE_TEST_SUITE_P(, RowTreesOf, ::testing::Bool(),
-                         [](const auto& param) { return param.param ? "Replicated" : "Alone"; });
+                         [](const auto& param) { return param.param ? "Site" : "Alone"; });
 
 // Everything that changes rows, at random, several in a commit; some commits fail.
 void do_something(TreeNode& node, SeededRandom& random) {
@@ -208,19 +208,19 @@ TEST_P(RowTreesOf, AreEmptyWhenRowsAreDiscarded) {
 }
 
 TEST(RowTrees, KnowDeadRowsWhereOthersHaveToHearOfThem) {
-  TreeNode alone(/*replicated=*/false);
-  TreeNode replicated(/*replicated=*/true);
-  for (TreeNode* node : {&alone, &replicated}) {
+  TreeNode alone(/*is_site=*/false);
+  TreeNode site(/*is_site=*/true);
+  for (TreeNode* node : {&alone, &site}) {
     node->put("key", "value");
     node->run([](Tick& tick) { tick.erase(0, "key"); });
   }
   EXPECT_EQ(alone.expect_right(), 0u);
-  EXPECT_EQ(replicated.expect_right(), 1u);
+  EXPECT_EQ(site.expect_right(), 1u);
 }
 
 // A row changed below the keyspace, as a rotten disk does.
 TEST(RowTrees, NameTheRowThatIsRotten) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   for (int i = 0; i < 200; ++i) node.put("key" + std::to_string(i), "value");
   std::string row_key;
   encode_row_key(0, "key7", {}, &row_key);
@@ -246,7 +246,7 @@ TEST(RowTrees, NameTheRowThatIsRotten) {
 
 // What the disk has changed or lost comes back from a node that has it, and nothing else does.
 TEST(RowTrees, TakeTheRowInPlaceOfARottenOne) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   for (int i = 0; i < 200; ++i) node.put("key" + std::to_string(i), "value");
   const Summary before = node.root();
   std::vector<std::pair<std::string, std::string>> rows;
@@ -331,7 +331,7 @@ class LostRows : public ::testing::Test {
     EXPECT_EQ(node_.expect_right(), whole.size());
   }
 
-  TreeNode node_{/*replicated=*/true};
+  TreeNode node_{/*is_site=*/true};
   const uint16_t slot_ = slot_of("{t}");
   std::vector<ReconcileRow> theirs_;
 };
@@ -420,7 +420,7 @@ TEST_F(LostRows, AreNotMadeUp) {
 }
 
 TEST(RowTrees, KnowWhatWasWrittenWhileTheirRowsWereRead) {
-  TreeNode node(/*replicated=*/true);
+  TreeNode node(/*is_site=*/true);
   constexpr int kKeys = 1000;
   for (int i = 0; i < kKeys; ++i) node.put("key" + std::to_string(i), "value");
   node.close();
@@ -442,7 +442,7 @@ void make_stale_slot(TreeNode& node, int rows) {
 }
 
 TEST(RowTrees, KeepUpWithWritersWhileALargeSlotIsRead) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   constexpr int kKeys = 20'000;
   make_stale_slot(node, kKeys);
   const auto change_keys_from = [&](int first) {
@@ -469,7 +469,7 @@ TEST(RowTrees, KeepUpWithWritersWhileALargeSlotIsRead) {
 }
 
 TEST(RowTrees, ReadASlotOnceThoughSeveralThreadsWaitForIt) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   constexpr int kKeys = 20'000;
   make_stale_slot(node, kKeys);
   ASSERT_TRUE(node.trees().make_ready().ok());
@@ -490,7 +490,7 @@ TEST(RowTrees, ReadASlotOnceThoughSeveralThreadsWaitForIt) {
 }
 
 TEST(RowTrees, ReadAStaleSlotAgainIfItHasVeryManyRows) {
-  TreeNode node(/*replicated=*/false);
+  TreeNode node(/*is_site=*/false);
   constexpr int kKeys = 140'000;
   make_stale_slot(node, kKeys);
   EXPECT_TRUE(node.trees().make_ready().ok());
@@ -500,7 +500,7 @@ TEST(RowTrees, ReadAStaleSlotAgainIfItHasVeryManyRows) {
 
 // Rows are read in the background while others are written.
 TEST(RowTrees, AreMadeAnewBesideWriters) {
-  TreeNode node(/*replicated=*/true);
+  TreeNode node(/*is_site=*/true);
   for (int i = 0; i < 2000; ++i) node.put("key" + std::to_string(i), "value");
   node.close();
   std::filesystem::remove_all(node.dir());
@@ -526,14 +526,14 @@ unsigned depth_after_a_burst(TreeNode& node) {
 }
 
 TEST(RowTrees, KeepTheDepthOfASlotThatHasJustBeenEmptied) {
-  TreeNode node(/*replicated=*/false, std::chrono::hours(1));
+  TreeNode node(/*is_site=*/false, std::chrono::hours(1));
   const unsigned depth = depth_after_a_burst(node);
   EXPECT_TRUE(node.trees().make_ready().ok());
   EXPECT_EQ(node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}")), depth);
 }
 
 TEST(RowTrees, ShrinkItLater) {
-  TreeNode node(/*replicated=*/false, std::chrono::milliseconds(1));
+  TreeNode node(/*is_site=*/false, std::chrono::milliseconds(1));
   depth_after_a_burst(node);
   while (node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}")) != 0)
     std::this_thread::yield();
@@ -541,7 +541,7 @@ TEST(RowTrees, ShrinkItLater) {
 }
 
 TEST(RowTrees, GrowDeeperOnlyWhileTheEngineKeepsUp) {
-  TreeNode node(/*replicated=*/false, std::chrono::hours(1));
+  TreeNode node(/*is_site=*/false, std::chrono::hours(1));
   const auto depth = [&] {
     return node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}"));
   };
@@ -581,11 +581,11 @@ TEST_P(RowTreesOf, KnowOfAFlushWithoutMarks) {
   EXPECT_EQ(node_.expect_right(), 0U);
 }
 
-TEST(RowTrees, CoverDeadRowsOnceTheStoreIsReplicated) {
-  TreeNode node(/*replicated=*/false);
+TEST(RowTrees, CoverDeadRowsOnceTheStoreIsASite) {
+  TreeNode node(/*is_site=*/false);
   node.put("key", "value");
   EXPECT_TRUE(node.run([](Tick& tick) { tick.erase(0, "key"); }));
-  node.options().replicated = true;
+  node.options().is_site = true;
   node.restart();
   EXPECT_EQ(node.expect_right(), scan(node.engine(), {}, kRowKeysEnd).size());
   EXPECT_EQ(node.trees().stats().rebuilt_slots, kSlotCount);

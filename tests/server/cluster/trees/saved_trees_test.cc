@@ -27,7 +27,7 @@ class SavedTrees : public ::testing::TestWithParam<bool> {
 };
 
 INSTANTIATE_TEST_SUITE_P(, SavedTrees, ::testing::Bool(),
-                         [](const auto& param) { return param.param ? "Replicated" : "Alone"; });
+                         [](const auto& param) { return param.param ? "Site" : "Alone"; });
 
 TEST_P(SavedTrees, StandForWhatIsDurable) {
   put_rows(1, 100);

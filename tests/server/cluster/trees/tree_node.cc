@@ -5,8 +5,6 @@
 #include <numeric>
 
 #include "server/cluster/trees/tree_verifier.h"
-#include "storage/base/random.h"
-#include "storage/merge/log_applier.h"
 
 namespace syntropy::testing {
 
@@ -27,10 +25,10 @@ void expect_sums_of_records(RowTrees& trees) {
   EXPECT_EQ(facts->databases & ~databases, 0U);
 }
 
-TreeNode::TreeNode(bool replicated, std::optional<std::chrono::milliseconds> shrink_interval)
+TreeNode::TreeNode(bool is_site, std::optional<std::chrono::milliseconds> shrink_interval)
     : shrink_interval_(shrink_interval) {
   options_.databases = 4;
-  options_.replicated = replicated;
+  options_.is_site = is_site;
   engine_.disk().options().awaits_listener = true;
   open();
 }
@@ -44,13 +42,9 @@ void TreeNode::open_keyspace() {
   engine_.disk().kill();
   ASSERT_TRUE(engine_.disk().open().ok());
   ++options_.new_writer_id;
-  purge_ = std::make_unique<PurgePolicy>(options_.replicated ? PurgePolicy::Mode::kNever
-                                                             : PurgePolicy::Mode::kImmediate);
+  purge_ = std::make_unique<PurgePolicy>(PurgePolicy::Mode::kNever);
   keyspace_ = std::move(*Keyspace::open(engine_, clock_, *purge_, options_));
-  if (options_.replicated) {
-    SeededRandom random(options_.new_writer_id);
-    ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
-  }
+  purge_->set_mode(keyspace_->purge_mode());
 }
 
 void TreeNode::open() {

@@ -24,7 +24,7 @@ void expect_sums_of_records(RowTrees& trees);
 class TreeNode {
  public:
   /// With a `shrink_interval` the trees have their background thread.
-  explicit TreeNode(bool replicated, std::optional<std::chrono::milliseconds> shrink_interval = {});
+  explicit TreeNode(bool is_site, std::optional<std::chrono::milliseconds> shrink_interval = {});
   ~TreeNode() { close(); }
 
   Keyspace& keyspace() { return *keyspace_; }
