@@ -1,28 +1,26 @@
 #include "server/cluster/state_store.h"
 
 #include <array>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "membership/shard/hosted_witnesses.h"
-#include "server/cluster/replication/tail/known_commit.h"
 #include "storage/base/last_stamp.h"
+#include "storage/engine/commit_log.h"
 #include "storage/engine/wal/log_format.h"
 #include "storage/keyspace/stored_records.h"
-#include "storage/log/replication_log.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kStateRecord = "cluster/state";
 constexpr std::string_view kJoiningRecord = "cluster/joining";
 constexpr std::string_view kLostClockRecord = "cluster/lost-clock";
 constexpr std::string_view kKnownDamageRecord = "cluster/damaged-logs";
 constexpr std::string_view kShardRecord = "cluster/shard";
+constexpr std::string_view kShipsLogRecord = "cluster/ships-log";
 constexpr std::string_view kWitnessesRecord = "cluster/witnesses";
 
 Result<ShardState> read_shard_state(Engine& engine) {
@@ -103,39 +101,15 @@ Result<std::optional<StateStore::Stored>> StateStore::load() const {
 Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
   Result<std::optional<Stored>> stored = load();
   if (!stored.ok()) return stored.status();
-  const Result<LogPosition> position = ReplicationLog::position_in(engine_, nullptr);
-  if (!position.ok()) return position.status();
-  const Result<bool> logged = ReplicationLog::exists(engine_);
-  if (!logged.ok()) return logged.status();
-  // The rows that are left may be the only copy of committed writes. The node's position in the log tells
-  // whether its next primary has those (replication/tail/).
-  const bool keeps_position = *stored && (*stored)->joining == Keep::kLog &&
-                              !position->history.empty();
-  if (*logged || *stored) {
-    LogPosition lost;
-    lost.owed = LogPoint{{}, kAnyRow};
-    if (keeps_position)
-      lost = {position->history, position->offset, LogPoint{position->lineage(), kAnyRow}};
-    std::string history;
-    encode_history(lost.history, &history);
-    const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-    batch->put(log_history_record_key(), history);
-    batch->put(log_offset_record_key(), encode_position(lost));
-    if (keeps_position) batch->put(salvaged_record_key(), "1");
-    const Status written = engine_.write(*batch);
-    if (!written.ok()) return written;
-  }
   if (!*stored) return std::optional<NodeId>();
+  if (Status disowned = disown_log(engine_, random); !disowned.ok()) return disowned;
   MembershipState& membership = (*stored)->membership;
   start_recovering(&membership);
   const uint64_t former = membership.store;
   do {
     membership.store = random.next();
   } while (membership.store == 0 || membership.store == former);
-  // Rows that were to go before it follows are still nobody's.
-  const Keep joining = (*stored)->joining;
-  const bool stays = keeps_position || joining == Keep::kNothing;
-  const Status saved = save(membership, stays ? joining : Keep::kRows);
+  const Status saved = save(membership, (*stored)->joining);
   if (!saved.ok()) return saved;
   return std::optional<NodeId>(membership.id);
 }
@@ -149,7 +123,8 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
                                  {kLostClockRecord, encode_u64(membership.lost_clock)},
                                  {kShardRecord, encode(membership.shard)},
                                  {kWitnessesRecord, encode_witnesses(membership.witnesses)},
-                                 {kJoiningRecord}};
+                                 {kShipsLogRecord, ""},
+ {kJoiningRecord}};
   if (joining != Keep::kLog) changes.back().value = std::string(1, static_cast<char>(joining));
   if (*damage) changes.push_back({kKnownDamageRecord, **damage});
   // The state speaks of the rows: it claims the slots that have come, and says that a store is ready to follow.
@@ -162,7 +137,24 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
 Status StateStore::erase() {
   return engine_.write_own(std::array{OwnChange{kStateRecord}, OwnChange{kJoiningRecord},
                                       OwnChange{kLostClockRecord}, OwnChange{kShardRecord},
-                                      OwnChange{kWitnessesRecord}});
+                                      OwnChange{kWitnessesRecord}, OwnChange{kShipsLogRecord}});
+}
+
+Result<bool> StateStore::is_of_old_member() const {
+  const Result<std::optional<std::string>> state = engine_.get_own(kStateRecord);
+  if (!state.ok()) return state.status();
+  const Result<std::optional<std::string>> ships_log = engine_.get_own(kShipsLogRecord);
+  if (!ships_log.ok()) return ships_log.status();
+  return state->has_value() && !ships_log->has_value();
+}
+
+Status StateStore::note_migrated() { return engine_.put_own(kShipsLogRecord, ""); }
+
+Status StateStore::disown_log(Engine& engine, Random& random) {
+  CommitLog& log = *engine.log();
+  Status done = log.follow();
+  if (done.ok()) done = log.begin_install();
+  return done.ok() ? log.finish_install({{LineageId::random(random), 0}}, 0) : done;
 }
 
 }  // namespace syntropy

@@ -11,18 +11,17 @@
 #include "server/config/bind_host.h"
 #include "server/config/seeds.h"
 #include "server/node/certificates.h"
+#include "server/node/store_options.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/version.h"
 #include "server/system/logger.h"
 #include "storage/base/slot.h"
-#include "storage/keyspace/tick.h"
 
 namespace syntropy {
 namespace {
 
 constexpr int kMaxPort = 65535;
 constexpr TimeMs kReplicaAckMs = 1000;     // as in Redis: min-replicas-max-lag counts on it
-constexpr TimeMs kStreamRetryMs = 10'000;  // streams of the bus lose nothing
 constexpr TimeMs kReconnectMostMs = 1000;
 
 PlaceFact place_of(const Config& config) {
@@ -81,7 +80,7 @@ Status check_identity(const Config& config, const MembershipState& state) {
                                         : "this folder belongs to a machine, and its data is in "
                                           "the folder 'nodes': start it with 'machine yes'");
   }
-  // The log of a witness says that it has rows which it lacks.
+  // The mark of a witness says that it has rows which it lacks.
   const auto place = fact_or_default<PlaceFact>(state.own->value(EntryKey::kPlace));
   if (place.is_witness != config.cluster.is_witness) {
     return Status::invalid_argument(
@@ -94,32 +93,6 @@ Status check_identity(const Config& config, const MembershipState& state) {
   if (!config.cluster.is_set() || std::ranges::none_of(state.others, has_part)) return {};
   return Status::invalid_argument(
       "this node belongs to a cluster of several shards: start it with 'cluster-enabled yes'");
-}
-
-// A standalone store keeps the order of its databases to itself. As a row, it reaches the replicas.
-Status share_database_order(Keyspace& keyspace, Random& random) {
-  if (std::ranges::is_sorted(keyspace.database_mapping())) return {};
-  const Status begun = LogApplier(keyspace).begin_lineage(LineageId::random(random));
-  if (!begun.ok()) return begun;
-  Tick tick(keyspace);
-  tick.begin_command(0, ReadTier::kDisk);
-  tick.begin_write();
-  tick.swap_dbs(0, 0);
-  return tick.commit();
-}
-
-// Gives a store that was standalone what a member needs. Other stores stay as they are.
-Status adopt_store(const Config& config, Keyspace& keyspace, Random& random) {
-  if (!config.cluster.is_set()) return {};
-  if (const ReplicationLog* const log = keyspace.replication_log()) {
-    const LogPosition position = log->position();
-    const bool was_standalone = position.history.empty() && !position.owed;
-    return was_standalone ? share_database_order(keyspace, random) : Status();
-  }
-  ReplicationLogOptions options;
-  options.backlog_bytes = config.backlog_bytes();
-  const Status started = keyspace.start_replication(options, LineageId::random(random));
-  return started.ok() ? share_database_order(keyspace, random) : started;
 }
 
 MembershipOptions membership_options(const Config& config) {
@@ -150,21 +123,17 @@ CompareRate compare_rate(const Config& config) {
   return {config.replication.anti_entropy_rate, config.replication.anti_entropy_row_rate};
 }
 
-ReplicationDriver::Options replication_options(const Config& config) {
-  ReplicationDriver::Options options;
-  ReplicationSessionOptions session;
-  session.stream.retry_ms = kStreamRetryMs;
-  session.timeout_ms = static_cast<TimeMs>(config.replication.timeout_s) * 1000;
-  session.backoff_max_ms = kReconnectMostMs;
-  session.heartbeat_ms = static_cast<TimeMs>(config.replication.ping_replica_period_s) * 1000;
-  session.check_interval_ms =
-      static_cast<TimeMs>(config.replication.anti_entropy_interval_s) * 1000;
-  session.compare_rate = compare_rate(config);
-  options.primary = session;
-  if (session.check_interval_ms != 0) options.purger.interval_ms = session.check_interval_ms;
-  session.heartbeat_ms = std::min(session.heartbeat_ms, kReplicaAckMs);
-  options.replica = session;
-  options.is_witness = config.cluster.is_witness;
+shipping::Options replication_options(const Config& config, uint64_t write_buffer_bytes) {
+  const ReplicationConfig& replication = config.replication;
+  shipping::Options options;
+  options.hold_bytes = max_held_log_bytes(config);
+  options.snapshot_bytes_per_second = replication.anti_entropy_rate;
+  options.buffer_bytes = write_buffer_bytes;
+  options.heartbeat_ms =
+      std::min(static_cast<TimeMs>(replication.ping_replica_period_s) * 1000, kReplicaAckMs);
+  options.timeout_ms = static_cast<TimeMs>(replication.timeout_s) * 1000;
+  options.backoff_max_ms = kReconnectMostMs;
+  options.check_interval_ms = static_cast<TimeMs>(replication.anti_entropy_interval_s) * 1000;
   return options;
 }
 
@@ -224,7 +193,7 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
   options.membership = membership_options(config);
   options.formation = formation_options(config);
   options.prefers_hostnames = config.cluster.prefers_hostnames;
-  options.replication = replication_options(config);
+  options.replication = replication_options(config, parts_.write_buffer_bytes);
   options.mover.exports.rate = compare_rate(config);
   options.mover.exports.rate.percent = static_cast<uint64_t>(config.cluster.slot_migration_percent);
   options.mover.log_length = static_cast<size_t>(config.cluster.slot_migration_log_max_len);
@@ -310,13 +279,14 @@ Status ClusterService::listen(const Config& config) {
 
 Status ClusterService::start(const Config& config, uint16_t client_port) {
   client_port_ = client_port;
-  const bool founds = parts_.keyspace.replication_log() == nullptr && holds_keys(parts_.keyspace);
-  if (const Status adopted = adopt_store(config, parts_.keyspace, random_); !adopted.ok())
-    return adopted;
+  const bool founds = !parts_.keyspace.is_member() && holds_keys(parts_.keyspace);
   if (config.cluster.is_set()) parts_.pubsub.keep_messages();
+  Result<std::unique_ptr<MemberKeyspace>> member = MemberKeyspace::open(parts_.keyspace);
+  if (!member.ok()) return member.status();
+  member_ = *std::move(member);
   work_ = std::make_unique<StoreThreads>(parts_.durability);
   node_ = std::make_unique<ClusterNode>(
-      ClusterNode::Parts{*transport_, parts_.keyspace, parts_.trees, *work_, parts_.clock, random_},
+      ClusterNode::Parts{*transport_, parts_.keyspace, *member_, parts_.trees, *work_, parts_.clock, random_},
       options(config), identity_);
   node_->set_node_login(secret_->make_login());
   secret_->log_open_steps();

@@ -23,6 +23,7 @@
 #include "server/node/store_threads.h"
 #include "storage/base/random.h"
 #include "storage/engine/durability.h"
+#include "storage/keyspace/follow/member_keyspace.h"
 
 namespace syntropy {
 
@@ -42,6 +43,7 @@ class ClusterService {
     decltype(BroadcastListeners::receive_sites) receive_sites;
     /// Hears of what the clients of other nodes publish.
     std::function<void(const Publication&)> published;
+    uint64_t write_buffer_bytes;  // of the engine
   };
 
   /// Errors name the option and say what can be done.
@@ -54,7 +56,7 @@ class ClusterService {
   static Status check_databases(const Config& config, const Keyspace& keyspace);
 
   Status listen(const Config& config);
-  /// Takes part. `client_port`: where clients are served. A standalone store becomes a replicated one,
+  /// Takes part. `client_port`: where clients are served. A standalone store becomes a member's,
   /// while no request may run. If it holds keys, the node founds its replica set at once.
   Status start(const Config& config, uint16_t client_port);
   /// Nothing is answered any more; who waits for copies is told so. I/O threads and workers must
@@ -103,6 +105,7 @@ class ClusterService {
   PrimaryWatch primaries_;
   bool was_primary_ = false;
   std::unique_ptr<AsioTransport> transport_;
+  std::unique_ptr<MemberKeyspace> member_;
   std::unique_ptr<StoreThreads> work_;
   std::unique_ptr<ClusterNode> node_;
 };

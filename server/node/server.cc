@@ -7,9 +7,11 @@
 #include <csignal>
 #include <filesystem>
 #include <thread>
+#include <utility>
 
 #include "rpc/crypto.h"
 #include "server/cluster/opening/open_store.h"
+#include "server/cluster/state_store.h"
 #include "server/commands/table.h"
 #include "server/config/options.h"
 #include "server/config/secrets.h"
@@ -31,8 +33,10 @@
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
 #include "storage/base/shell_quote.h"
+#include "storage/engine/commit_log.h"
 #include "storage/engine/private_files.h"
 #include "storage/engine/rocks/rocks_engine.h"
+#include "storage/engine/rocks/rocks_own_file.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/store_home.h"
 #include "storage/log/backup_item.h"
@@ -165,8 +169,10 @@ Status Server::open_store() {
   rocks.awaits_listener = config->storage.merkle_trees;
   const bool archives = !config->backup.to.empty() && !config->cluster.is_witness;
   // The archive may lack the end of the log, and says only later how much of it must stay.
-  if (archives) rocks.backlog_bytes = kMaxArchiveLagBytes;
-  const auto open_engine = [&]() -> Result<Engine*> {
+  rocks.backlog_bytes = std::max(kept_log_bytes(*config), archives ? kMaxArchiveLagBytes : 0);
+  const auto open_engine = [&](bool as_member) -> Result<Engine*> {
+    engine_.reset();
+    rocks.is_member = as_member;
     Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
     if (!engine.ok()) return engine.status();
     engine_ = std::move(*engine);
@@ -174,23 +180,24 @@ Status Server::open_store() {
     const Status at_home = forget_writer_of_copy(*engine_, config->storage.dir);
     return at_home.ok() ? Result<Engine*>(engine_.get()) : at_home;
   };
+  const StoreOpening opening{
+      .is_member = config->cluster.has_peers(),
+      .may_have_identity = may_have_own_record(config->storage.dir, StateStore::kStateRecord),
+      .if_member = if_member(*config)};
   KeyspaceOptions options;
   options.databases = static_cast<uint32_t>(config->general.databases);
   options.row_cache_bytes = config->storage.memory().row_cache;
   options.max_clock_drift_ms = config->storage.max_clock_drift_ms;
   options.hash_seed = system_seed();
   options.new_writer_id = new_writer_id();
-  options.replicated = config->cluster.has_peers();
-  options.is_alone = !options.replicated;
-  options.log.backlog_bytes = config->backlog_bytes();
+  options.is_alone = !opening.is_member;
   SeededRandom random(system_seed());
   Result<std::unique_ptr<Keyspace>> keyspace =
-      syntropy::open_store(open_engine, clock_, purge_, options, random, if_member(*config));
+      syntropy::open_store(open_engine, clock_, purge_, options, opening, random);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
   if (archives) ++keyspace_->interest().in_archive;
-  logger().info("opened the store in {}{}", config->storage.dir,
-                options.replicated ? "; deleted keys are kept until all replicas have them" : "");
+  logger().info("opened the store in {}", config->storage.dir);
   return open_trees();
 }
 
@@ -312,9 +319,6 @@ Status Server::apply(const Config& previous, const Config& next) {
   context_->evictor->configure(next);
   context_->watch->set_notifications(next.monitor.keyspace_events);
   context_->watch->tracking().set_most_keys(next.monitor.tracking_table_max_keys);
-  if (ReplicationLog* log = keyspace_->replication_log(); log != nullptr) {
-    log->set_backlog_bytes(next.backlog_bytes());
-  }
   if (cluster_) cluster_->apply(next);
   sites_->apply(next);
   pace_.wake();
@@ -335,7 +339,7 @@ Result<std::unique_ptr<ClusterService>> Server::open_cluster(const Config& confi
        threads_->relay_events(), context_->settings->table(),
        std::bind_front(&SiteService::receive, sites_.get()), [this](const Publication& what) {
          sites_->publish(what.channel, what.message, what.to_shard);
-       }});
+       }, write_buffer_bytes_});
 }
 
 Status Server::start_cluster(const Config& config) {
@@ -357,12 +361,12 @@ Status Server::start_cluster(const Config& config) {
 Status Server::become_member(const Config& config) {
   if (!context_->shutdown)
     return Status::invalid_argument("an embedded node must be opened with these options");
-  if (keyspace_->replication_log() != nullptr)
-    return Status::invalid_argument("this node was a member before, or is a site: restart it with these options");
+  if (keyspace_->site().is_linked())
+    return Status::invalid_argument("this node is a site: restart it with these options");
   Result<std::unique_ptr<ClusterService>> cluster = open_cluster(config);
   Status done = cluster.ok() ? (*cluster)->listen(config) : cluster.status();
   if (!done.ok()) return done;
-  done = run_exclusively([&] {
+  done = run_between_requests([&] {
     if (follower_->mode() != Follower::Mode::kNone)
       return Status::invalid_argument("this node follows a redis-server: send REPLICAOF NO ONE");
     cluster_ = std::move(*cluster);
@@ -375,17 +379,16 @@ Status Server::become_member(const Config& config) {
   return done;
 }
 
-// On a worker. The job may make the store a replicated one.
+// On a worker. The job may make the store a site's.
 Status Server::run_exclusively(const std::function<Status()>& job) {
-  if (keyspace_->replication_log() != nullptr) return run_between_requests(job);
+  if (keyspace_->covers_dead_rows()) return run_between_requests(job);
   // From now on the trees count dead rows too, so no compaction may still be dropping them.
   purge_.set_mode(PurgePolicy::Mode::kNever);
   Status done = holds_by([this] { return !is_compacting(*engine_); }, from_now(kCompactionWait))
                     ? run_between_requests(job)
                     : Status::unavailable("the store is being compacted: try again");
-  if (keyspace_->replication_log() == nullptr) {
-    purge_.set_mode(PurgePolicy::Mode::kImmediate);
-  } else {
+  purge_.set_mode(keyspace_->purge_mode());
+  if (keyspace_->covers_dead_rows()) {
     // Without the record, the next start only checks more than it needs to.
     (void)write_deletion_state(*engine_, DeletionState::kKept);
   }
@@ -528,7 +531,7 @@ void Server::stop() {
     ended_ = durability_->sync_now();
     if (!ended_.ok()) logger().error("the last writes may not be durable: {}", ended_.message());
   }
-  if (keyspace_ && keyspace_->replication_log() != nullptr && ended_.ok()) {
+  if (keyspace_ && keyspace_->covers_dead_rows() && ended_.ok()) {
     const Status clean = keyspace_->mark_clean();
     if (!clean.ok()) logger().warn("cannot record the clean shutdown: {}", clean.message());
   }
@@ -577,7 +580,10 @@ void Server::on_timer() {
   tend_settings();
   sites_->tend();
   const uint64_t now_ms = clock_.monotonic_us() / 1000;
-  if (!engine_->health().ok() || workers_->jobs() != 0) pace_.wake();
+  // A follower's keyspace tells nobody of what it replays.
+  const uint64_t applied = engine_->log()->state().applied;
+  const bool has_replayed = std::exchange(applied_, applied) != applied && keyspace_->is_follower();
+  if (has_replayed || !engine_->health().ok() || workers_->jobs() != 0) pace_.wake();
   const bool does_all = pace_.begin_round(now_ms, stats_->totals()[kCommandsProcessed]);
   if (does_all || upkeep_->has_expiring_keys()) upkeep_->expire();
   if (!does_all) {
@@ -594,6 +600,7 @@ void Server::on_timer() {
     threads_->rebalance();
   }
   if (now_ms - settled_ms_ < kSettleIntervalMs && !pace_.is_resting()) return;
+  engine_->log()->set_backlog_bytes(kept_log_bytes(*config_.current()));
   engine_->tend(now_ms);
   memory_->tend(trees_ ? trees_->bytes() : 0);
   upkeep_->sweep_cache();

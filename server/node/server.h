@@ -161,6 +161,7 @@ class Server {
   std::atomic<bool> are_settings_due_{false};
   std::atomic<bool> takes_keys_back_{false};  // server/sites/lost_deletions.h
   std::atomic<bool> stopping_{false};
+  uint64_t applied_ = 0;               // of the log, at the last round of the timer
   uint64_t settled_ms_ = 0;            // monotonic
   uint64_t rebalanced_ms_ = 0;         // monotonic
   uint64_t eviction_rounds_ = 0;

@@ -133,7 +133,7 @@ Status check_store(const Config& config, const StartSettings* settings, RocksIns
   const Status safe =
       settings != nullptr ? check_start_settings(*settings, keyspace->get()) : Status();
   if (!safe.ok()) return safe;
-  if (!config.cluster.has_peers()) return check_lone_store(**keyspace, if_member(config));
+  if (!config.cluster.has_peers()) return check_lone_store(store.engine(), if_member(config));
   const Status fits = ClusterService::check_databases(config, **keyspace);
   return fits.ok() ? StateStore(engine).load().status() : fits;
 }

@@ -1,6 +1,9 @@
 #include "server/node/store_options.h"
 
+#include <algorithm>
+#include <filesystem>
 #include <string>
+#include <system_error>
 
 #include "server/system/logger.h"
 #include "storage/migrate/store_migration.h"
@@ -20,6 +23,13 @@ std::string compression_name(Compression compression) {
       break;
   }
   return "zstd";
+}
+
+// 0 if the file system doesn't tell.
+uint64_t free_bytes_in(const std::string& dir) {
+  std::error_code error;
+  const std::filesystem::space_info space = std::filesystem::space(dir, error);
+  return error ? 0 : space.available;
 }
 
 }  // namespace
@@ -50,6 +60,20 @@ RocksOptions rocks_options(const StorageConfig& storage) {
   options.bytes_per_sync = storage.bytes_per_sync;
   options.wal_recovery = storage.wal_recovery;
   return options;
+}
+
+uint64_t kept_log_bytes(const Config& config) {
+  constexpr uint64_t kDefaultBytes = uint64_t{1} << 30;
+  if (!config.cluster.has_peers() || config.cluster.is_witness) return 0;
+  const uint64_t asked = config.replication.backlog_size;
+  if (asked != ReplicationConfig().backlog_size) return asked;
+  return std::min(kDefaultBytes, free_bytes_in(config.storage.dir) / 8);
+}
+
+uint64_t max_held_log_bytes(const Config& config) {
+  constexpr uint64_t kMinBytes = uint64_t{64} << 20;
+  constexpr uint64_t kMaxBytes = uint64_t{4} << 30;
+  return std::clamp(free_bytes_in(config.storage.dir) / 4, kMinBytes, kMaxBytes);
 }
 
 void warn_of_old_fractions(Engine& engine) {

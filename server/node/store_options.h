@@ -3,6 +3,8 @@
 // Thread safety: no shared state.
 #pragma once
 
+#include <cstdint>
+
 #include "server/cluster/opening/lone_store.h"
 #include "server/config/config.h"
 #include "storage/engine/durability.h"
@@ -15,6 +17,13 @@ RocksOptions rocks_options(const StorageConfig& storage);
 inline IfMember if_member(const Config& config) {
   return config.cluster.leaves_set ? IfMember::kLeave : IfMember::kRefuse;
 }
+
+/// How much of the write-ahead log stays on disk for replicas that return. It is `repl-backlog-size` if that is set.
+/// Otherwise it is a gigabyte, or an eighth of the free space if that is less. It asks the file system.
+uint64_t kept_log_bytes(const Config& config);
+/// How much of that log a primary keeps for a replica that is connected and behind: a quarter of the free space,
+/// from 64 MiB to 4 GiB. It asks the file system.
+uint64_t max_held_log_bytes(const Config& config);
 
 /// Warns if the store is of a version whose scripts wrote fractions as Redis 7.0 does.
 /// Call it before forget_writer_of_copy().

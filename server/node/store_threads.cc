@@ -36,7 +36,7 @@ void StoreThreads::change(std::function<void()> job) {
     if (took < std::chrono::microseconds(LatencyMonitor::kMinStallUs)) return;
     logger().warn(
         "stall of {} ms (replication): Applying the primary's writes, storing copied rows or "
-        "purging dead rows took long. INFO storage tells whether the disk is behind.",
+        "changing the role took long. INFO storage tells whether the disk is behind.",
         took / std::chrono::milliseconds(1));
   });
 }

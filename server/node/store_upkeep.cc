@@ -84,6 +84,7 @@ Result<bool> StoreUpkeep::step_sweeper_and_feeds() {
 // It takes a part of each round of the timer, or all of it while clients ask for little.
 void StoreUpkeep::sweep_and_list() {
   constexpr uint64_t kFewOpsPerSecond = 1000;
+  if (server_.keyspace.is_follower()) return;
   if (!sweeper_.has_work() && !server_.keyspace.feeds().has_feeds()) return;
   if (stopping_ || !server_.engine.health().ok() || sweeping_.exchange(true)) return;
   workers_.post([this](ThreadStats&) {
@@ -136,7 +137,7 @@ void StoreUpkeep::warm_cache() {
 
 // As apply_spools(), one step in each job.
 void StoreUpkeep::tend_evictor() {
-  if (stopping_ || evicting_.exchange(true)) return;
+  if (stopping_ || server_.keyspace.is_follower() || evicting_.exchange(true)) return;
   workers_.post([this](ThreadStats&) {
     const bool more = server_.evictor->tend(eviction_admission(server_));
     evicting_.store(false);

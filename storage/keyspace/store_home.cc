@@ -44,7 +44,7 @@ Status forget_writer_of_copy(Engine& engine, const std::string& dir) {
       std::array{OwnChange{kWriterRecord}, OwnChange{kHomeRecord, encode_u64(*home)}});
 }
 
-Result<WriterId> claim_writer_id(Engine& engine, WriterId new_id, bool is_replicated) {
+Result<WriterId> claim_writer_id(Engine& engine, WriterId new_id, bool is_site) {
   const Result<std::optional<std::string>> record = engine.get_own(kWriterRecord);
   if (!record.ok()) return record.status();
   const Result<uint64_t> stored = *record ? decode_u64(**record) : uint64_t{0};
@@ -52,7 +52,7 @@ Result<WriterId> claim_writer_id(Engine& engine, WriterId new_id, bool is_replic
   const Result<std::optional<std::string>> clean = engine.get_own(kCleanRecord);
   if (!clean.ok()) return clean.status();
   const bool has_lost_nothing = clean->has_value() && !engine.stats().has_damaged_log;
-  const bool keeps = *stored != 0 && (has_lost_nothing || !is_replicated);
+  const bool keeps = *stored != 0 && (has_lost_nothing || !is_site);
   const WriterId id = keeps ? *stored : new_id;
   if (keeps && !clean->has_value()) return id;
   // No row may be stamped with an id that the loss of power could take back.

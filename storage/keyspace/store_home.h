@@ -1,7 +1,7 @@
 // A store's writer id, and when it must take a new one. The id is among the node's own records.
 //
-// A replicated store takes a new id unless its last stop was clean, because what a loss of power took from this
-// node may live on elsewhere under the former id.
+// A site's store takes a new id unless its last stop was clean, because what a loss of power took from this
+// node may live on at other sites under the former id.
 //
 // A store's *home* is the files in which it was last opened. A copy of a data directory or of a snapshot
 // has another home than its original. It must not go on under the same writer id, or the increments of
@@ -28,7 +28,7 @@ Status forget_writer_of_copy(Engine& engine, const std::string& dir);
 
 /// The id under which this process writes: the stored one, or else `new_id`. It is durable, and the stop
 /// counts as unclean until note_clean_stop(). Errors are the engine's, or kCorruption.
-Result<WriterId> claim_writer_id(Engine& engine, WriterId new_id, bool is_replicated);
+Result<WriterId> claim_writer_id(Engine& engine, WriterId new_id, bool is_site);
 
 /// Syncs the engine, and then records that nothing was lost. Errors are the engine's.
 Status note_clean_stop(Engine& engine);

@@ -11,7 +11,6 @@
 
 #include "storage/base/format_level.h"
 #include "storage/engine/commit_log.h"
-#include "storage/engine/lineage.h"
 #include "storage/engine/rocks/migrate/old_format.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -70,21 +69,6 @@ Status erase_old_record(Engine& engine, std::string_view name) {
   return change_old_records(engine, std::array{TableRecord{key, std::nullopt}});
 }
 
-// A node with that offset had rows of another shard. Now such a node owes any row, and to no lineage.
-Status replace_foreign_rows_offset(Engine& engine) {
-  constexpr uint64_t kAnyForeignRowOffset = UINT64_MAX - 1;
-  const std::string key = log_offset_record_key();
-  std::string record;
-  const Result<bool> found = find_record(engine, key, &record);
-  if (!found.ok() || !*found) return found.status();
-  LogPosition position;
-  if (Status decoded = decode_position(record, &position); !decoded.ok()) return decoded;
-  if (!position.owed || position.owed->offset != kAnyForeignRowOffset) return {};
-  position.owed = LogPoint{LineageId(), kAnyRow};
-  record = encode_position(position);
-  return change_old_records(engine, std::array{TableRecord{key, record}});
-}
-
 }  // namespace
 
 Status migrate_store(Engine& engine) {
@@ -99,7 +83,6 @@ Status migrate_store(Engine& engine) {
   Status done = erase_unit_records(engine);
   if (done.ok()) done = erase_old_record(engine, "replication/received");
   if (done.ok()) done = erase_old_record(engine, "commits");
-  if (done.ok()) done = replace_foreign_rows_offset(engine);
   // The level is in another file than the steps, so they must be durable first.
   if (done.ok()) done = is_follower(engine) ? engine.flush() : engine.sync();
   return done.ok() ? engine.put_own(kFormatLevelRecord, encode_u64(kOwnLevel)) : done;

@@ -3,8 +3,7 @@
 //
 // migrate_store() takes these steps. Each may be repeated:
 //   1. It erases the records `unit/`, in which versions 1.x logged the transactions of a merging shard.
-//   2. It erases the records `replication/received` and `commits`, and replaces the second offset that such a
-//      shard had for "any row is owed" by kAnyRow (storage/engine/lineage.h).
+//   2. It erases the records `replication/received` and `commits`.
 //   3. When all that is durable, it records kFormatLevel among the node's own records.
 //
 // Invariant: a store that has the level has had all steps. So after a kill, the next start goes on.

@@ -32,8 +32,6 @@ std::string watermark_record_key() { return meta_key("watermark"); }
 std::string overrun_record_key() { return meta_key("overrun"); }
 std::string databases_record_key() { return meta_key("databases"); }
 std::string purged_record_key() { return meta_key("purged"); }
-std::string log_offset_record_key() { return meta_key("replication/offset"); }
-std::string log_history_record_key() { return meta_key("replication/history"); }
 std::string early_reply_record_key() { return meta_key("replication/early-reply"); }
 std::string count_record_key(uint16_t db) { return numbered_key(kCount, db); }
 std::string flush_record_key(uint16_t db) { return numbered_key(kFlush, db); }

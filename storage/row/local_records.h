@@ -12,7 +12,7 @@
 //                                               ahead; none: it wasn't
 //   purged        stamp:u64                     rows that died at or before it may be gone for good
 //   databases     physical:u16 * n              physical number of each logical database
-//   replication/offset, replication/history, replication/early-reply    storage/log/replication_log.h
+//   replication/early-reply                     storage/log/writer_role.h
 //   count/db:u16be   keys:u64 expiring:u64      counted keys of a physical database
 //   flush/db:u16be   stamp:u64                  rows of it up to this stamp are flushed
 //
@@ -51,8 +51,6 @@ std::string watermark_record_key();
 std::string overrun_record_key();
 std::string databases_record_key();
 std::string purged_record_key();
-std::string log_offset_record_key();
-std::string log_history_record_key();
 std::string early_reply_record_key();
 
 /// Keys of the records of a physical database, and where those of all databases begin.

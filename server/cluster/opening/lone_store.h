@@ -11,9 +11,8 @@
 
 #include <cstdint>
 
-#include "storage/base/random.h"
 #include "storage/base/status.h"
-#include "storage/keyspace/keyspace.h"
+#include "storage/engine/engine.h"
 
 namespace syntropy {
 
@@ -22,11 +21,12 @@ enum class IfMember : uint8_t {
   kLeave,  // the option `leave-set`
 };
 
-/// What lead_alone() would refuse, as kInvalidArgument with the next step. It changes nothing. Other
+/// What leave_shard() would refuse, as kInvalidArgument with the next step. It changes nothing. Other
 /// errors are StateStore's.
-Status check_lone_store(Keyspace& keyspace, IfMember if_member);
+Status check_lone_store(Engine& engine, IfMember if_member);
 
-/// Makes a replicated store its own writer. Errors are those of check_lone_store() and of the engine.
-Status lead_alone(Keyspace& keyspace, IfMember if_member, Random& random);
+/// If the store is a member's, makes it forget its shard, durably. Errors are those of check_lone_store() and of
+/// the engine.
+Status leave_shard(Engine& engine, IfMember if_member);
 
 }  // namespace syntropy

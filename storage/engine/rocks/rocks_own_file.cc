@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "storage/engine/own/own_format.h"
 #include "storage/engine/rocks/rocks_setup.h"
 
 namespace syntropy {
@@ -99,6 +100,14 @@ class OwnFileInDirectory final : public OwnFile {
 std::unique_ptr<OwnFile> own_file_in(std::string dir,
                                      std::shared_ptr<rocksdb::FileSystem> file_system) {
   return std::make_unique<OwnFileInDirectory>(std::move(dir), std::move(file_system));
+}
+
+bool may_have_own_record(const std::string& dir, std::string_view name) {
+  OwnFileInDirectory file(dir, rocksdb::FileSystem::Default());
+  const Result<std::string> bytes = file.read();
+  if (!bytes.ok()) return !bytes.status().is(StatusCode::kNotFound);
+  const DecodedOwnFile decoded = decode_own_file(*bytes);
+  return decoded.is_damaged || decoded.image.records.contains(name);
 }
 
 }  // namespace syntropy

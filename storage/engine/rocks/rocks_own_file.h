@@ -7,6 +7,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "storage/engine/own/own_file.h"
 
@@ -19,5 +20,9 @@ namespace syntropy {
 /// `dir` exists. Nothing is made there before the first write.
 std::unique_ptr<OwnFile> own_file_in(std::string dir,
                                      std::shared_ptr<rocksdb::FileSystem> file_system);
+
+/// Looks into the file of a store that is not open. False: there is no such file, or it is sound and has no record of
+/// that name.
+bool may_have_own_record(const std::string& dir, std::string_view name);
 
 }  // namespace syntropy

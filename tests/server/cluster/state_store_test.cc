@@ -2,22 +2,15 @@
 
 #include <gtest/gtest.h>
 
-#include "server/cluster/replication/follow_plan.h"
-#include "storage/log/replication_log.h"
-#include "storage/row/local_keys.h"
-#include "storage/row/local_records.h"
+#include "storage/engine/commit_log.h"
 #include "tests/support/engine_helpers.h"
+#include "tests/support/logged_memory_engine.h"
 #include "tests/support/memory_disk.h"
-#include "tests/support/memory_engine.h"
 
 namespace syntropy {
 namespace {
 
 using Keep = StateStore::Keep;
-
-LineageId lineage(char letter) {
-  return *LineageId::from_bytes(std::string(LineageId::kBytes, letter));
-}
 
 class StateStoreTest : public ::testing::Test {
  protected:
@@ -26,19 +19,8 @@ class StateStoreTest : public ::testing::Test {
     membership_.store = 7;
   }
 
-  void put_position(const LogPosition& position) {
-    std::string history;
-    encode_history(position.history, &history);
-    const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-    batch->put(log_history_record_key(), history);
-    batch->put(log_offset_record_key(), encode_position(position));
-    ASSERT_TRUE(engine_.write(*batch).ok());
-  }
-
-  LogPosition position() { return *ReplicationLog::position_in(engine_, nullptr); }
-
   SeededRandom random_;
-  MemoryEngine engine_{nullptr};
+  LoggedMemoryEngine engine_;
   StateStore states_;
   MembershipState membership_;
 };
@@ -87,7 +69,8 @@ TEST_F(StateStoreTest, StoreThatHasLostRowsIsAnotherOneOfTheSameNode) {
   ASSERT_TRUE(stored.ok() && *stored);
   EXPECT_EQ((*stored)->membership.id, membership_.id);
   EXPECT_NE((*stored)->membership.store, 7u);
-  EXPECT_EQ((*stored)->joining, Keep::kRows);
+  EXPECT_TRUE((*stored)->membership.shard.recovering);
+  EXPECT_EQ(engine_.log()->position().offset, 0U);
 }
 
 TEST_F(StateStoreTest, RowsThatWereToGoBeforeItFollowsAreNotSetAside) {
@@ -96,13 +79,14 @@ TEST_F(StateStoreTest, RowsThatWereToGoBeforeItFollowsAreNotSetAside) {
   EXPECT_EQ((**states_.load()).joining, Keep::kNothing);
 }
 
-TEST_F(StateStoreTest, PrimaryThatHasItsWholeLogComparesAllRowsAllTheSame) {
+TEST_F(StateStoreTest, SalvagedLogHasNothingInCommonWithItsFormerSelf) {
   ASSERT_TRUE(states_.save(membership_, Keep::kLog).ok());
-  put_position({{{lineage('a'), 0}, {lineage('b'), 500}}, 900, std::nullopt});
+  ASSERT_TRUE(testing::put(engine_, "a row", "v").ok());
+  const LogPosition before = engine_.log()->position();
   ASSERT_TRUE(states_.lose_rows(random_).ok());
-  EXPECT_EQ(position().offset, 900u);
-  const LogPosition primary{{{lineage('a'), 0}, {lineage('b'), 500}}, 2000, std::nullopt};
-  EXPECT_TRUE(plan_to_follow(primary, position()).has_tail);
+  engine_.lose_unsynced();
+  EXPECT_EQ(testing::get(engine_, "a row"), "v");
+  EXPECT_EQ(engine_.log()->position().common_offset(before), std::nullopt);
 }
 
 TEST_F(StateStoreTest, JoiningRecordsOfVersionOneAreRead) {
@@ -133,7 +117,7 @@ TEST_F(StateStoreTest, StoreOfNoClusterStaysOne) {
   const auto node = states_.lose_rows(random_);
   ASSERT_TRUE(node.ok());
   EXPECT_FALSE(*node);
-  EXPECT_FALSE(*ReplicationLog::exists(engine_));
+  EXPECT_EQ(engine_.log()->state().role, LogRole::kAlone);
 }
 
 }  // namespace

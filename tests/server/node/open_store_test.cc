@@ -4,39 +4,51 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "server/cluster/replication/term_lineage.h"
 #include "server/cluster/state_store.h"
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
 #include "storage/upkeep/active_expiry.h"
+#include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
-#include "tests/support/memory_engine.h"
+#include "tests/support/memory_disk.h"
 
 namespace syntropy::testing {
 namespace {
 
+constexpr Term kOldTerm = 7;
+constexpr uint64_t kOldOffset = 900'000;
+
 class OpenStore : public ::testing::Test {
  protected:
-  // The engine compacts as soon as it is open, as RocksDB may.
+  // Ends the last process. The engine compacts as soon as it is open, as RocksDB may.
   Status open(bool is_member, IfMember if_member = IfMember::kRefuse) {
     keyspace_.reset();
     purge_.set_mode(PurgePolicy::Mode::kImmediate);
-    KeyspaceOptions options;
-    options.new_writer_id = random_.next() | 1;
-    options.replicated = is_member;
-    const auto open_engine = [this]() -> Result<Engine*> {
-      EXPECT_TRUE(engine_.compact({}, {}).ok());
-      return &engine_;
+    options_.new_writer_id = random_.next() | 1;
+    const auto open_engine = [this](bool as_member) -> Result<Engine*> {
+      disk_.kill();
+      disk_.options().is_member = as_member;
+      disk_.plan_end_after(std::exchange(changes_until_kill_, std::nullopt));
+      if (Status opened = disk_.open(); !opened.ok()) return opened;
+      EXPECT_TRUE(disk_.tables().compact({}, {}).ok());
+      return &engine();
     };
-    auto opened = open_store(open_engine, clock_, purge_, options, random_, if_member);
+    auto opened = open_store(open_engine, clock_, purge_, options_,
+                             {.is_member = is_member, .if_member = if_member}, random_);
     if (opened.ok()) keyspace_ = std::move(*opened);
     return opened.status();
   }
-  void start(bool is_member) {
-    ASSERT_TRUE(open(is_member).ok());
-    if (!is_member) return;
-    ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random_)).ok());
-  }
+  void start(bool is_member) { ASSERT_TRUE(open(is_member).ok()); }
+  Engine& engine() { return disk_.engine(); }
+  CommitLog& log() { return *engine().log(); }
+
   void leave_tombstone() {
     for (const bool erases : {false, true}) {
       Tick tick(*keyspace_);
@@ -51,8 +63,8 @@ class OpenStore : public ::testing::Test {
     }
   }
   bool has_rows_after_compaction() {
-    EXPECT_TRUE(engine_.compact({}, {}).ok());
-    const auto rows = engine_.iterate({}, kRowKeysEnd, nullptr);
+    EXPECT_TRUE(engine().compact({}, {}).ok());
+    const auto rows = engine().iterate({}, kRowKeysEnd, nullptr);
     rows->seek({});
     return rows->valid();
   }
@@ -61,21 +73,38 @@ class OpenStore : public ::testing::Test {
     state.id = NodeId::random(random_);
     state.store = 1;
     state.ownership.slots = slots;
-    ASSERT_TRUE(StateStore(engine_).save(state, StateStore::Keep::kLog).ok());
+    ASSERT_TRUE(StateStore(engine()).save(state, StateStore::Keep::kLog).ok());
   }
-  bool has_identity() { return StateStore(engine_).load()->has_value(); }
+  bool has_identity() { return StateStore(engine()).load()->has_value(); }
+  // What a member of version 1.x has left, in term kOldTerm at kOldOffset. Returns its last lineage.
+  LineageId store_old_member(std::optional<uint64_t> owed_offset = std::nullopt) {
+    const LineageId lineage = make_lineage(LineageId::random(random_), kOldTerm, false);
+    std::string history;
+    encode_history({{LineageId::random(random_), 0}, {lineage, 100}}, &history);
+    std::string offset = encode_u64(kOldOffset);
+    if (owed_offset) offset += std::string(lineage.bytes()) + encode_u64(*owed_offset);
+    EXPECT_TRUE(put(engine(), meta_key("replication/history"), history).ok());
+    EXPECT_TRUE(put(engine(), meta_key("replication/offset"), offset).ok());
+    store_identity(SlotRanges::all());
+    EXPECT_TRUE(engine().put_own("cluster/ships-log", std::nullopt).ok());
+    return lineage;
+  }
 
   ManualClock clock_;
   SeededRandom random_{1};
   PurgePolicy purge_{PurgePolicy::Mode::kNever};
-  MemoryEngine engine_{&purge_};
+  MemoryDisk disk_{1, &purge_};
+  KeyspaceOptions options_;
+  std::optional<uint64_t> changes_until_kill_;  // of the next start
   std::unique_ptr<Keyspace> keyspace_;
 };
 
-TEST_F(OpenStore, AReplicatedStoreKeepsItsTombstonesWithoutOptions) {
-  start(/*is_member=*/true);
+TEST_F(OpenStore, ASiteKeepsItsTombstonesWithoutOptions) {
+  options_.is_site = true;
   start(/*is_member=*/false);
   leave_tombstone();
+  ASSERT_TRUE(engine().flush().ok());
+  options_.is_site = false;
   start(/*is_member=*/false);
   EXPECT_TRUE(has_rows_after_compaction());
 }
@@ -110,6 +139,72 @@ TEST_F(OpenStore, AMembersStoreServesAloneOnlyAfterItHasLeft) {
   EXPECT_TRUE(open(/*is_member=*/false, IfMember::kLeave).ok());
   EXPECT_FALSE(has_identity());
   EXPECT_TRUE(open(/*is_member=*/false).ok());
+}
+
+TEST_F(OpenStore, ARefusedStartLeavesAMembersLogAsItIs) {
+  start(/*is_member=*/true);
+  store_identity(SlotRanges::all());
+  keyspace_.reset();
+  ASSERT_TRUE(log().lead(make_lineage(LineageId::random(random_), 3, false)).ok());
+  ASSERT_TRUE(put(engine(), meta_key("uncommitted"), "v").ok());
+  ASSERT_TRUE(engine().sync().ok());
+  const LogPosition position = log().position();
+  ASSERT_FALSE(open(/*is_member=*/false).ok());
+  start(/*is_member=*/true);
+  EXPECT_EQ(log().position(), position);
+  EXPECT_LT(log().state().committed, position.offset);
+}
+
+TEST_F(OpenStore, AKilledStandaloneStoreStartsAsAMemberWithAllItsKeys) {
+  start(/*is_member=*/false);
+  {
+    Tick tick(*keyspace_);
+    tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    tick.put(0, "key", RowKind::kString, "v", 0);
+    ASSERT_TRUE(tick.commit().ok());
+  }
+  start(/*is_member=*/true);
+  EXPECT_EQ(keyspace_->key_count(0), 1U);
+  EXPECT_EQ(log().state().committed, log().state().end);
+}
+
+TEST_F(OpenStore, AnOldMemberKeepsItsTermAndOffsetOverAKillAtAnyPoint) {
+  uint64_t changes = 0;
+  for (bool was_killed = true; was_killed; ++changes) {
+    SCOPED_TRACE(changes);
+    ASSERT_TRUE(open(/*is_member=*/false, IfMember::kLeave).ok());
+    const LineageId old = store_old_member();
+    changes_until_kill_ = changes;
+    start(/*is_member=*/true);
+    was_killed = disk_.has_passed_end();
+    start(/*is_member=*/true);
+    const LogPosition position = log().position();
+    EXPECT_EQ(term_of(position), kOldTerm);
+    EXPECT_EQ(position.offset, kOldOffset);
+    EXPECT_NE(position.lineage(), old) << "another member would go on with this log";
+    EXPECT_FALSE(log().state().is_installing);
+    start(/*is_member=*/true);
+    EXPECT_EQ(log().position(), position);
+  }
+  EXPECT_GT(changes, 3U);
+}
+
+TEST_F(OpenStore, AnOldMemberWithHalfACopyVotesAndIsNotWhole) {
+  store_old_member(/*owed_offset=*/kOldOffset + 5);
+  start(/*is_member=*/true);
+  EXPECT_EQ(log().position().offset, kOldOffset);
+  EXPECT_TRUE(log().state().is_installing);
+  EXPECT_THAT(open(/*is_member=*/false, IfMember::kLeave).message(),
+              ::testing::HasSubstr("has only a part"));
+}
+
+TEST_F(OpenStore, AnOldMemberThatWasSalvagedIsBehindAllOthers) {
+  store_old_member(/*owed_offset=*/UINT64_MAX);
+  start(/*is_member=*/true);
+  EXPECT_EQ(term_of(log().position()), 0U);
+  EXPECT_EQ(log().position().offset, 0U);
+  EXPECT_FALSE(log().state().is_installing);
 }
 
 TEST_F(OpenStore, ANodeThatNeverJoinedServesAlone) {

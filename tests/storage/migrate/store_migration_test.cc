@@ -60,18 +60,8 @@ class OldStore {
     batch->put(meta_key("unit0"), "behind the units");
     batch->put(meta_key("replication/received"), encode_u64(5));
     batch->put(meta_key("commits"), encode_u64(6));
-    batch->put(log_offset_record_key(), encode_position(owing(UINT64_MAX - 1)));
     batch->put(meta_key(kFormatLevelRecord), encode_u64(9));
     EXPECT_TRUE(engine.write(*batch).ok() && engine.sync().ok());
-  }
-
-  static LogPosition owing(uint64_t offset) {
-    const LineageId lineage = *LineageId::from_bytes(std::string(LineageId::kBytes, 'x'));
-    return {.history = {}, .offset = 7, .owed = LogPoint{lineage, offset}};
-  }
-
-  static LogPosition owing_any_row() {
-    return {.history = {}, .offset = 7, .owed = LogPoint{LineageId(), kAnyRow}};
   }
 
   Result<std::unique_ptr<Keyspace>> open(Engine& store) {
@@ -97,7 +87,6 @@ class OldStore {
     });
     for (auto& [key, value] : records) {
       if (key == meta_key(kFormatLevelRecord)) value = encode_u64(kOwnLevel);
-      if (key == log_offset_record_key()) value = encode_position(owing_any_row());
     }
     return records;
   }
@@ -128,7 +117,7 @@ TEST(StoreMigration, AKillAtAnyWriteLosesNothingAndTheNextStartGoesOn) {
 
 TEST(StoreMigration, OpeningAKeyspaceMigratesOnce) {
   OldStore store;
-  EXPECT_EQ((*store.open(store.engine))->replication_log()->position(), OldStore::owing_any_row());
+  ASSERT_TRUE(store.open(store.engine).ok());
   EXPECT_EQ(get(store.engine, meta_key(kFormatLevelRecord)), encode_u64(kOwnLevel));
   const uint64_t writes = store.engine.writes();
   EXPECT_TRUE(migrate_store(store.engine).ok());
@@ -173,7 +162,7 @@ TEST(OldUnit, IsReadWholeOrNotAtAll) {
 
   unit.requests = {{"INCR", "k"}, {"GET", "other"}};
   unit.reply = ":1\r\n";
-  unit.first_origin = OldStore::owing(9).owed;
+  unit.first_origin = LogPoint{*LineageId::from_bytes(std::string(LineageId::kBytes, 'x')), 9};
   bytes.clear();
   encode_unit(unit, &bytes);
   for (size_t size = 0; size <= bytes.size(); ++size) {

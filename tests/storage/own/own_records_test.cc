@@ -267,20 +267,20 @@ TEST(OwnRecords, FollowerMigratesItsStore) {
 
 // --- the writer id ---------------------------------------------------------------------------------
 
-TEST(StoredWriterId, ReplicatedStoreKeepsItOnlyOverACleanStop) {
+TEST(StoredWriterId, SiteKeepsItOnlyOverACleanStop) {
   MemoryDisk disk(1, nullptr);
-  const auto restart_with = [&disk](WriterId new_id, bool is_replicated) {
+  const auto restart_with = [&disk](WriterId new_id, bool is_site) {
     disk.lose_all_unsynced();
     EXPECT_TRUE(disk.open().ok());
-    return *claim_writer_id(disk.engine(), new_id, is_replicated);
+    return *claim_writer_id(disk.engine(), new_id, is_site);
   };
-  EXPECT_EQ(restart_with(1, /*is_replicated=*/false), 1U);
-  EXPECT_EQ(restart_with(2, /*is_replicated=*/false), 1U);
+  EXPECT_EQ(restart_with(1, /*is_site=*/false), 1U);
+  EXPECT_EQ(restart_with(2, /*is_site=*/false), 1U);
   ASSERT_TRUE(put(disk.engine(), "row", "written by 1").ok());
   ASSERT_TRUE(note_clean_stop(disk.engine()).ok());
-  EXPECT_EQ(restart_with(3, /*is_replicated=*/true), 1U);
+  EXPECT_EQ(restart_with(3, /*is_site=*/true), 1U);
   EXPECT_EQ(get(disk.engine(), "row"), "written by 1");
-  EXPECT_EQ(restart_with(4, /*is_replicated=*/true), 4U);
+  EXPECT_EQ(restart_with(4, /*is_site=*/true), 4U);
 }
 
 // --- in a directory --------------------------------------------------------------------------------

@@ -9,8 +9,9 @@
 #include <filesystem>
 
 #include "server/cluster/opening/lone_store.h"
-#include "storage/base/random.h"
+#include "server/cluster/state_store.h"
 #include "storage/engine/rocks/rocks_engine.h"
+#include "storage/engine/rocks/rocks_own_file.h"
 #include "storage/engine/unwritten_engine.h"
 #include "storage/feed/feed_recorder.h"
 #include "storage/keyspace/spool/spool_applier.h"
@@ -49,8 +50,8 @@ Status check_no_site(Engine& engine, const std::string& dir) {
   return site.is_linked() ? linked_site_refusal(dir) : Status();
 }
 
-Status check_no_member(Keyspace& keyspace, const std::string& dir) {
-  const Status is_alone = check_lone_store(keyspace, IfMember::kRefuse);
+Status check_no_member(Engine& engine, const std::string& dir) {
+  const Status is_alone = check_lone_store(engine, IfMember::kRefuse);
   if (!is_alone.is(StatusCode::kInvalidArgument)) return is_alone;
   return Status::invalid_argument(
       dir +
@@ -133,6 +134,14 @@ Result<std::unique_ptr<DirectoryStore>> DirectoryStore::open_for_writing(const s
   if (!std::filesystem::exists(dir + "/CURRENT", ignored)) {
     return Status::not_found("there is no store in " + dir);
   }
+  // An engine that is opened for writing begins a lineage, which would hide a member's place in its shard's log.
+  if (may_have_own_record(dir, StateStore::kStateRecord)) {
+    const Result<std::unique_ptr<RocksInspection>> inspection = RocksInspection::open(dir);
+    if (!inspection.ok()) return inspection.status();
+    Status may_write = check_no_site((*inspection)->engine(), dir);
+    if (may_write.ok()) may_write = check_no_member((*inspection)->engine(), dir);
+    if (!may_write.ok()) return may_write;
+  }
   std::unique_ptr<DirectoryStore> store(new DirectoryStore());
   RocksOptions options;
   options.dir = dir;
@@ -142,9 +151,8 @@ Result<std::unique_ptr<DirectoryStore>> DirectoryStore::open_for_writing(const s
   if (!engine.ok()) return engine.status();
   store->engine_ = std::move(*engine);
   Status begun = check_no_site(*store->engine_, dir);
+  if (begun.ok()) begun = check_no_member(*store->engine_, dir);  // of version 1.x
   if (begun.ok()) begun = store->begin(*store->engine_, dir + "/trees");
-  if (begun.ok()) begun = check_no_member(*store->keyspace_, dir);
-  if (begun.ok()) begun = store->lead();
   if (begun.ok()) begun = SpoolApplier(*store->keyspace_).finish();
   if (!begun.ok()) return begun;
   return store;
@@ -170,14 +178,7 @@ Status DirectoryStore::begin(Engine& engine, const std::string& trees_dir) {
   return drain_expired();
 }
 
-// A store that is, or once was, replicated takes writes from its writer alone.
-Status DirectoryStore::lead() {
-  if (keyspace_->replication_log() == nullptr) return {};
-  SeededRandom random(system_seed());
-  return lead_alone(*keyspace_, IfMember::kRefuse, random);
-}
-
-// What a running node has dropped must not seem to be there: dead rows count in replicated stores
+// What a running node has dropped must not seem to be there: dead rows count in the stores of sites
 // alone, where they are the same whether they were drained or not. expire_due() would also
 // write rows, and not all engines here keep them.
 Status DirectoryStore::drain_expired() {

@@ -50,7 +50,6 @@ class DirectoryStore {
   DirectoryStore();
 
   Status begin(Engine& engine, const std::string& trees_dir);
-  Status lead();
   Status drain_expired();
 
   SystemClock clock_;
