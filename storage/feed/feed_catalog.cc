@@ -66,8 +66,6 @@ Status create_feeds(Tick& tick, std::span<const Feed> feeds, bool adopts_streams
   }
   for (const FeedTable::Entry& entry : std::span(table.entries).subspan(existing))
     write_new_feed(tick, entry.feed);
-  // Replicas would wait for the report of keys that have expired here before the feed.
-  if (table.entries.size() != existing) report_drained_expiries(tick.store_to_write());
   return {};
 }
 

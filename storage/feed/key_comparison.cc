@@ -53,19 +53,13 @@ KeyComparison::KeyComparison(Tick& tick, const NotedKey& noted, const Terms& ter
   if (!is_there(before_, store_.databases().flush_stamp(noted.db))) before_ = {};
 }
 
-bool KeyComparison::is_reported(const RowView& row) const {
-  return row.expires_at_ms != 0 &&
-         store_.feeds().is_reported(row.expires_at_ms, place_.row_key, row.version.stamp);
-}
-
 bool KeyComparison::has_expired() const {
   if (!before_.expired(tick_.now_ms())) return false;
   // The index is that of the last commit, so an earlier command of the tick may have replaced the row.
   if (noted_.drained_ms != 0) return noted_.drained_ms == before_.expires_at_ms;
   // The write has taken the row's record out of the index, so no drain will find it.
   return after_.expires_at_ms != before_.expires_at_ms &&
-         !store_.expiry().watermark().covers(before_.expires_at_ms, place_.row_key) &&
-         !is_reported(before_);
+         !store_.expiry().watermark().covers(before_.expires_at_ms, place_.row_key);
 }
 
 bool KeyComparison::is_rewritten() const {
@@ -126,12 +120,9 @@ std::optional<KeyChange> KeyComparison::change() {
   if (before_.expired(tick_.now_ms())) before_ = {};
   if (!store_.live(after_, noted_.db, place_.row_key)) return removal();
   if (before_.kind == RowKind::kTombstone) return whole_value();
-  // Readers have dropped a key that was called expired: by a primary with a later date, or by this node before
-  // its clock was set back. The report then follows the clock back, so only the overrun tells of that.
-  if (is_rewritten() &&
-      (is_reported(before_) || store_.expiry().drained_early(before_, place_.row_key))) {
+  // Readers have dropped a key that was called expired before the clock was set back.
+  if (is_rewritten() && store_.expiry().drained_early(before_, place_.row_key))
     return whole_value();
-  }
   if (is_string(before_) && is_string(after_)) return string_change();
   return before_.kind == after_.kind ? collection_change() : whole_value();
 }

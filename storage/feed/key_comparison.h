@@ -60,7 +60,6 @@ class KeyComparison {
   };
   using Elements = std::map<std::string_view, ElementRows>;
 
-  bool is_reported(const RowView& row) const;
   bool is_rewritten() const;
   bool keeps_floor() const;
   bool is_visible(const RowView& element, const RowView& first_row) const;

@@ -60,6 +60,7 @@ syntropy_library(
           size_ledger.cc
           space/database_slots.cc
           space/dead_space.cc
+          space/dropped_keys.cc
           space/flushed_space.cc
           space/key_sampler.cc
           space/unsettled_purge.cc

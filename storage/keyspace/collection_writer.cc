@@ -40,7 +40,7 @@ CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_v
     : store_(store), at_(at), owner_{at.db, key, kind} {
   terms_.version = store.next_version(at);
   terms_.now_ms = store.expiry().now_ms();
-  terms_.has_log = store.shared().has_log();
+  terms_.is_merged = store.shared().keeps_dead_rows();
   terms_.is_linked = store.shared().site.is_linked();
   terms_.keeps_dead = terms_.is_linked;
   // A stream has merge rules of its own, so only its deletion as a whole is made with histories.
@@ -161,7 +161,6 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   const auto expires = [](const ElementChange& change) { return change.expires_at_ms != 0; };
   if (std::any_of(changes.begin(), changes.end(), expires)) rewind_part_expiry(store_);
   CollectionHead head = parse_collection(present)->head;
-  terms_.keeps_dead = store_.shared().keeps_dead_parts();
   Parts parts(store_, owner_);
   if (parts.summary().floor != head.floor()) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
@@ -193,7 +192,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     if (!after) continue;
     ++changed;
     if (after->empty()) {
-      parts.remove_element(at, change.name, terms_.version.stamp, &head);
+      parts.remove(at, change.name, terms_.version.stamp);
     } else if (const RowView row = *decode_row(*after);
                is_counter(row.kind) && row.version.stamp <= parts.summary().restamp_floor) {
       parts.write(at, change.name, renew_row(row, terms_.version));  // or restamping never ends
@@ -202,7 +201,6 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     }
   }
   parts.save();
-  terms_.keeps_dead = terms_.is_linked;
   if (changed == 0) return 0;
   if (parts.summary().listed == 0 && !terms_.is_linked) {
     store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
@@ -220,7 +218,7 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
   if (made.living == 0) return false;
   if (expires_at_ms != 0) {
     made.row =
-        expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_log);
+        expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.is_merged);
   }
   if (is_one_row(store_.shared(), at_, {owner_.kind, made.count, made.row.size()}, std::nullopt)) {
     store_.write_encoded(at_, made.row);
@@ -268,7 +266,7 @@ Version CollectionWriter::replace_head(uint64_t expires_at_ms) {
   head.spread = terms_.version.stamp;
   head.expires_at_ms = expires_at_ms;
   if (expires_at_ms != 0) head.expiry_version = terms_.version;
-  if (terms_.has_log) head.see(terms_.version);
+  if (terms_.is_merged) head.see(terms_.version);
   std::string row;
   CollectionBuilder().finish(owner_.kind, terms_.version, std::move(head), &row);
   store_.write_encoded(at_, row);
@@ -300,7 +298,8 @@ void CollectionWriter::spread(RowView row, Version min_version) {
     // Parts of a deleted value are left, and its tombstone was gone when this one began.
     const Version version{store_.stamp_above(std::max(dead.stamp, row.version.stamp)),
                           terms_.version.writer};
-    renewed = renew_collection(row, version, dead, key_expiry(row), terms_.now_ms, terms_.has_log);
+    renewed =
+        renew_collection(row, version, dead, key_expiry(row), terms_.now_ms, terms_.is_merged);
     row = *decode_row(renewed);
   }
   CollectionView view = *parse_collection(row);

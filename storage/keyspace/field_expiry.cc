@@ -41,9 +41,7 @@ void index_small_hash(TickStore& store, const Overlay::Entry& entry) {
   const TickRows::UseDisk disk(rows);
   const std::string_view row_key = entry.current->key();
   const ExpiryWatermark drained = part_watermark(rows);
-  // A tick that follows the log has no time of its own, and may drop a field before the replica has drained it.
-  const uint64_t now_ms =
-      std::max(store.expiry().now_ms(), rows.follows_log() ? store.shared().clock.wall_ms() : 0);
+  const uint64_t now_ms = store.expiry().now_ms();
   bool has_expired = false;
   for (const uint64_t time_ms : old_times) {
     if (std::ranges::binary_search(new_times, time_ms)) continue;

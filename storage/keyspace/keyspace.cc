@@ -18,6 +18,7 @@
 #include "storage/keyspace/store_home.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/keyspace/stored_state.h"
+#include "storage/keyspace/tick.h"
 #include "storage/migrate/store_migration.h"
 
 namespace syntropy {
@@ -36,16 +37,16 @@ Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const Keysp
   shared_.fields = std::make_shared<FieldCounts>(options.databases);
   shared_.slots = std::make_shared<DatabaseSlots>(options.databases, /*is_store_empty=*/false);
   shared_.part_limits = options.part_limits;
-  shared_.log_options = options.log;
+  shared_.site_log.set_options(options.log);
 }
 
 Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, PurgePolicy& purge,
                                                  const KeyspaceOptions& options) {
   if (Status migrated = migrate_store(engine); !migrated.ok()) return migrated;
-  Result<bool> was_replicated = ReplicationLog::exists(engine);
-  if (!was_replicated.ok()) return was_replicated.status();
-  const bool replicated = options.replicated || *was_replicated;
-  Result<WriterId> writer = claim_writer_id(engine, options.new_writer_id, replicated);
+  const Result<DeadRows> dead_rows = read_dead_rows(engine);
+  if (!dead_rows.ok()) return dead_rows.status();
+  Result<WriterId> writer = claim_writer_id(engine, options.new_writer_id,
+                                            options.is_site || *dead_rows == DeadRows::kKept);
   if (!writer.ok()) return writer.status();
   Result<uint64_t> promised = read_number(engine, promise_record_key());
   if (!promised.ok()) return promised.status();
@@ -59,13 +60,17 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   if (log.role != LogRole::kAlone) shared.member_log = engine.log();
   shared.is_follower = log.role == LogRole::kFollower;
   if (shared.is_follower) shared.cache.clear();  // so a replay finds it unused
-  if (replicated || shared.is_follower) shared.writer.stop_writing();
-  if (replicated && !log.is_installing) {
-    if (Status opened = shared.open_log(); !opened.ok()) return opened;
-    if (!shared.is_follower) shared.expiry.role = ExpiryRole::kUnknown;
+  if (shared.is_follower) {
+    shared.writer.stop_writing();
+  } else if (engine.log() != nullptr) {
+    // A store that is opened read-only may have no lineage.
+    const History history = engine.log()->position().history;
+    if (!history.empty()) shared.site_log.begin_lineage(history.back().id);
   }
   if (Status loaded = load_state(shared); !loaded.ok()) return loaded;
   shared.fields->count_some(shared);
+  if (!options.is_site || shared.is_follower) return keyspace;
+  if (Status become = keyspace->become_site(); !become.ok()) return become;
   return keyspace;
 }
 
@@ -117,29 +122,37 @@ RowRef Keyspace::cached_row(std::string_view row_key) {
   return shared_.cache.peek_shown(XXH3_64bits(row_key.data(), row_key.size()), row_key);
 }
 
-Status Keyspace::start_replication(const ReplicationLogOptions& options, const LineageId& first) {
-  const std::lock_guard lock(shared_.lock);
-  if (shared_.has_log()) return {};
-  Result<std::unique_ptr<ReplicationLog>> log =
-      ReplicationLog::open(shared_.engine, shared_.writer, options);
-  if (!log.ok()) return log.status();
-  LogPosition position;
-  position.begin_lineage(first);
-  if (Status begun = (*log)->begin_writing(shared_.engine, position); !begun.ok()) return begun;
-  // The replies of a member wait for offsets of the engine's log.
-  if (const CommitLog* const member_log = shared_.member_log.load()) {
-    const LogPosition own = member_log->position();
-    shared_.writer.begin_writing(own.history.back().id, own.offset);
-  }
-  shared_.owned_log = std::move(*log);
-  shared_.log.store(shared_.owned_log.get(), std::memory_order_release);
-  shared_.expiry.role = ExpiryRole::kWriter;
-  // The cache may hold dead rows that compaction has dropped, and dead rows are covered from here on. A cache
-  // that has never been used keeps its knowledge of which rows are absent.
-  const RowCacheStats cached = shared_.cache.stats();
-  if (cached.rows + cached.ghosts + cached.misses != 0) shared_.cache.clear();
-  shared_.listeners.reset_rows(KilledRows::kSome);
+Status Keyspace::become_site() {
+  Tick tick(*this);
+  tick.begin_command(shared_.clock.wall_ms(), ReadTier::kDisk);
+  tick.begin_write();
+  if (!covers_dead_rows() || shared_.dead_row_change.is_due) tick.store_dead_rows(DeadRows::kKept);
+  return tick.commit();
+}
+
+Status Keyspace::pause_writes(bool paused) {
+  const std::scoped_lock lock(shared_.lock);
+  if (paused && !shared_.writer.is_writer()) return shared_.writer.check();
+  shared_.writer.set_paused(paused);
   return {};
+}
+
+void Keyspace::fence(uint64_t generation) {
+  const std::scoped_lock lock(shared_.lock);
+  shared_.writer.fence(generation);
+}
+
+Status Keyspace::hold_writes(uint64_t generation) {
+  const std::scoped_lock lock(shared_.lock);
+  if (!shared_.writer.is_writer()) return shared_.writer.check();
+  shared_.writer.fence(generation);
+  shared_.writer.set_only_judged(true);
+  return {};
+}
+
+void Keyspace::release_writes() {
+  const std::scoped_lock lock(shared_.lock);
+  shared_.writer.set_only_judged(false);
 }
 
 RowCoverage Keyspace::coverage() {

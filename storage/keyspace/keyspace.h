@@ -15,16 +15,14 @@
 // A clock that was ahead. When the clock turns out to be behind the watermark, that goes back to it,
 // and how far it had been stays known as the *overrun*, until the clock has passed it. Of the rows
 // that expire in between, those in the expiry index are newer than that and live as long as they say.
-// The others were drained before their time, and who drained them decides. The writer has told its
-// clients that they have expired: they stay dead, and expire_due() writes that they are, so that all
-// replicas hear of it. On a node that follows another one they are alive as long as that one doesn't
-// say so, and expire_due() counts them again. The leader of a shard without tombstones writes nothing, and keeps
-// the overrun until the clock has passed it: its own compaction may have dropped rows that a follower still has.
+// The others were drained before their time. Clients were told that they have expired, so they stay dead, and
+// expire_due() writes that they are. At a linked site it counts them again instead, because one wrong clock must
+// not delete keys at all sites. The leader of a shard that is no site writes nothing, and keeps the overrun until
+// the clock has passed it: its own compaction may have dropped rows that a follower still has.
 //
-// Purging. Where other nodes hold copies, dead rows stay until the layer above has proved that all
-// replicas hold them; then RowPurger::purge_row() removes them for good. The *purge watermark* is a
-// stamp: rows that died at or before it may have been removed, here and by whoever holds the same
-// one.
+// Purging. At a site, dead rows stay until the layer above has proved that all sites hold them; then
+// RowPurger::purge_row() removes them for good. The *purge watermark* is a stamp: rows that died at or before it
+// may have been removed. Every other store, also in a shard, leaves its dead rows to compaction (purge.h).
 //
 // Invariants
 //   1. The counts equal the live rows plus the expired ones behind the watermark, after any crash; an
@@ -55,7 +53,7 @@
 #include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/shared_state.h"
-#include "storage/log/replication_log.h"
+#include "storage/log/site_log.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
@@ -65,17 +63,13 @@ struct KeyspaceOptions {
   size_t row_cache_bytes = size_t{128} << 20;  // 0: none
   uint64_t hash_seed = 0;  // random and secret, if clients choose the keys (cache/ghost_rows.h)
   uint64_t max_clock_drift_ms = 60'000;        // storage/base/hlc.h
-  /// For a directory that has none yet, and see `replicated`. Random; not 0.
+  /// For a directory that has none yet, and for a site whose last stop was not clean (store_home.h). Random; not 0.
   WriterId new_writer_id = 0;
-  /// Other nodes hold copies of the rows: the keyspace keeps a replication log. A store that once
-  /// was replicated is so for good, whatever this says. A start that wasn't preceded by
-  /// mark_clean() then takes the new writer id: what the loss of power took from this node may live
-  /// on elsewhere, and a counter's total that goes on from an older one in the same name would
-  /// replace the newer.
-  bool replicated = false;
+  /// Keyspace::open() calls become_site(), unless the store is a follower.
+  bool is_site = false;
   /// The node is in no cluster or replica set, so its clock may go back (VersionClock::promise()).
   bool is_alone = false;
-  ReplicationLogOptions log;
+  SiteLogOptions log;
   PartLimits part_limits;
 };
 
@@ -100,8 +94,22 @@ class Keyspace {
   /// Whether the store replays the log of its shard's leader. Then every commit of a write is refused, and no read
   /// writes: expired keys stay counted until the leader's log drains them.
   bool is_follower() const { return shared_.is_follower; }
+  /// Whether the store is a shard's leader or follower. Its position is that of engine().log().
+  bool is_member() const { return shared_.member_log != nullptr; }
   /// Whether ticks may change rows.
   WriterRole& writer_role() { return shared_.writer; }
+
+  // These four wait for the commit that is under way. The caller holds no tick's lock.
+
+  /// WriterRole::set_paused(). While paused, the log grows only by commits that change no row. kUnavailable:
+  /// `paused` is true, and this node doesn't write.
+  Status pause_writes(bool paused);
+  /// WriterRole::fence().
+  void fence(uint64_t generation);
+  /// fence(), and WriterRole::set_only_judged() until release_writes() or a change of roles. kUnavailable: this
+  /// node doesn't write.
+  Status hold_writes(uint64_t generation);
+  void release_writes();
 
   uint32_t databases() const { return shared_.databases.count; }
   /// Which rows listeners are told of, as of now.
@@ -123,9 +131,6 @@ class Keyspace {
 
   /// Until then (Unix time) rows may have been drained before their time; 0: none were.
   uint64_t overrun_ms() const { return shared_.expiry.overrun_ms.load(); }
-  /// True: another node has been proved to have all rows of some slots, and is about to own them. Then
-  /// a writer leaves an overrun unsettled, because that node would not get the tombstones. Any thread.
-  void set_gives_slots(bool gives) { shared_.expiry.gives_slots = gives; }
 
   /// Lets compaction remove what was flushed or drained: makes durable first what says so, because
   /// a removal is for good. It does nothing while a snapshot from before is open, or until the shard has
@@ -140,8 +145,8 @@ class Keyspace {
   HlcStamp purged_up_to(uint16_t slot) const {
     return site().is_linked() ? site().watermark(slot) : purged_up_to();
   }
-  /// A key without a row may have been there until this stamp. Removed elements raise the watermark
-  /// of a shard all the time, but not this stamp.
+  /// A key without a row may have been there until this stamp. Purged elements raise the watermark,
+  /// but not this stamp. Only a site purges.
   HlcStamp purged_keys_up_to() const {
     return std::min(purged_up_to(), shared_.databases.purged_keys_up_to.load());
   }
@@ -158,15 +163,21 @@ class Keyspace {
   /// knows by that how far it is ahead.
   void refresh_clock();
 
-  /// Null when the store isn't replicated. Until LogApplier::begin_lineage() makes it the writer, a
-  /// replicated keyspace refuses to commit changes of rows.
-  ReplicationLog* replication_log() const { return shared_.log.load(std::memory_order_acquire); }
+  /// What this node commits, for the links to other sites. It grows only while this node writes a linked store.
+  SiteLog& site_log() { return shared_.site_log; }
   /// The last lineage in which this node has answered a write early (Tick::note_early_reply()). It is stored
   /// with that write. None: there was no such write.
   LineageId early_reply_lineage() const { return shared_.writer.early_reply_lineage(); }
-  /// Makes a store that isn't replicated one that is, and the writer of a first lineage; nothing if
-  /// it is one. On an error it isn't.
-  Status start_replication(const ReplicationLogOptions& options, const LineageId& first);
+  /// From now on the store keeps its dead rows, as it does by itself from the commit that stores a list of sites.
+  /// Without such a list, it becomes a standalone store again after its next start or promotion. The caller holds
+  /// no tick's lock. Errors as Tick::commit(); nothing has changed then.
+  Status become_site();
+  /// What the owner of the PurgePolicy sets after open(). The keyspace makes all later changes itself.
+  PurgePolicy::Mode purge_mode() const {
+    return shared_.dead_rows == DeadRows::kDropped && shared_.records == RecordsState::kLoaded
+               ? PurgePolicy::Mode::kImmediate
+               : PurgePolicy::Mode::kNever;
+  }
 
   /// Who follows the commits, and what ticks have to collect for them.
   CommitListeners& listeners() { return shared_.listeners; }
@@ -182,16 +193,14 @@ class Keyspace {
   }
   /// The physical number of each database. Call it under the lock, as from freeze().
   std::vector<uint16_t> database_mapping() const { return shared_.databases.mapping(); }
-  /// What is covered (storage/keyspace/commit/row_changes.h).
-  bool covers_dead_rows() const { return replication_log() != nullptr; }
+  /// Whether the store keeps dead rows, as a site does. They are covered then (commit/row_changes.h).
+  bool covers_dead_rows() const { return shared_.keeps_dead_rows(); }
 
   /// The last call before a shutdown: makes everything durable and notes that nothing was lost.
   Status mark_clean();
 
   KeyspaceStats stats() const;
   void set_row_cache_bytes(size_t bytes) { shared_.cache.set_capacity(bytes); }
-  /// Rows are lost from the engine for good, so no write may count on what the cache remembers of them.
-  void drop_ghosts() { shared_.cache.drop_ghosts(); }
   Engine& engine() { return shared_.engine; }
   Clock& clock() const { return shared_.clock; }
   FeedBoard& feeds() { return shared_.feeds; }

@@ -55,7 +55,9 @@ bool PurgePolicy::may_drop(std::string_view key, std::string_view value) const {
   const Life life = life_of(*row, flush_stamps_[db].load(std::memory_order_relaxed), [&] {
     return row->expired(drained_watermark_ms_.load(std::memory_order_relaxed));
   });
-  return !is_covered(life, mode() == Mode::kNever, key);
+  const bool drops = !is_covered(life, mode() == Mode::kNever, key);
+  if (drops && !has_subkey(key)) dropped_.note_dropped(key, row->version.stamp);
+  return drops;
 }
 
 void PurgePolicy::set_drained_watermark(uint64_t expires_at_ms) {

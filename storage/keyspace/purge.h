@@ -1,10 +1,9 @@
 // PurgePolicy: which dead rows may be removed for good when the engine compacts.
 //
-// A tombstone has to stay as long as another replica may still hold the row that it deletes. A node
-// without peers has nobody to tell, so its dead rows may go at once (kImmediate). Of one with peers
-// (kNever) those rows alone may go that a flush has killed: no merge takes them in where the stamp
-// is known, and before it comes they are as good as any. The rest is removed by proof, through the
-// log (RowPurger::purge_row()).
+// A tombstone has to stay as long as another site may still hold the row that it deletes. A store that is
+// no site has nobody to tell, so its dead rows may go at once (kImmediate). Of a site (kNever) those rows
+// alone may go that a flush has killed: no merge takes them in where the stamp is known. The rest is removed by
+// proof (RowPurger::purge_row()).
 //
 // What counts as dead:
 //   1. tombstones;
@@ -32,6 +31,7 @@
 #include <string_view>
 
 #include "storage/engine/engine.h"
+#include "storage/keyspace/space/dropped_keys.h"
 #include "storage/row/version.h"
 
 namespace syntropy {
@@ -39,8 +39,8 @@ namespace syntropy {
 class PurgePolicy final : public PurgeFilter {
  public:
   enum class Mode {
-    kNever,      // dead rows stay, but for flushed ones; nodes with peers
-    kImmediate,  // dead rows go with the next compaction that meets them; nodes without peers
+    kNever,      // dead rows stay, but for flushed ones; sites
+    kImmediate,  // dead rows go with the next compaction that meets them; all other stores
   };
 
   explicit PurgePolicy(Mode mode);
@@ -60,6 +60,9 @@ class PurgePolicy final : public PurgeFilter {
   /// The store has forgotten all flushes, with its rows.
   void forget_flush_stamps();
 
+  /// What WATCH has to know of the keys that may_drop() has let go.
+  DroppedKeys& dropped_keys() const { return dropped_; }
+
   /// While true, nothing may go, whatever the mode.
   void set_suspended(bool suspended) { is_suspended_.store(suspended); }
 
@@ -67,6 +70,7 @@ class PurgePolicy final : public PurgeFilter {
   Mode mode() const { return mode_.load(std::memory_order_relaxed); }
 
  private:
+  mutable DroppedKeys dropped_;
   std::atomic<Mode> mode_;
   std::atomic<bool> is_suspended_{false};
   std::atomic<uint64_t> drained_watermark_ms_{0};

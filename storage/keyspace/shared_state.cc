@@ -25,18 +25,26 @@ Status SharedState::check_readable() const {
   return {};
 }
 
-Status SharedState::open_log() {
-  Result<std::unique_ptr<ReplicationLog>> opened =
-      ReplicationLog::open(engine, writer, log_options);
-  if (!opened.ok()) return opened.status();
-  owned_log = *std::move(opened);
-  log.store(owned_log.get(), std::memory_order_release);
-  return {};
+void SharedState::set_dead_rows(DeadRows to) {
+  const bool kept = keeps_dead_rows();
+  const DeadRows from = dead_rows.exchange(to);
+  if (to != DeadRows::kDropped) {
+    unsettled.keep_dead_rows();
+  } else if (from != to) {
+    unsettled.note_dead_rows_may_go();
+  }
+  if (kept == keeps_dead_rows()) return;
+  // The cache may hold dead rows that compaction has dropped, and dead rows may be covered from here on. A cache
+  // that has never been used keeps its knowledge of which rows are absent.
+  const RowCacheStats cached = cache.stats();
+  if (cached.rows + cached.ghosts + cached.misses != 0) cache.clear();
+  // A follower's trees learn it from the marks of the next commit.
+  if (!is_follower) listeners.reset_rows(KilledRows::kSome);
 }
 
 RowCoverage SharedState::coverage() const {
   RowCoverage now;
-  now.dead_rows = has_log();
+  now.dead_rows = keeps_dead_rows();
   for (uint32_t db = 0; db < databases.count; ++db) {
     now.flush_stamps.push_back(databases.at[db].flush_stamp.load());
   }

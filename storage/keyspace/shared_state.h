@@ -27,7 +27,7 @@
 #include "storage/keyspace/space/dead_space.h"
 #include "storage/keyspace/space/unsettled_purge.h"
 #include "storage/keyspace/version_clock.h"
-#include "storage/log/replication_log.h"
+#include "storage/log/site_log.h"
 #include "storage/log/writer_role.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_records.h"
@@ -67,10 +67,6 @@ struct CommittedDatabases {
   std::atomic<uint64_t> library_epoch{0};
 };
 
-/// Whether this node decides what has expired. Not known between the start and the first lineage.
-/// A store that replays its leader's log judges rows as that leader does, so it counts as kWriter.
-enum class ExpiryRole : uint8_t { kUnknown, kWriter, kFollower };
-
 struct CommittedExpiry {
   void set_overrun(const Overrun& to);
 
@@ -84,9 +80,7 @@ struct CommittedExpiry {
   std::atomic<uint64_t> watermark_ms{0};     // watermark.expires_at_ms, without the lock
   std::atomic<uint64_t> overrun_ms{0};       // overrun.until_ms, and...
   std::atomic<bool> overrun_returns{false};  // ...overrun.returns, without the lock
-  std::atomic<ExpiryRole> role{ExpiryRole::kWriter};
-  std::atomic<bool> gives_slots{false};   // Keyspace::set_gives_slots()
-  std::atomic<uint64_t> expired_keys{0};  // since the start
+  std::atomic<uint64_t> expired_keys{0};     // since the start
 };
 
 /// When a value is kept in parts (storage/row/part.h). Nodes need not agree on these.
@@ -171,22 +165,30 @@ enum class RecordsState : uint8_t {
   kUnloaded,    // a record could not be read
 };
 
+/// What becomes of deleted and drained rows. The meta record `dead-rows` has the number as its one byte.
+enum class DeadRows : uint8_t {
+  kDropped = 0,  // compaction takes them; there is no record
+  kKept = 1,     // other sites have to hear of them, so they are purged by proof
+  kLeaving = 2,  // as kDropped, but compaction waits for storage/upkeep/dead_row_change.h
+};
+
+struct DeadRowChange {
+  /// DeadRows may not be what the store needs, or the store has records of versions 1.x.
+  std::atomic<bool> is_due{false};
+  std::string next_summary;  // where the pass goes on; empty: at its beginning
+};
+
 struct SharedState {
   /// Ok, or kUnavailable with a text for the client: no key may be read now.
   Status check_readable() const;
   /// Whether a tick may take expired keys out of the counts. A paused leader's log must stand still.
   bool may_drain() const { return !is_follower && (member_log == nullptr || !writer.is_paused()); }
-  /// Opens `log` with `log_options`, where the records say that it stands. Errors as ReplicationLog::open().
-  Status open_log();
-  /// Whether other nodes may hold the same rows, and so have to hear of deleted keys.
-  bool has_log() const { return log.load(std::memory_order_acquire) != nullptr; }
-  /// Whether a removed element of a spread collection leaves a tombstone. A linked site needs it, to tell
-  /// which of two writes was the later one. Elsewhere the element is purged at once, unless a replica
-  /// copies. That replica must put off each purge until its copy ends, and would hold all of them in memory.
-  bool keeps_dead_parts() const {
-    const ReplicationLog* const own_log = log.load(std::memory_order_acquire);
-    return own_log != nullptr && (site.is_linked() || own_log->whole_rows_up_to() != 0);
+  /// Whether other sites may hold the same rows, and so have to hear of deleted keys.
+  bool keeps_dead_rows() const {
+    return dead_rows.load(std::memory_order_acquire) == DeadRows::kKept;
   }
+  /// Also tells the purge policy, the cache, and on a writer the listeners.
+  void set_dead_rows(DeadRows to);
   /// Needs `lock`, shared or exclusive.
   RowCoverage coverage() const;
   /// Engine::snapshot(), from which no compaction removes what is flushed or expires later. Needs
@@ -214,9 +216,9 @@ struct SharedState {
   std::atomic<CommitLog*> member_log{nullptr};  // the engine's log; null while that is alone
   std::atomic<bool> is_follower{false};         // member_log is one, so no tick commits
   WriterRole writer{};
-  std::atomic<ReplicationLog*> log{nullptr};    // null: the store isn't replicated
-  std::unique_ptr<ReplicationLog> owned_log{};  // that `log` points to
-  ReplicationLogOptions log_options{};
+  std::atomic<DeadRows> dead_rows{DeadRows::kDropped};
+  DeadRowChange dead_row_change{};
+  SiteLog site_log{};
   KeyInterest interest{};
   std::shared_ptr<KeyUses> uses{};  // these five are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};

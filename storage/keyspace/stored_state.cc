@@ -15,6 +15,7 @@
 #include "storage/keyspace/space/database_slots.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
+#include "storage/migrate/replication_records.h"
 #include "storage/migrate/store_migration.h"
 #include "storage/row/local_keys.h"
 
@@ -162,13 +163,29 @@ Status load_has_parts(SharedState& shared) {
   return has_parts.status();
 }
 
-// The leader has begun to keep dead rows, so compaction must leave them here too.
-Status load_row_log(SharedState& shared) {
-  if (shared.has_log()) return {};
-  const Result<bool> exists = ReplicationLog::exists(shared.engine);
-  if (!exists.ok() || !*exists) return exists.status();
-  shared.purge.set_mode(PurgePolicy::Mode::kNever);
-  return shared.open_log();
+std::string dead_rows_record_key() { return meta_key("dead-rows"); }
+
+Status load_dead_rows(SharedState& shared) {
+  const Result<DeadRows> stored = read_dead_rows(shared.engine);
+  if (stored.ok()) shared.set_dead_rows(*stored);
+  return stored.status();
+}
+
+// After all records are loaded.
+Status plan_dead_row_change(SharedState& shared) {
+  const Result<bool> is_old = has_old_replication_records(shared.engine);
+  if (!is_old.ok()) return is_old.status();
+  const DeadRows wanted = shared.site.is_linked() ? DeadRows::kKept : DeadRows::kDropped;
+  shared.dead_row_change.next_summary.clear();
+  shared.dead_row_change.is_due = *is_old || shared.dead_rows != wanted;
+  // A restored site must not lose a tombstone before its record is written.
+  if (wanted == DeadRows::kKept) shared.set_dead_rows(wanted);
+  // A truncation or an install has taken back the note that they may go.
+  if (shared.dead_rows == DeadRows::kDropped && shared.member_log != nullptr &&
+      shared.purge.mode() == PurgePolicy::Mode::kNever) {
+    shared.unsettled.note_dead_rows_may_go();
+  }
+  return {};
 }
 
 Status load_early_reply(SharedState& shared) {
@@ -214,7 +231,7 @@ StateRecord meta_record_of(std::string_view key) {
                                  Named{databases_record_key(), StateRecord::kDatabaseMap},
                                  Named{purged_record_key(), StateRecord::kPurged},
                                  Named{parts_record_key(), StateRecord::kParts},
-                                 Named{log_history_record_key(), StateRecord::kRowLog},
+                                 Named{dead_rows_record_key(), StateRecord::kDeadRows},
                                  Named{early_reply_record_key(), StateRecord::kEarlyReply}};
   if (key.starts_with(kCounts)) return StateRecord::kCount;
   if (key.starts_with(kFlushes)) return StateRecord::kFlush;
@@ -226,6 +243,29 @@ StateRecord meta_record_of(std::string_view key) {
 
 }  // namespace
 
+Result<DeadRows> read_dead_rows(Engine& engine) {
+  const Result<std::optional<std::string>> record = read_record(engine, dead_rows_record_key());
+  if (!record.ok()) return record.status();
+  if (!record->has_value()) {
+    const Result<bool> is_old = has_old_replication_records(engine);
+    if (!is_old.ok()) return is_old.status();
+    return *is_old ? DeadRows::kKept : DeadRows::kDropped;
+  }
+  for (const DeadRows known : {DeadRows::kKept, DeadRows::kLeaving}) {
+    if (*record == std::string(1, static_cast<char>(known))) return known;
+  }
+  return Status::corruption("the record 'dead-rows' is ill-formed");
+}
+
+void stage_dead_rows(DeadRows dead_rows, EngineBatch& batch) {
+  if (dead_rows == DeadRows::kDropped) {
+    batch.erase(dead_rows_record_key());
+  } else {
+    batch.put(dead_rows_record_key(), std::string(1, static_cast<char>(dead_rows)));
+  }
+  erase_old_replication_records(batch);
+}
+
 Status load_state(SharedState& shared) {
   const CommitLog* const log = shared.member_log.load();
   const bool is_installing = log != nullptr && log->state().is_installing;
@@ -235,9 +275,9 @@ Status load_state(SharedState& shared) {
     shared.records = RecordsState::kInstalling;
     return {};
   }
-  for (const auto load :
-       {load_clock, load_purged, load_has_parts, load_row_log, load_early_reply, load_all_counts,
-        load_all_flushes, load_database_map, load_expiry, load_site, load_feeds, load_spools}) {
+  for (const auto load : {load_clock, load_purged, load_has_parts, load_dead_rows, load_early_reply,
+                          load_all_counts, load_all_flushes, load_database_map, load_expiry,
+                          load_site, load_feeds, load_spools, plan_dead_row_change}) {
     if (Status loaded = load(shared); !loaded.ok()) {
       shared.records = RecordsState::kUnloaded;
       return loaded;
@@ -282,8 +322,8 @@ Status load_state_record(SharedState& shared, std::string_view key) {
       return load_purged(shared);
     case StateRecord::kParts:
       return load_has_parts(shared);
-    case StateRecord::kRowLog:
-      return load_row_log(shared);
+    case StateRecord::kDeadRows:
+      return load_dead_rows(shared);
     case StateRecord::kEarlyReply:
       return load_early_reply(shared);
     case StateRecord::kSiteList:

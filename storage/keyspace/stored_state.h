@@ -6,7 +6,7 @@
 //   watermark, overrun                       CommittedExpiry, and the watermark of the purge policy
 //   clock, ahead                             VersionClock
 //   purged, parts                            the purge watermark, CommittedParts
-//   replication/history                      the ReplicationLog exists
+//   dead-rows                                DeadRows, and the mode of the purge policy
 //   replication/early-reply                  WriterRole
 //   the list of sites and their marks        SiteState
 //   the definition of a feed                 FeedBoard
@@ -25,7 +25,16 @@
 
 namespace syntropy {
 
+class Engine;
+class EngineBatch;
 struct SharedState;
+enum class DeadRows : uint8_t;
+
+/// A store that has the replication log's records of versions 1.x keeps dead rows. Errors are the engine's, or
+/// kCorruption.
+Result<DeadRows> read_dead_rows(Engine& engine);
+/// Also erases those old records.
+void stage_dead_rows(DeadRows dead_rows, EngineBatch& batch);
 
 /// Loads all of it, and sets SharedState::records. The row cache must not hold a row that the engine lacks.
 /// Errors are the engine's, kCorruption, or kInvalidArgument: the records need more databases.
@@ -41,7 +50,7 @@ enum class StateRecord : uint8_t {
   kOverrun,
   kPurged,
   kParts,
-  kRowLog,
+  kDeadRows,
   kEarlyReply,
   kSiteList,
   kSiteMarks,

@@ -163,6 +163,7 @@ Status Tick::commit() {
   feeds_.clear();
   const bool writes = lock_.is_exclusive() && has_writes();
   const Result<bool> logged = writes ? commit_.write() : false;
+  log_end_ = writes && logged.ok() ? commit_.log_end() : 0;
   if (!key_changes().empty()) {
     if (!writes) {
       const CommitView view(this, store_);

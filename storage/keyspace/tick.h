@@ -52,7 +52,6 @@
 #include "storage/keyspace/spool/key_lock_check.h"
 #include "storage/keyspace/spool/long_command.h"
 #include "storage/keyspace/tick_store.h"
-#include "storage/log/replication_log.h"
 #include "storage/row/collection_edit.h"
 #include "storage/row/row.h"
 
@@ -283,20 +282,21 @@ class Tick {
 
   // --- the end -----------------------------------------------------------------------------------
 
-  /// Says what commit() does to the replication log, instead of appending what the tick changes.
-  /// The store must have one. Before what the tick changes. For LogApplier (storage/merge/log_applier.h).
-  void change_log(LogChange change) { commit_.change_log(std::move(change)); }
+  /// Has commit() store what becomes of dead rows. For storage/ alone, after begin_write().
+  void store_dead_rows(DeadRows dead_rows) { commit_.store_dead_rows(dead_rows); }
   /// Says that a write is answered before the replicas have it. Call it between commands, before the
   /// commit() that the reply waits for. Once in each lineage, that commit stores the lineage in the same
   /// write (Keyspace::early_reply_lineage()); the call then takes the lock as begin_write() does, and
-  /// has_writes() is true. A rollback doesn't take it back. Nothing happens unless this node writes a log.
+  /// has_writes() is true. A rollback doesn't take it back. Nothing happens unless this node leads a shard.
   void note_early_reply();
-  /// Writes the overlay to the engine, makes it visible to all, releases the lock. What it changed
-  /// is in the replication log, if the store keeps one, with the same write. On an error (of the
+  /// Writes the overlay to the engine, makes it visible to all, releases the lock.
+  /// On an error (of the
   /// engine, or kUnavailable: this node follows another one) nothing was written, and every reply
   /// that touched_uncommitted() must be replaced by it. Ok doesn't say yet that it is stored
   /// (Engine::write()): Durability::finish_tick() does.
   Status commit();
+  /// Where the tick's last commit() ends in the engine's log. 0: it wrote nothing.
+  uint64_t log_end() const { return log_end_; }
   bool has_writes() const { return commit_.has_writes(); }
   /// Before commit(): if the tick has only made keys and deleted them again, and no other node or
   /// listener has to hear of that, nothing will be written. WATCH doesn't see those keys then.
@@ -354,6 +354,7 @@ class Tick {
   TickLock lock_{shared_.lock};
   KeyLockCheck key_locks_{store_, lock_};
   LongCommand long_command_{store_, lock_, key_locks_};
+  uint64_t log_end_ = 0;
   bool notes_expired_ = false;
   std::vector<std::pair<std::string, RowRef>> expired_;  // by row key, as they were found
 

@@ -66,7 +66,7 @@ bool TickExpiry::drained_early(const RowView& row, std::string_view row_key) {
 
 bool TickExpiry::stays_dead(const RowView& row, std::string_view row_key) {
   if (row.expires_at_ms == 0 || row.expires_at_ms > overrun().until_ms) return false;
-  if (overrun().returns || shared_.expiry.role == ExpiryRole::kFollower) return false;
+  if (overrun().returns) return false;
   const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
   return rows_.overlay().find(hash, row_key) == nullptr && !is_indexed(row.expires_at_ms, row_key);
 }
@@ -105,10 +105,10 @@ Status TickExpiry::drain_due(uint64_t limit) {
     if (now_ms_ > overrun_.until_ms) overrun_ = {};
   }
   // Compaction drops only the rows before the watermark's millisecond. Many keys may share that one,
-  // and no later expiry may come. A replicated store purges them by proof.
+  // and no later expiry may come. A site purges them by proof.
   const bool is_passed =
       all && !has_watermark_ && !from.row_key.empty() && now_ms_ > from.expires_at_ms;
-  if (is_passed && !shared_.has_log() && shared_.engine.health().ok())
+  if (is_passed && !shared_.keeps_dead_rows() && shared_.engine.health().ok())
     move_watermark({from.expires_at_ms + 1, {}});
   return index->status();
 }
@@ -125,8 +125,8 @@ void TickExpiry::settle_up_to(std::string row_key, const Overrun& overrun) {
 }
 
 void TickExpiry::save(EngineBatch& batch) const {
-  // In a replicated store an expired row stays until it is purged, which counts as its deletion.
-  if (!drained_.empty() && !shared_.has_log())
+  // At a site an expired row stays until it is purged, which counts as its deletion.
+  if (!drained_.empty() && !shared_.keeps_dead_rows())
     shared_.dead_space.note_deleted(bytes_of_drained(drained_, rows_));
   for (const DueKey& due : drained_) {
     batch.erase(expiry_key(due.expires_at_ms, due.row_key));

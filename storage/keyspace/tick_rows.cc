@@ -81,13 +81,6 @@ inline RowRef TickRows::load_uncharged(uint64_t hash, std::string_view row_key, 
     return note_engine_read(std::move(row));
   }
   if (read.is(StatusCode::kNotFound)) return note_engine_read({});
-  // What this node follows says for itself which rows there are, so it goes on where a file is
-  // damaged. The row that is replaced there stays in the trees and the counts until the file is mended
-  // (TreeVerifier::mend_leaf()).
-  if (read.is(StatusCode::kCorruption) && follows_log_ && is_row_key(row_key)) {
-    has_skipped_damage_ = true;
-    return RowRef();
-  }
   *known = false;
   if (read.is(StatusCode::kIncomplete)) {
     misses_.emplace_back(row_key);
@@ -287,7 +280,6 @@ void TickRows::clear() {
   overlay_.clear();
   records_.clear();
   logged_bytes_ = 0;
-  follows_log_ = has_skipped_damage_ = false;
   forget_located();
   located_.row = RowRef();
 }

@@ -42,11 +42,6 @@ class TickRows {
 
   /// Forgets the previous command's misses, error and pinned rows.
   void begin_command(ReadTier tier);
-  /// Whether the tick does what another node's log says. That one decides which rows there are.
-  bool follows_log() const { return follows_log_; }
-  void follow_log() { follows_log_ = true; }
-  /// Whether such a tick has taken a row for absent because its file is damaged.
-  bool has_skipped_damage() const { return has_skipped_damage_; }
 
   /// Finds a row. A command reads a key and then writes it, so the last place is remembered. The
   /// reference is valid until the next call.
@@ -79,7 +74,7 @@ class TickRows {
   void set_block(RowPlace& at, Overlay::Entry fresh, RowRef row, HlcStamp removed_up_to = 0);
   Overlay& overlay() { return overlay_; }
   const Overlay& overlay() const { return overlay_; }
-  /// Bytes that the commit will put into the replication log, though no overlay has them.
+  /// Bytes that the commit will put into the site's log, though no overlay has them.
   size_t logged_bytes() const { return logged_bytes_; }
   void set_logged_bytes(size_t bytes) { logged_bytes_ = bytes; }
   size_t pending_bytes() const { return overlay_.bytes() + records_.bytes() + logged_bytes_; }
@@ -212,8 +207,6 @@ class TickRows {
   size_t logged_bytes_ = 0;
   const EngineSnapshot* snapshot_ = nullptr;
   FrozenReads frozen_reads_ = FrozenReads::kStored;
-  bool follows_log_ = false;
-  bool has_skipped_damage_ = false;
   uint64_t epoch_ = 1;
   std::string scratch_;
   Charging* charging_ = nullptr;  // null: nobody pays

@@ -183,7 +183,7 @@ Version TickStore::next_version(const RowPlace& at, const RowView& replaced) {
   return Version{stamp_above(floor), shared_.versions.writer()};
 }
 
-// A counter that begins where no live row was gets a version that every replica would choose, so
+// A counter that begins where no live row was gets a version that every site would choose, so
 // that two that begin it apart from each other hold one counter, and not two of which one is lost.
 // It is above what was purged, or an old row that comes back with another node would replace it.
 Version TickStore::origin_version(const RowPlace& at) const {
@@ -251,7 +251,8 @@ void TickStore::splice_row(RowPlace& at, Splices splices, const NewMemo& memo) {
   const bool is_whole = row.value_bytes() < RowBlock::kMinPartialBytes;
   RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
-  if (block->is_partial() && !at.written && shared_.has_log() && !may_log_patch_of(row, at.db))
+  if (block->is_partial() && !at.written && shared_.site.is_linked() &&
+      !may_log_patch_of(row, at.db))
     rows_.set_logged_bytes(rows_.logged_bytes() + block->value_bytes());
   write_block(at, std::move(block));
 }
@@ -261,16 +262,9 @@ bool TickStore::may_log_patch_of(const RowBlock& base, uint16_t physical_db) con
   if (source_ == RowSource::kOtherNode) return false;
   if (base.is_ghost() || physical_db == kLibraryDb) return false;
   // Another site may have replaced the base, and ranges of bytes can't be merged.
-  if (shared_.site.is_linked() && !is_collection(peek_kind(base.leading_bytes()))) return false;
-  // A replica changes the rows that survive a flush before it reads the patches of that record. And
-  // each node removes flushed rows when it likes.
-  if (!databases_.changes().flush_stamp.empty()) return false;
+  if (!shared_.site.is_linked() || !is_collection(peek_kind(base.leading_bytes()))) return false;
   const Result<RowView> row = decode_row(base.value());
-  if (!row.ok() || row->version.stamp <= databases_.flush_stamp(physical_db)) return false;
-  const HlcStamp whole_up_to = shared_.log.load()->whole_rows_up_to();
-  if (whole_up_to == 0) return true;
-  const Result<HlcStamp> newest = newest_stamp_of(*row);
-  return newest.ok() && *newest > whole_up_to;
+  return row.ok() && row->version.stamp > databases_.flush_stamp(physical_db);
 }
 
 // Whether the commit finds all that it needs in the leading bytes.

@@ -126,7 +126,7 @@ class TickStore {
   enum class RowSource : uint8_t { kClients, kOtherNode, kOtherSite };
   void take_foreign_rows(RowSource source = RowSource::kOtherNode) { source_ = source; }
   RowSource source() const { return source_; }
-  /// Whether the commit may log a patch of that committed row. The store is replicated.
+  /// Whether the commit may log a patch of that committed row. Only a linked site does.
   bool may_log_patch_of(const RowBlock& base, uint16_t physical_db) const;
 
   /// Tells clients that wait for the key to look at it (KeyChanges::filled).

@@ -28,12 +28,12 @@ std::string_view write_expiring_head(const SharedState& shared, RowView row, Ver
                                      uint64_t expires_at_ms, std::string* head) {
   if (is_collection(row.kind)) {
     ExpiringHead changed =
-        expire_head(row, version, expires_at_ms, shared.has_log(), shared.site.is_linked());
+        expire_head(row, version, expires_at_ms, shared.keeps_dead_rows(), shared.site.is_linked());
     *head = std::move(changed.head);
     return changed.elements;
   }
-  // With other nodes, the expiry gets a version of its own, so that it undoes no write of theirs.
-  if (!shared.has_log()) row.version = version;
+  // With other sites, the expiry gets a version of its own, so that it undoes no write of theirs.
+  if (!shared.keeps_dead_rows()) row.version = version;
   head->clear();
   encode_row({row.kind, row.version, expires_at_ms, {}, version}, head);
   return row.payload;
@@ -364,7 +364,8 @@ void Tick::swap_dbs(uint16_t a, uint16_t b) {
   for (const uint16_t db : {a, b}) {
     if (a != b) feeds_.note_database(FeedNote::Kind::kReplaced, databases_.physical(db));
   }
-  if (shared_.has_log()) write_database_order(store_);
+  // By this row a site sends the order, and a watch that goes on at another member learns of the swap.
+  if (shared_.keeps_dead_rows() || shared_.member_log != nullptr) write_database_order(store_);
   ++key_changes_;
   rows_.forget_located();
   rows_.note_uncommitted();
@@ -386,7 +387,7 @@ uint64_t Tick::drain_expired(uint64_t limit) {
     // Any of them may be a stream, whose groups' clients wait no longer.
     for (const DueKey& due : expired) store_.note_filled(decode_row_key(due.row_key)->key);
   }
-  if (shared_.parts.any && !shared_.has_log()) {
+  if (shared_.parts.any && !shared_.keeps_dead_rows()) {
     // Compaction may take these rows from now on, so their parts must learn that they are dead.
     const TickRows::UseDisk disk(rows_);
     for (const DueKey& due : expired) {

@@ -3,7 +3,7 @@ syntropy_library(
   SOURCES backup_item.cc
           backup_patched_row.cc
           log_record.cc
-          replication_log.cc
+          site_log.cc
           writer_role.cc
   LINK syntropy_engine)
 syntropy_lump(syntropy_log 8)

@@ -181,7 +181,7 @@ class Element {
     if (expires_at_ms != 0 && expires_at_ms <= terms_.now_ms) return remove();
     std::string payload;
     RowView row = row_;
-    const bool keeps_version = row.kind == RowKind::kCounter || terms_.has_log;
+    const bool keeps_version = row.kind == RowKind::kCounter || terms_.is_merged;
     if (!keeps_version || !set_row_expiry(&row, terms_.version, expires_at_ms, &payload).ok()) {
       row = {row.kind, terms_.version, expires_at_ms, row.payload};
     }
@@ -240,7 +240,7 @@ void note_edit(const std::optional<RowView>& present, bool was_empty, const Edit
     head->expiry_version = terms.version;
     head->expires_at_ms = 0;
   }
-  if (terms.has_log) {
+  if (terms.is_merged) {
     if (present) head->see(present->version);
     head->see(terms.version);
     // What is settled all have seen, of whomever.
@@ -292,7 +292,7 @@ class Edit {
     const bool searches = index && changes.size() * kStepsPerSearch <= index.count();
     ElementReader reader(old_elements_);
     // Otherwise most elements are neither walked nor copied.
-    if (terms_.has_log || (changes.size() > 1 && !searches)) reader.prefetch();
+    if (terms_.is_merged || (changes.size() > 1 && !searches)) reader.prefetch();
     for (size_t i = 0; i < changes.size();) {
       const std::string_view name = change_at(i)->name;
       const std::string_view ahead = reader.rest();
@@ -324,7 +324,7 @@ class Edit {
     EditedCollection edited{{}, tally_.living - expired_, tally_.count, changed_};
     if (changed_ == 0) return edited;
     // A node that still has an older row learns from this that its elements were removed.
-    if (terms_.has_log) head_.purged = std::max(head_.purged, forgotten_);
+    if (terms_.is_merged) head_.purged = std::max(head_.purged, forgotten_);
     note_edit(present, living_before_ == 0, terms_, &head_);
     boost::container::small_vector<char, 192> head(max_head_bytes(head_),
                                                    boost::container::default_init);
@@ -444,13 +444,13 @@ std::string edit_head(const RowView& present, CollectionHead head, bool was_empt
   return row;
 }
 
-ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms, bool has_log,
-                         bool has_histories) {
+ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms,
+                         bool is_merged, bool has_histories) {
   CollectionView view = *parse_collection(row);
   if (has_histories) view.head.expiry_since = view.head.expiry().since;
   view.head.expiry_version = version;
   view.head.expires_at_ms = expires_at_ms;
-  if (has_log) {
+  if (is_merged) {
     view.head.see(row.version);
     view.head.see(version);
   }
@@ -468,8 +468,8 @@ ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_a
 }
 
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
-                              bool has_log) {
-  ExpiringHead changed = expire_head(row, version, expires_at_ms, has_log);
+                              bool is_merged) {
+  ExpiringHead changed = expire_head(row, version, expires_at_ms, is_merged);
   return std::move(changed.head.append(changed.elements));
 }
 
@@ -496,7 +496,7 @@ std::string touch_collection(const RowView& row, Version version) {
 }
 
 std::string renew_collection(const RowView& row, Version version, Version cleared,
-                             uint64_t expires_at_ms, uint64_t now_ms, bool has_log) {
+                             uint64_t expires_at_ms, uint64_t now_ms, bool is_merged) {
   const CollectionView view = *parse_collection(row);
   CollectionHead head;
   head.cleared = cleared;
@@ -504,7 +504,7 @@ std::string renew_collection(const RowView& row, Version version, Version cleare
     head.expiry_version = version;
     head.expires_at_ms = expires_at_ms;
   }
-  if (has_log) head.see(version);
+  if (is_merged) head.see(version);
   CollectionBuilder builder(view.elements.size());
   ElementReader reader(view.elements);
 

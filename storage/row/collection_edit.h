@@ -45,13 +45,13 @@ struct EditTerms {
   Version version;      // above all that is in the row
   Version cleared;      // what was there up to then is dead; zero: nothing
   uint64_t now_ms = 0;  // elements that have expired by then aren't there
-  /// Other nodes may have the row. So it says whose writes it has seen, and an element's expiry gets a version
+  /// Other sites may have the row. So it says whose writes it has seen, and an element's expiry gets a version
   /// of its own, which undoes no write elsewhere.
-  bool has_log = false;
+  bool is_merged = false;
   HlcStamp settled = 0;  // deletions up to it have come to all nodes
   /// The store is a linked site, so other sites may have elements that never came here. Needs `keeps_dead`.
   bool is_linked = false;
-  /// A removed element leaves a tombstone until it is settled. Needs `has_log`.
+  /// A removed element leaves a tombstone until it is settled. Needs `is_merged`.
   bool keeps_dead = false;
   /// Changed elements get histories, and the head an ExpiryState. Needs `is_linked`. It is false at a
   /// linked site only for the elements of a stream, which has merge rules of its own.
@@ -93,11 +93,11 @@ struct ExpiringHead {
   std::string_view elements;  // those of the row before
 };
 /// `has_histories` as in EditTerms.
-ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms, bool has_log,
-                         bool has_histories = false);
+ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms,
+                         bool is_merged, bool has_histories = false);
 /// The same in one piece.
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
-                              bool has_log);
+                              bool is_merged);
 
 /// The checked row of a linked site after a write at `version` has found that its expiry has passed.
 std::string lapse_collection(const RowView& row, Version version);
@@ -107,6 +107,6 @@ std::string touch_collection(const RowView& row, Version version);
 /// The same elements, written anew: for a node that would take them for
 /// flushed. Counters begin again from their sums; those that are dead are left out.
 std::string renew_collection(const RowView& row, Version version, Version cleared,
-                             uint64_t expires_at_ms, uint64_t now_ms, bool has_log);
+                             uint64_t expires_at_ms, uint64_t now_ms, bool is_merged);
 
 }  // namespace syntropy

@@ -1,10 +1,10 @@
 // Spool records: the elements of a long write that are not yet parts of their value
-// (storage/keyspace/spool/README.md). They are no rows, but the replication log carries them.
+// (storage/keyspace/spool/README.md). They are no rows.
 //
 //   key                      value
 //   87 id:u64 00000000       stamp:u64 writer:u64 chunks:u32 kind:u8 head_row_key        the header
 //   87 id:u64 number:u32     change*                                    a chunk, numbered from 1
-//   88 id:u64 number:u32     a sorted run of the command that makes the spool; never in the log
+//   88 id:u64 number:u32     a sorted run of the command that makes the spool
 //
 //   change := 00 name                        the element is removed
 //           | 01 name value                  it is written

@@ -4,6 +4,7 @@ syntropy_library(
   SOURCES active_expiry.cc
           cache_sweeper.cc
           cache_warmer.cc
+          dead_row_change.cc
           derived_records.cc
           discard.cc
           eviction.cc

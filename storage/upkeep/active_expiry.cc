@@ -8,6 +8,7 @@
 #include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
+#include "storage/upkeep/dead_row_change.h"
 
 namespace syntropy {
 namespace {
@@ -17,7 +18,7 @@ constexpr uint64_t kShortOverrunMs = 5000;
 constexpr size_t kOverrunRowsPerStep = 10'000;
 constexpr size_t kSettledPerStep = 1000;  // the writers' lock is held that long
 
-// Writes that the row is dead, for nodes that go by another clock. No client has deleted the key, so the
+// Writes that the row is dead, so that it stays dead without the overrun. No client has deleted the key, so the
 // new version wins over the row as it is, and loses against all later writes, here or elsewhere.
 void bury(TickStore& store, RowPlace& at, const RowView& row) {
   if (expiry_version_of(row).stamp >= kLastStamp) return;  // above it there is none
@@ -26,7 +27,7 @@ void bury(TickStore& store, RowPlace& at, const RowView& row) {
   const Version expiry_version{expiry_version_of(row).stamp + 1, 0};
   // Changes made elsewhere may keep the row's version. Then only its expiry changes, to one long past.
   const bool keeps_version =
-      accumulates(row.kind) || (row.kind == RowKind::kString && store.shared().has_log());
+      accumulates(row.kind) || (row.kind == RowKind::kString && store.shared().keeps_dead_rows());
   if (!keeps_version || !set_row_expiry(&dead, expiry_version, 1, &payload).ok())
     dead = {RowKind::kTombstone, {row.version.stamp + 1, 0}, 0, {}};
   store.write_row(at, dead);
@@ -38,8 +39,7 @@ void settle_rows(TickStore& store, const std::vector<std::string>& row_keys,
   TickExpiry& expiry = store.expiry();
   Overrun overrun = expiry.overrun();
   // One wrong clock must not delete keys at all sites.
-  overrun.returns = overrun.returns || store.shared().expiry.role == ExpiryRole::kFollower ||
-                    store.shared().site.is_linked();
+  overrun.returns = overrun.returns || store.shared().site.is_linked();
   for (const std::string& row_key : row_keys) {
     const Result<RowPlace*> at = store.locate_given(row_key);
     if (!at.ok() || !(*at)->row) continue;
@@ -58,14 +58,10 @@ void settle_rows(TickStore& store, const std::vector<std::string>& row_keys,
 // Looks for rows that were drained before their time, some at a time.
 Status settle_overrun(Keyspace& keyspace, uint64_t now_ms) {
   SharedState& shared = keyspace.shared();
-  const auto must_wait = [&shared] {
-    const ExpiryRole role = shared.expiry.role;
-    return role == ExpiryRole::kUnknown ||
-           (role == ExpiryRole::kWriter && shared.expiry.gives_slots);
-  };
   // A follower may hold rows that compaction has dropped here. Only the overrun keeps those dead.
-  if (shared.member_log != nullptr && !shared.has_log()) return {};
-  if (must_wait() || keyspace.overrun_ms() <= now_ms + kShortOverrunMs) return {};
+  if (shared.member_log != nullptr && !shared.keeps_dead_rows() && !shared.expiry.overrun_returns)
+    return {};
+  if (keyspace.overrun_ms() <= now_ms + kShortOverrunMs) return {};
   shared.lock.lock_shared();
   const RowCoverage coverage = shared.coverage();
   const std::string from = shared.expiry.settled_to;
@@ -87,7 +83,7 @@ Status settle_overrun(Keyspace& keyspace, uint64_t now_ms) {
   Tick tick(keyspace);
   tick.begin_command(now_ms, ReadTier::kDisk);
   tick.begin_write();
-  if (must_wait()) return tick.commit();
+  if (!shared.may_drain()) return tick.commit();
   // Another thread has settled these rows, or the clock was set back again.
   if (shared.expiry.settled_to != from || tick.store().expiry().overrun() != coverage.overrun)
     return tick.commit();
@@ -121,6 +117,7 @@ Result<uint64_t> expire_due(Keyspace& keyspace, uint64_t now_ms, uint64_t limit)
   if (!tick.error().ok()) return tick.error();
   Status committed = tick.commit();
   if (committed.ok() && keyspace.overrun_ms() != 0) committed = settle_overrun(keyspace, now_ms);
+  if (committed.ok()) committed = step_dead_row_change(keyspace, now_ms);
   if (!committed.ok()) return committed;
   return drained;
 }

@@ -44,7 +44,7 @@ bool is_dead_key(const SharedState& shared, uint16_t db, const RowView& row) {
 bool is_dead_part(SharedState& shared, const RowKeyView& key, const RowView& part) {
   if (part.version.stamp <= last_flush_of(shared, key.db)) return true;
   // The PartSweeper is about to remove the dead parts, and would have to read them again.
-  if (!shared.has_log()) return false;
+  if (!shared.keeps_dead_rows()) return false;
   const PartOwner owner = owner_of(key);
   const std::string head_key = owner.head_key();
   const uint64_t hash = XXH3_64bits(head_key.data(), head_key.size());

@@ -58,7 +58,7 @@ Status discard_rows(Keyspace& keyspace) {
   if (done.ok()) done = erase_range(shared, flush_records_begin(), end_of(flush_records_begin()));
   if (done.ok()) done = erase_range(shared, purged_record_key(), purged_record_key() + '\0');
   // The order of the databases goes with its row (commit/database_order.h).
-  const bool resets_order = shared.has_log();
+  const bool resets_order = shared.keeps_dead_rows();
   if (done.ok() && resets_order)
     done = erase_range(shared, databases_record_key(), databases_record_key() + '\0');
   if (!done.ok()) return done;
@@ -81,17 +81,6 @@ Status discard_rows(Keyspace& keyspace) {
   shared.fields->clear();
   shared.listeners.reset_rows(KilledRows::kAll);
   return {};
-}
-
-Status lower_purge_watermark(Keyspace& keyspace, HlcStamp stamp) {
-  SharedState& shared = keyspace.shared();
-  const std::scoped_lock lock(shared.lock);
-  if (shared.databases.purged_up_to <= stamp) return {};
-  const std::unique_ptr<EngineBatch> batch = shared.engine.new_batch();
-  batch->put(purged_record_key(), encode_u64(stamp));
-  Status written = shared.engine.write(*batch);
-  if (written.ok()) shared.databases.purged_up_to = stamp;
-  return written;
 }
 
 Status discard_keys(Keyspace& keyspace) {

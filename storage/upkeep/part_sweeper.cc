@@ -146,7 +146,7 @@ std::optional<uint64_t> expiry_of_head(Keyspace& keyspace, const PartOwner& owne
 
 bool PartSweeper::has_work() const {
   const SharedState& shared = keyspace_.shared();
-  return shared.parts.any && shared.parts.unswept && !shared.has_log() &&
+  return shared.parts.any && shared.parts.unswept && !shared.keeps_dead_rows() &&
          shared.moves.imports == 0 && shared.writer.check().ok();
 }
 
@@ -169,7 +169,7 @@ Result<bool> PartSweeper::step() {
     found_ = *std::move(batch);
   }
   const Status done = remove_some(tick);
-  return done.ok() ? Result<bool>(!shared.has_log()) : done;
+  return done.ok() ? Result<bool>(!shared.keeps_dead_rows()) : done;
 }
 
 // Parts that an error leaves are found again: the sweep records of their slot stay.
@@ -181,7 +181,7 @@ Status PartSweeper::remove_some(Tick& tick) {
   if (Status fetched = fetch_rows(shared.engine, row_keys, shared.cache); !fetched.ok())
     return fetched;
   if (!row_keys.empty()) tick.begin_background_write();
-  if (shared.has_log() || shared.moves.imports != 0) return {};
+  if (shared.keeps_dead_rows() || shared.moves.imports != 0) return {};
   remove_those_dead(tick.store(), row_keys);
   if (found_.is_done()) {
     for (const std::string& record : found_.finished)

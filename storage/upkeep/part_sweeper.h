@@ -1,5 +1,5 @@
 // PartSweeper: removes the parts of large values that were deleted, overwritten or have expired
-// (storage/keyspace/large/parts.h). It works only in a store without peers; others purge by proof.
+// (storage/keyspace/large/parts.h). A site purges them by proof instead.
 //
 // It takes one slot at a time, in two passes:
 //   1. The pages and nodes that a deleted value has left still name its parts. The sweeper looks these

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "storage/base/slot.h"
-#include "storage/row/local_records.h"
 #include "storage/types/types.h"
 
 namespace syntropy::testing {
@@ -28,23 +27,15 @@ NodeBits keepers_of(World& world, const LogPoint& point) {
   NodeBits keepers = 0;
   for (const auto& node : world.nodes()) {
     if (!node->up() || node->is_witness()) continue;
-    const LogPosition position = node->log().position();
-    if (!position.owed && position.contains(point)) keepers |= bit_of(node->index());
+    if (!node->is_installing() && node->log().position().contains(point))
+      keepers |= bit_of(node->index());
   }
   return keepers;
 }
 
 bool has_synced(SimNode& node, const LogPoint& point) {
-  std::string history;
-  std::string offset;
-  LogPosition position;
-  if (!node.disk().get_durable(log_history_record_key(), &history).ok() ||
-      !node.disk().get_durable(log_offset_record_key(), &offset).ok() ||
-      !decode_position(offset, &position).ok())
-    return false;
-  const Result<History> decoded = decode_history(history);
-  if (decoded.ok()) position.history = *decoded;
-  return position.contains(point);
+  const Result<LogPosition> position = node.disk().durable_position();
+  return position.ok() && position->contains(point);
 }
 
 // Whether that member of the primary's shard has no copy. It stays a member when its node has lost its folder.
@@ -95,7 +86,7 @@ void check_copies(World& world, const Write& write, const LogPoint& point, size_
 }
 
 void check_set_aside(World& world, const Ledger::Gap& gap, const Loss& loss) {
-  // A node may have purged a deletion, and then it has no row to set aside.
+  // A compaction may have taken a deletion, and then the node has no row to set aside.
   if (gap.may_be_absent) return;
   if (world.past().set_aside_keys.contains(gap.key))
     return world.reach(RareState::kCommittedWriteSetAside);
@@ -156,7 +147,7 @@ void execute_recorded(World& world, const Admitted& request, const std::string& 
   write.left = value_at(node, key);
   if (wrote) world.observer().served(node, slot_of(key));
   ++(wrote ? world.figures().writes : world.figures().unchanged);
-  const LogPoint point{write.lineage, node.log().offset()};
+  const LogPoint point{write.lineage, node.last_write_end()};
   const WriteAcks acks = request.guarantee.acks;
   const size_t asked = wrote && world.random().one_in(2) ? copies_needed(world, node, acks) : 0;
   const auto reply = [=, &world, &node, number = world.ledger().add(write)] {

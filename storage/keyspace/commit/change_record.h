@@ -3,7 +3,7 @@
 // It lists results, and not commands: a key's new first row or head, and the rows of each element before
 // and after. So a reader needs no rule of the writer's, such as whether dead elements are kept, and
 // commands, merges and a primary's log all look the same. Events and the feed for Redis replicas read
-// it by key. The replication log and the archive read it by row, through row_patcher.h.
+// it by key. A site's log and the archive read it by row, through row_patcher.h.
 //
 // An edit of a long row has left its splices (overlay.h), and only these are read. A row that was
 // written whole is compared with its base.

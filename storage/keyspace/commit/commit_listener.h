@@ -1,12 +1,12 @@
 // CommitListener: the one way to follow a keyspace's commits. The trees, the feed for Redis replicas,
-// backups, waiting clients, notifications and replication all use it.
+// backups, waiting clients, notifications and the links of sites all use it.
 //
 //   committing(commit)          the batch is ready; only if the tick has written
 //   committed(commit, written)  the engine has taken the batch, or has failed
-//   log_moved()                 the lock is released; only if the replication log has changed
+//   log_moved()                 the lock is released; only if the site's log has changed
 //
 // Every listener gets every call, and asks the CommitView (commit_view.h) for what it needs. A commit
-// that the replication log refuses is shown to no listener.
+// that the WriterRole refuses is shown to no listener.
 //
 // Thread safety: the calls come on the tick's thread. If the tick has written, it holds the keyspace's
 // lock exclusively until committed() returns, so the calls come in the order of the commits.

@@ -48,7 +48,9 @@ void write_database_order(TickStore& store) {
   const TickRows::UseDisk disk(store.rows());
   RowPlace& at = store.rows().locate(kLibraryDb, database_order_row_key());
   if (!at.known) return;
-  const RowKind kind = order.empty() ? RowKind::kTombstone : RowKind::kString;
+  // Compaction would drop a tombstone, and a watch needs the stamp of the last swap.
+  const bool is_deleted = order.empty() && store.shared().keeps_dead_rows();
+  const RowKind kind = is_deleted ? RowKind::kTombstone : RowKind::kString;
   store.write_row(at, RowView{kind, store.next_version(at), 0, encode_database_map(order)});
 }
 

@@ -1,11 +1,11 @@
-// SWAPDB in a replicated store. Which physical database each of the clients' numbers stands for is a row
+// SWAPDB in a shard or at a site. Which physical database each of the clients' numbers stands for is a row
 // beside the libraries (storage/row/library_row.h), so it is logged, compared and merged like a string.
 //
 //   name  := 00 "databases"
 //   value := physical:u16*        little-endian; databases behind them keep their numbers
 //
-// Invariant: once a store has had that row, each commit leaves its databases in the order of the row.
-// Without the row, each database has its own number.
+// Invariant: at a site, each commit leaves the databases in the order of that row. Without the row, each
+// database has its own number. A store that is no site goes by its meta record, and only WATCH reads the row.
 //
 // Thread safety: as the tick, which holds the lock exclusively.
 #pragma once

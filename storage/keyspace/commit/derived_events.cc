@@ -202,17 +202,11 @@ class Deriver {
     for (const WrittenElement& element : elements) {
       const RowView before = row_of(element.before);
       // The next write of a row drops its expired fields, which clients have lost before.
-      if (!stays(element) && is_expired_field(before)) continue;
+      if (!stays(element) && before.expired(store_.expiry().now_ms())) continue;
       const bool is_seen = !element.is_part ? element.owner == first.kind
                                             : stays(element) || was_alive(element, before, first);
       if (is_seen) compare_elements(element.owner, element.name, before, row_of(element.after));
     }
-  }
-
-  // A tick that follows the log has no time of its own, but the replica's clients go by the date.
-  bool is_expired_field(const RowView& element) const {
-    return element.expired(store_.expiry().now_ms()) ||
-           (store_.rows().follows_log() && element.expired(store_.shared().clock.wall_ms()));
   }
 
   // Whether the removal of a part takes an element from clients. Most parts that are removed have been

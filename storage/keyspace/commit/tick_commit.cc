@@ -16,6 +16,7 @@
 #include "storage/keyspace/follow/leader_note.h"
 #include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/spool/spool_table.h"
+#include "storage/keyspace/stored_state.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -54,18 +55,13 @@ void put_entry(EngineBatch& batch, Overlay::Entry& entry, PriorValue prior) {
 
 }  // namespace
 
-void TickCommit::change_log(LogChange change) {
-  log_change_ = std::move(change);
-  rows_.follow_log();
-}
-
 bool TickCommit::has_writes() const {
   return !rows_.overlay().empty() || !rows_.records().empty() || databases_.changed() ||
-         expiry_.changed() || log_change_.has_value() || notes_early_reply_;
+         expiry_.changed() || dead_rows_.has_value() || notes_early_reply_;
 }
 
 void TickCommit::drop_transient_writes() {
-  const bool is_heard = shared_.has_log() || shared_.interest.in_transient_keys ||
+  const bool is_heard = shared_.keeps_dead_rows() || shared_.interest.in_transient_keys ||
                         shared_.interest.in_events != 0 || shared_.interest.in_archive != 0 || store_.feeds().is_active();
   if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
   bool lasts = false;
@@ -90,8 +86,11 @@ Result<bool> TickCommit::write() {
   counts_.measure();
   FieldCounts::Changes fields;
   if (shared_.fields) fields = shared_.fields->measure(store_, std::move(hashes));
-  ReplicationLog* const log = shared_.log.load();
-  Status written = log != nullptr ? apply_database_order(store_) : Status();
+  const DeadRows dead_rows_before = shared_.dead_rows;
+  if (dead_rows_before != DeadRows::kKept && stores_site_list()) dead_rows_ = DeadRows::kKept;
+  // Listeners must see this commit with the coverage that it stores. Compaction waits until it is written.
+  if (dead_rows_ && dead_rows_ != DeadRows::kDropped) shared_.set_dead_rows(*dead_rows_);
+  Status written = shared_.keeps_dead_rows() ? apply_database_order(store_) : Status();
   archive_.begin(shared_.interest.in_archive != 0);
   fill_batch(*batch_);
   batch_->set_time_ms(shared_.clock.wall_ms());
@@ -100,15 +99,25 @@ Result<bool> TickCommit::write() {
     batch_->attach(AttachmentTag::kKeyspace,
                    [note](auto /*changes*/, std::string* out) { encode_leader_note(note, out); });
   }
-  if (written.ok() && log != nullptr) written = stage_log(*log);
-  if (log == nullptr && needs_writer()) written = role.check(generation_);
+  if (written.ok() && needs_writer()) written = role.check(generation_);
+  if (written.ok() && shared_.site.is_linked()) {
+    shared_.site_log.builder().clear();
+    logger_.add_rows(sorted_, shared_.site_log.builder());
+    written = shared_.site_log.stage();
+    log_staged_ = written.ok();
+  }
   // Another tick may have stored the record, or the role may have changed, before this one got the lock.
-  notes_early_reply_ = notes_early_reply_ && role.lacks_early_reply_record() && !log_change_;
+  notes_early_reply_ = notes_early_reply_ && role.lacks_early_reply_record();
   if (notes_early_reply_) role.stage_early_reply(*batch_);
-  archive_.attach(store_, *batch_);
+  archive_.attach(*batch_);
   if (written.ok()) written = write_and_notify();
   if (written.ok() && shared_.fields) shared_.fields->publish(fields);
-  const bool logged = log_staged_;
+  if (dead_rows_) {
+    shared_.set_dead_rows(written.ok() ? *dead_rows_ : dead_rows_before);
+    if (written.ok()) shared_.dead_row_change.is_due = dead_rows_ == DeadRows::kLeaving;
+    shared_.dead_row_change.next_summary.clear();
+  }
+  const bool logged = has_logged_;
   forget_writes();
   if (!written.ok()) return written;
   return logged;
@@ -128,7 +137,7 @@ void TickCommit::for_each_cached(const Visit& visit) {
 // queue, where tombstones are not covered.
 bool TickCommit::changes_covered_rows() const {
   const auto is_transient = [](const auto& row) { return stays_deleted(*row.second); };
-  const bool changes_rows = shared_.has_log()
+  const bool changes_rows = shared_.keeps_dead_rows()
                                 ? !sorted_.empty()
                                 : !std::all_of(sorted_.begin(), sorted_.end(), is_transient);
   return changes_rows || !expiry_.drained().empty() || !expiry_.recounted().empty() ||
@@ -162,6 +171,7 @@ Status TickCommit::write_batch() {
   if (changes_databases) shared_.databases.epoch.fetch_add(1);
   const Status written = write_to_engine();
   if (written.ok()) {
+    log_end_ = batch_->log_end();
     pass_stop_point(StopPoint::kBatchWritten);
     publish();
   } else {
@@ -195,9 +205,9 @@ void TickCommit::fill_batch(EngineBatch& batch) {
   rows_.overlay().for_each_as_written([&](Overlay::Entry& entry) {
     sorted_.emplace_back(load_be<uint64_t>(entry.current->key().data()), &entry);
   });
-  // A record of the replication log has them in the order of their keys. The first eight bytes (slot,
+  // A record of the site's log has them in the order of their keys. The first eight bytes (slot,
   // database, hash) nearly always tell them apart.
-  if (shared_.has_log() && !log_change_) {
+  if (shared_.site.is_linked()) {
     std::sort(sorted_.begin(), sorted_.end(), [](const auto& a, const auto& b) {
       if (a.first != b.first) return a.first < b.first;
       return a.second->current->key() < b.second->current->key();
@@ -218,6 +228,7 @@ void TickCommit::fill_batch(EngineBatch& batch) {
   if (databases_.changes().purged_up_to != 0) {
     batch.put(purged_record_key(), encode_u64(databases_.changes().purged_up_to));
   }
+  if (dead_rows_) stage_dead_rows(*dead_rows_, batch);
   shared_.versions.save(batch);
 }
 
@@ -239,10 +250,10 @@ void TickCommit::fill_part_records(EngineBatch& batch) {
 void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
   const std::string_view row_key = entry.current->key();
   const uint64_t old_expiry = entry.base_expires_at_ms;
-  // Where a file is damaged, a row may seem absent that is not (TickRows::load()).
+  // Where a file is damaged, a row may seem absent that is not.
   const auto absent_if = [&](bool seems_absent) {
     const bool is_absent =
-        seems_absent && !rows_.has_skipped_damage() && !ReadAroundDamage::active();
+        seems_absent && !ReadAroundDamage::active();
     return is_absent ? PriorValue::kAbsent : PriorValue::kUnknown;
   };
   const PriorValue prior = absent_if(!entry.base);
@@ -276,28 +287,13 @@ void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
   put_entry(batch, entry, is_edited ? PriorValue::kSimilar : prior);
 }
 
-Status TickCommit::stage_log(ReplicationLog& log) {
-  if (!log_change_) {
-    LogRecordBuilder& record = log.builder();
-    record.clear();
-    for (uint32_t db = 0; db < databases_.changes().flush_stamp.size(); ++db) {
-      const HlcStamp stamp = databases_.changes().flush_stamp[db];
-      if (stamp != 0) record.add_flush(static_cast<uint16_t>(db), stamp);
-    }
-    if (databases_.changes().purged_up_to != 0)
-      record.add_purge_watermark(databases_.changes().purged_up_to);
-    logger_.add_rows(sorted_, record);
-    for (const RowBlock* const spooled : spool_records_)
-      record.add_spool_record(spooled->key(), spooled->value());
-    if (record.empty()) return {};  // local records alone
-  }
-  const Status staged = log.stage(log_change_ ? &*log_change_ : nullptr, generation_, *batch_);
-  log_staged_ = staged.ok();
-  if (log_staged_ && !log_change_ && shared_.member_log == nullptr) {
-    log.slot_offsets().begin_record(log.offset() + log.staged_records().size());
-    note_slots(log.slot_offsets());
-  }
-  return staged;
+bool TickCommit::stores_site_list() const {
+  bool stores = false;
+  rows_.overlay().for_each_as_written([&](const Overlay::Entry& entry) {
+    stores = stores || (entry.db == kLibraryDb && entry.current->key() == site_list_row_key() &&
+                        !entry.removed() && !is_deleted(entry.current));
+  });
+  return stores;
 }
 
 void TickCommit::note_slots(SlotOffsets& offsets) const {
@@ -354,13 +350,10 @@ void TickCommit::publish() {
   shared_.versions.saved();
   // Whoever sees the record in the log also sees that it may have been answered early.
   if (notes_early_reply_) shared_.writer.publish_early_reply();
-  if (log_staged_) shared_.log.load()->publish();
-  if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
-    shared_.expiry.role = log_change_->writer ? ExpiryRole::kWriter : ExpiryRole::kFollower;
-  }
+  has_logged_ = log_staged_ && shared_.site_log.publish();
   if (changes.purged_up_to != 0) shared_.databases.purged_up_to.store(changes.purged_up_to);
   show_rows();
-  if (shared_.has_log()) publish_site_rows();
+  if (shared_.keeps_dead_rows()) publish_site_rows();
   publish_feeds();
 }
 
@@ -376,12 +369,14 @@ void TickCommit::publish_feeds() {
 void TickCommit::publish_site_rows() {
   const auto is_library = [](const auto& row) { return row.second->db == kLibraryDb; };
   if (std::ranges::none_of(sorted_, is_library)) return;
+  const bool was_linked = shared_.site.is_linked();
   for (const std::string* const row_key : {&site_marks_row_key(), &site_list_row_key()}) {
     for (const auto& [position, entry] : sorted_) {
       if (entry->db != kLibraryDb || entry->current->key() != *row_key) continue;
       shared_.site.note_row(*row_key, entry->removed() ? std::string_view() : entry->current->value());
     }
   }
+  if (was_linked && !shared_.site.is_linked()) shared_.dead_row_change.is_due = true;
 }
 
 void TickCommit::forget_writes() {
@@ -397,9 +392,9 @@ void TickCommit::forget_writes() {
   rows_.clear();
   databases_.restore({});
   expiry_.clear();
-  log_change_.reset();
+  dead_rows_.reset();
   notes_early_reply_ = false;
-  log_staged_ = false;
+  log_staged_ = has_logged_ = false;
 }
 
 }  // namespace syntropy

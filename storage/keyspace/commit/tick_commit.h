@@ -1,5 +1,5 @@
-// TickCommit: the end of a tick. One batch takes its rows, their expiry index, the counts, the clock
-// and the position in the log to the engine. Then caches, shared state, log and listeners follow.
+// TickCommit: the end of a tick. One batch takes its rows, their expiry index, the counts and the clock
+// to the engine. Then caches, shared state, a site's log and listeners follow.
 //
 // Thread safety: one thread, which holds the keyspace's lock exclusively.
 #pragma once
@@ -14,7 +14,7 @@
 #include "storage/keyspace/commit/row_logger.h"
 #include "storage/keyspace/key_counts.h"
 #include "storage/keyspace/tick_store.h"
-#include "storage/log/replication_log.h"
+#include "storage/log/site_log.h"
 
 namespace syntropy {
 
@@ -26,21 +26,23 @@ class TickCommit {
 
   // Tick describes these.
   void set_routing_generation(uint64_t generation) { generation_ = generation; }
-  void change_log(LogChange change);
+  void store_dead_rows(DeadRows dead_rows) { dead_rows_ = dead_rows; }
   void note_early_reply() { notes_early_reply_ = true; }
   bool has_writes() const;
   void drop_transient_writes();
 
-  /// Writes all; errors as Tick::commit(). Either way the tick is empty afterwards. True: the log has
+  /// Writes all; errors as Tick::commit(). Either way the tick is empty afterwards. True: the site's log has
   /// changed, and the listeners are to be told so once the lock is released.
   Result<bool> write();
+  /// Where the last successful write() ends in the engine's log.
+  uint64_t log_end() const { return log_end_; }
   /// Instead of write(): drops all.
   void forget_writes();
 
  private:
   void fill_batch(EngineBatch& batch);
   void fill_row(EngineBatch& batch, Overlay::Entry& entry);
-  Status stage_log(ReplicationLog& log);
+  bool stores_site_list() const;
   bool needs_writer() const;
   void note_slots(SlotOffsets& offsets) const;
   Status write_to_engine();
@@ -69,8 +71,10 @@ class TickCommit {
   RowLogger logger_{store_};
   ArchiveNoter archive_;
   uint64_t generation_ = UINT64_MAX;
-  std::optional<LogChange> log_change_;
-  bool log_staged_ = false;
+  std::optional<DeadRows> dead_rows_;  // unset: the record stays
+  uint64_t log_end_ = 0;
+  bool log_staged_ = false;         // the site's log has the commit's record
+  bool has_logged_ = false;         // and that was not empty
   bool notes_early_reply_ = false;  // the batch has the record of an early reply
   bool adds_first_parts_ = false;   // the batch has the record `parts`
   std::unique_ptr<EngineBatch> batch_;

@@ -28,21 +28,6 @@ void write_feed_row(TickStore& store, std::string_view key,
   store.write_row(at, {kind, store.next_version(at), 0, payload.value_or("")});
 }
 
-void report_drained_expiries(TickStore& store) {
-  if (!store.shared().has_log()) return;
-  RowPlace at = find_feed_row(store.rows(), reported_expiry_key());
-  if (!at.known) return;
-  // A report counts only for rows that are not newer than itself (is_reported()). Those may be far ahead of
-  // the clock. Without a drain, the report is for rows that were dead already, and any of them may be newest.
-  const std::vector<DueKey>& drained = store.expiry().drained();
-  const HlcStamp newest = drained.empty()
-                              ? store.shared().versions.highest()
-                              : std::ranges::max_element(drained, {}, &DueKey::stamp)->stamp;
-  Version version = store.next_version(at);
-  if (version.stamp < newest) version.stamp = store.stamp_above(newest - 1);
-  store.write_row(at, {RowKind::kString, version, 0, encode_watermark(store.expiry().watermark())});
-}
-
 std::optional<RowView> read_feed_row(TickRows& rows, std::string_view key) {
   const RowPlace at = find_feed_row(rows, key);
   if (!at.row) return std::nullopt;
@@ -61,9 +46,7 @@ const FeedTable& TickFeeds::table() {
   return *tables_.back();
 }
 
-bool TickFeeds::is_writer() const { return !rows_.follows_log() && shared_.writer.is_writer(); }
-
-bool TickFeeds::may_append() const { return !rows_.follows_log() && shared_.writer.check().ok(); }
+bool TickFeeds::may_append() const { return shared_.writer.check().ok(); }
 
 bool TickFeeds::watches_row(uint16_t physical_db, std::string_view row_key) {
   if (physical_db >= shared_.databases.count) return false;  // so no feed feeds a feed
@@ -73,7 +56,7 @@ bool TickFeeds::watches_row(uint16_t physical_db, std::string_view row_key) {
 }
 
 void TickFeeds::note_write(const RowPlace& at) {
-  if (!is_writer() || !watches_row(at.db, at.row_key)) return;
+  if (!watches_row(at.db, at.row_key)) return;
   if (!notes_.empty()) {
     size_t& place = places_[at.hash];
     const bool is_noted = place < notes_.size() && notes_[place].row_key == at.row_key &&
@@ -90,7 +73,7 @@ void TickFeeds::note_revived(uint16_t physical_db, const std::string& row_key) {
 
 void TickFeeds::note_database(FeedNote::Kind kind, uint16_t physical_db) {
   assert(kind == FeedNote::Kind::kFlushed || kind == FeedNote::Kind::kReplaced);
-  if (is_active() && is_writer()) notes_.push_back({kind, physical_db});
+  if (is_active()) notes_.push_back({kind, physical_db});
 }
 
 void TickFeeds::note_expired_field(uint16_t physical_db, std::string_view key,
@@ -105,20 +88,10 @@ void TickFeeds::note_expired_field(uint16_t physical_db, std::string_view key,
 bool TickFeeds::note_due(const ExpiryWatermark& record, HlcStamp stamp) {
   const uint16_t db = database_of_row(record.row_key);
   if (stamp <= databases_.flush_stamp(db) || !watches_row(db, record.row_key)) return true;
-  if (is_reported(record.expires_at_ms, record.row_key, stamp)) return true;
   // A node that was just promoted may write before it has learned of its slots.
   if (!may_append() || table().slots.empty()) return false;
   notes_.push_back({FeedNote::Kind::kExpired, db, record.row_key, {}, record.expires_at_ms});
   return true;
-}
-
-// A row that is newer than the report was written under a clock that had been set back.
-bool TickFeeds::is_reported(uint64_t expires_at_ms, std::string_view row_key, HlcStamp stamp) {
-  if (!shared_.has_log()) return false;
-  const std::optional<RowView> report = read_feed_row(rows_, reported_expiry_key());
-  if (!report || report->version.stamp < stamp) return false;
-  const Result<ExpiryWatermark> reported = decode_watermark(report->payload);
-  return reported.ok() && reported->covers(expires_at_ms, row_key);
 }
 
 std::vector<FeedNote> TickFeeds::take_notes() {

@@ -6,10 +6,8 @@
 //   3. append    At the commit, or when a command reads a feed, the entries go to their streams.
 //
 // Invariants:
-//   1. Only the writer of the log notes anything. Its replicas get the streams as rows.
-//   2. A rollback takes back notes, entries and appends.
-//   3. No node drains the expiry of a watched key before a primary has reported it. So the next primary
-//      reports what the last one has not. The row FeedRow::kReportedExpiry says how far that is.
+//   1. A rollback takes back notes, entries and appends.
+//   2. The expiry of a watched key is drained only in a commit that has its entries.
 //
 // Thread safety: as the tick.
 #pragma once
@@ -86,10 +84,8 @@ class TickFeeds {
   void note_database(FeedNote::Kind kind, uint16_t physical_db);
   void note_expired_field(uint16_t physical_db, std::string_view key, std::string_view name);
   /// For a record of the expiry index that is due; `stamp` is that of its row. False: it must not be drained
-  /// yet (invariant 3).
+  /// yet (invariant 2).
   bool note_due(const ExpiryWatermark& record, HlcStamp stamp);
-  /// Whether a primary has reported this expiry of a row with that stamp. False without replication.
-  bool is_reported(uint64_t expires_at_ms, std::string_view row_key, HlcStamp stamp);
 
   /// Holds until the commit.
   void set_removals(Removals removals) { removals_ = removals; }
@@ -122,7 +118,6 @@ class TickFeeds {
   void clear();
 
  private:
-  bool is_writer() const;
   bool watches_row(uint16_t physical_db, std::string_view row_key);
 
   SharedState& shared_;
@@ -151,8 +146,6 @@ inline Status feed_is_protected() {
 /// Writes a string, or a tombstone if there is no `payload`, at a key of feed_rows.h. Errors go to the tick.
 void write_feed_row(TickStore& store, std::string_view key,
                     std::optional<std::string_view> payload);
-/// Stores that feeds have been told of all expiries that the store has drained.
-void report_drained_expiries(TickStore& store);
 /// The string at a key of feed_rows.h, valid until the command ends. Unset: there is none.
 std::optional<RowView> read_feed_row(TickRows& rows, std::string_view key);
 

@@ -40,7 +40,10 @@ Result<std::unique_ptr<MemberKeyspace>> MemberKeyspace::open(Keyspace& keyspace)
   assert(keyspace.engine().log() != nullptr);
   std::unique_ptr<MemberKeyspace> member(new MemberKeyspace(keyspace));
   member->check_role();
+  DroppedKeys& dropped = member->shared_.purge.dropped_keys();
+  dropped.begin(member->shared_.versions.last());
   if (!keyspace.is_follower()) return member;
+  dropped.set_own_writes_from(DroppedKeys::kNoOwnWrites);
   if (Status listens = member->listen(true); !listens.ok()) return listens;
   return member;
 }
@@ -73,7 +76,8 @@ LogState MemberKeyspace::state() const {
   return state;
 }
 
-Status MemberKeyspace::lead(const LineageId& id, HlcStamp known_clock) {
+Status MemberKeyspace::lead(const LineageId& id, HlcStamp known_clock,
+                            const std::function<Status()>& before_load) {
   const std::scoped_lock lock(shared_.lock);
   const bool was_follower = shared_.is_follower;
   // The rest of the log is replayed as always, so the cache stays warm and listeners miss nothing.
@@ -84,6 +88,10 @@ Status MemberKeyspace::lead(const LineageId& id, HlcStamp known_clock) {
   Status led = log_.lead(id);
   if (was_follower) (void)watch_->end();  // all is loaded below, or by the next call
   const OddEpoch odd(shared_.databases);
+  if (led.ok() && before_load) {
+    led = before_load();
+    shared_.cache.clear();
+  }
   if (led.ok()) led = begin_writing(id, known_clock);
   if (!led.ok() && log_.state().role != LogRole::kAlone) (void)stop_writing();
   check_role();
@@ -94,19 +102,14 @@ Status MemberKeyspace::begin_writing(const LineageId& id, HlcStamp known_clock) 
   (void)listen(false);
   if (shared_.records != RecordsState::kLoaded) shared_.cache.clear();
   shared_.member_log = &log_;
-  shared_.expiry.role = ExpiryRole::kWriter;
   shared_.is_follower = false;
   if (Status loaded = load_state(shared_); !loaded.ok()) return loaded;
   shared_.versions.advance_past_last_writer(known_clock);
-  // The log of rows has stood still while this node followed. The records say where it is.
-  if (ReplicationLog* const row_log = shared_.log.load()) {
-    Result<LogPosition> position = ReplicationLog::position_in(shared_.engine, nullptr);
-    if (!position.ok()) return position.status();
-    position->begin_lineage(id);
-    if (Status begun = row_log->begin_writing(shared_.engine, *position); !begun.ok()) return begun;
-  }
   // No reply may tell of the records until this lineage has a committed offset.
   shared_.writer.begin_writing(id, log_.state().end);
+  shared_.site_log.begin_lineage(id);
+  shared_.versions.set_committed_last(shared_.versions.last());
+  shared_.purge.dropped_keys().set_own_writes_from(shared_.versions.last());
   return {};
 }
 
@@ -124,11 +127,11 @@ Status MemberKeyspace::stop_writing() {
   if (log_.state().role != LogRole::kFollower) return follows;
   shared_.writer.stop_writing();
   shared_.member_log = &log_;
-  shared_.expiry.role = ExpiryRole::kWriter;
   shared_.is_follower = true;
+  shared_.site_log.begin_lineage({});
+  shared_.purge.dropped_keys().set_own_writes_from(DroppedKeys::kNoOwnWrites);
   // The next leader may take the chunks of an open spool for garbage.
   shared_.spools->spoil_open();
-  if (ReplicationLog* const row_log = shared_.log.load()) row_log->drop_backlog();
   // A writer's cache shares blocks with the engine, and believes to know which rows are absent.
   shared_.cache.clear();
   const Status loaded = load_state(shared_);
@@ -222,6 +225,7 @@ Status MemberKeyspace::finish_install(const History& history, uint64_t offset) {
   const OddEpoch odd(shared_.databases);
   const Status finished = log_.finish_install(history, offset);
   const Status loaded = reload();
+  shared_.purge.dropped_keys().begin(shared_.versions.last());
   return finished.ok() ? loaded : finished;
 }
 

@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 
@@ -46,7 +47,9 @@ class MemberKeyspace {
   /// The end of a start: CommitLog::lead(), then the state is loaded. All later writes are
   /// stamped above the stored ones, and above `known_clock`, which other members' clocks have reached. Nothing
   /// is synced. After an error the store is a follower, or still alone.
-  Status lead(const LineageId& id, HlcStamp known_clock = 0);
+  /// `before_load` may write to the engine, under the keyspace's lock. Its error fails the call.
+  Status lead(const LineageId& id, HlcStamp known_clock = 0,
+              const std::function<Status()>& before_load = {});
   /// Waits for the tick that is writing, and refuses all later ones. A long write that has not become
   /// pending fails. Nothing happens to a follower.
   Status follow();

@@ -26,7 +26,10 @@ Status ReplayWatch::end() {
   key_changes_.reset();
   end_changes();
   load_late_records();
-  if (leader_clock_ != 0) shared_.versions.note_leader(std::exchange(leader_clock_, 0));
+  if (const HlcStamp clock = std::exchange(leader_clock_, 0); clock != 0) {
+    shared_.versions.note_leader(clock);
+    shared_.purge.dropped_keys().note_leader(clock);
+  }
   shared_.fields->note_replay(std::exchange(changes_field_expiry_, false));
   shared_.cache.end_replay();
   is_replaying_ = false;

@@ -53,7 +53,7 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   }
   const std::optional<RowView> part = parts.row_at(at);
   const bool goes =
-      part && !store.shared().has_log() && parts.life(*part, at.row_key) == Life::kDrained;
+      part && !store.shared().keeps_dead_rows() && parts.life(*part, at.row_key) == Life::kDrained;
   if (goes) parts.remove(at, name_of(key), *newest_stamp_of(*part));
   parts.save();
   if (!goes || parts.summary().listed != 0) return;
@@ -70,34 +70,14 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   }
 }
 
-// The row in which a primary with feeds tells its replicas how far it has drained fields.
-std::string reported_fields_key() { return reported_expiry_key() + 'f'; }
-
-ExpiryWatermark reported_fields(TickStore& store) {
-  const std::optional<RowView> row = read_feed_row(store.rows(), reported_fields_key());
-  const Result<ExpiryWatermark> reported = row ? decode_watermark(row->payload) : ExpiryWatermark{};
-  return reported.ok() ? *reported : ExpiryWatermark{};
-}
-
-// A node that drains a field without making its entry would not report that field as the next primary.
-bool awaits_report(TickStore& store, const ExpiryWatermark& record, const RowKeyView& key) {
+// A field that is drained without its entry would never be reported.
+bool awaits_report(TickStore& store, const RowKeyView& key) {
   TickFeeds& feeds = store.feeds();
   if (!feeds.is_active()) return false;
   const std::optional<uint16_t> db = store.databases().logical(key.db);
   if (!db || !feeds.watches(*db, key.key)) return false;
   // A node that was just promoted may write before it has learned of its slots.
-  if (feeds.may_append() && !feeds.table().slots.empty()) return false;
-  return !reported_fields(store).covers(record.expires_at_ms, record.row_key);
-}
-
-// False: there is nothing new to report.
-bool report_drained_fields(TickStore& store) {
-  TickFeeds& feeds = store.feeds();
-  if (!feeds.is_active() || !store.shared().has_log() || !feeds.may_append()) return false;
-  const std::string drained = encode_watermark(part_watermark(store.rows()));
-  if (drained == encode_watermark(reported_fields(store))) return false;
-  write_feed_row(store, reported_fields_key(), drained);
-  return store.rows().ok();
+  return !feeds.may_append() || feeds.table().slots.empty();
 }
 
 uint64_t count_expired_in_directory(TickStore& store, const Parts& parts) {
@@ -127,7 +107,7 @@ uint64_t drain_parts(TickStore& store, uint64_t limit) {
   bool is_held_up = false;
   walk_records(store, from, store.expiry().now_ms(),
                [&](const ExpiryWatermark& record, const RowKeyView& key) {
-                 is_held_up = awaits_report(store, record, key);
+                 is_held_up = awaits_report(store, key);
                  if (is_held_up) return false;
                  set_watermark(store.rows(), record);
                  if (key.subkey.empty()) {
@@ -139,8 +119,7 @@ uint64_t drain_parts(TickStore& store, uint64_t limit) {
                });
   if (sees_only_committed && drained == 0 && !is_held_up && store.rows().ok())
     due_from_ms = std::max(due_from_ms, store.expiry().now_ms() + 1);
-  // A report alone counts as work too, so that the caller commits it.
-  return report_drained_fields(store) ? std::max<uint64_t>(drained, 1) : drained;
+  return drained;
 }
 
 void rewind_part_expiry(TickStore& store) {

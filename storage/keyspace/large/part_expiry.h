@@ -1,8 +1,7 @@
 // The expiry of parts: fields of a large hash. A field reads as absent once its time has come. It leaves
-// the directory and the counts when the expiry records are drained past it, by each node for itself. If
+// the directory and the counts when the expiry records are drained past it. If
 // the clock is set back, so is the watermark, and the fields are there again, as in a small hash. A store
-// without peers removes what it drains. A replica stops at a field that a feed watches, until its primary
-// has reported that field.
+// that is no site removes what it drains.
 //
 // Thread safety: as storage/keyspace/large/parts.h. All of these read the disk whatever the tier.
 #pragma once
@@ -13,8 +12,7 @@
 
 namespace syntropy {
 
-/// Drains at most `limit` parts that are due, and returns how many. A primary with feeds also tells its
-/// replicas how far it has come, and returns at least 1 then.
+/// Drains at most `limit` parts that are due, and returns how many.
 uint64_t drain_parts(TickStore& store, uint64_t limit);
 
 /// If the clock is behind the watermark, moves that back: a field that is written now must live.

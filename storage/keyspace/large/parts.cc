@@ -147,9 +147,9 @@ Version Parts::floor_wanted() const {
   const Result<RowView> head = decode_row(at.row->value());
   if (!head.ok()) return summary_.floor;
   const Version floor = part_floor(*head, owner_.kind);
-  // Without peers, compaction takes dead first rows. Then only the summary knows what died.
+  // Except at a site, compaction takes dead first rows. Then only the summary knows what died.
   if (head->kind != owner_.kind || !has_parts(*head)) return std::max(floor, summary_.floor);
-  const bool may_go = !store_.shared().has_log() && head->expires_at_ms != 0 &&
+  const bool may_go = !store_.shared().keeps_dead_rows() && head->expires_at_ms != 0 &&
                       store_.expiry().watermark().covers(head->expires_at_ms, head_key_);
   return may_go ? head->version : floor;
 }
@@ -341,20 +341,6 @@ void Parts::remove(RowPlace& at, std::string_view name, HlcStamp up_to) {
   store_.remove_row(at, up_to);
 }
 
-// A replica that catches up by comparison drops the parts that its primary lacks, up to the watermark.
-// The watermark needs no proof here, because no node of a shard brings an old row back.
-bool Parts::remove_element(RowPlace& at, std::string_view name, HlcStamp up_to,
-                           CollectionHead* head) {
-  assert(!store_.shared().site.is_linked());
-  const std::optional<RowView> part = row_at(at);
-  const HlcStamp newest = part ? *newest_stamp_of(*part) : 0;
-  remove(at, name, up_to);
-  if (!store_.shared().has_log()) return false;
-  const HlcStamp watermark = std::max(newest, head->spread);
-  if (watermark > store_.databases().purged_up_to()) store_.databases().set_purged_up_to(watermark);
-  return settle_spreading(head);
-}
-
 void Parts::relist(const RowPlace& at, std::string_view name) {
   const std::optional<RowView> part = row_at(at);
   if (!part || is_ordered(owner_.kind)) return;
@@ -390,15 +376,18 @@ void Parts::save() {
   order_.trim(summary_.rows);
   if (summary_ == saved_ || (summary_.rows == 0 && saved_.rows == 0)) return;
   store_.write_summary(head_key_, owner_.kind, summary_);
-  const bool has_dead = !store_.shared().has_log() && summary_.rows > summary_.listed;
-  if (has_dead || (saved_.rows > saved_.listed && summary_.rows == summary_.listed)) {
-    rows_.set_record(
-        part_record_key(kPartSweepPrefix, head_key_, owner_.kind),
-        has_dead ? encode_part_record({owner_.db, summary_.newest.stamp, {}}) : std::string());
-  }
-  if (has_dead) store_.shared().parts.unswept = true;
+  save_sweep_record();
+  if (saved_.rows > saved_.listed && summary_.rows == summary_.listed)
+    rows_.set_record(part_record_key(kPartSweepPrefix, head_key_, owner_.kind), {});
   if ((summary_.listed == 0) != (saved_.listed == 0)) store_.count_anew(owner_.db, head_key_);
   saved_ = summary_;
+}
+
+void Parts::save_sweep_record() {
+  if (store_.shared().keeps_dead_rows() || summary_.rows <= summary_.listed) return;
+  rows_.set_record(part_record_key(kPartSweepPrefix, head_key_, owner_.kind),
+                   encode_part_record({owner_.db, summary_.newest.stamp, {}}));
+  store_.shared().parts.unswept = true;
 }
 
 void Parts::rebuild(TickStore& store, uint16_t slot, const PartOwner* only) {

@@ -9,7 +9,7 @@
 //   3. Each part that has an expiry has an expiry record.
 //
 // Deleting a value raises the floor and empties the directory, in constant time. The rows go later: by
-// proof where there are peers, else by the PartSweeper.
+// proof at a site, else by the PartSweeper.
 //
 // Thread safety: as the tick; the keyspace's lock is held, or a snapshot is read. Reads that fail are
 // reported to the TickRows. Of one owner, only one Parts may have unsaved changes at a time.
@@ -79,15 +79,13 @@ class Parts {
   bool merge(RowPlace& at, std::string_view name, std::string_view row);
   /// Removes it for good, as TickStore::remove_row().
   void remove(RowPlace& at, std::string_view name, HlcStamp up_to);
-  /// remove() for an element that a command deletes without a tombstone. In a replicated store that is a
-  /// purge, so it raises the purge watermark. Returns whether it has changed `head`, which is the
-  /// value's; the caller must then write it.
-  bool remove_element(RowPlace& at, std::string_view name, HlcStamp up_to, CollectionHead* head);
   /// Lists or unlists a part over which the watermark of expiry has moved.
   void relist(const RowPlace& at, std::string_view name);
   /// Gives `version` to some of the listed elements that are as old as `floor`. True: none is left.
   bool restamp_some(HlcStamp floor, Version version);
   void save();
+  /// Tells the PartSweeper of the dead parts, if there are any. save() does that when their number changes.
+  void save_sweep_record();
 
   /// Makes the records of all parts in the slot anew, from their rows. `only`: those of one owner.
   static void rebuild(TickStore& store, uint16_t slot, const PartOwner* only = nullptr);

@@ -23,11 +23,11 @@ size_t max_wide_bytes(const SharedState& shared, RowKind kind) {
                                                 : shared.part_limits.wide_bytes;
 }
 
-// Only a cached row changes in place, and nodes with copies would hash all of the row for each change.
+// Only a cached row changes in place, and other sites would merge all of the row for each change.
 bool fits_wide_row(const SharedState& shared, const CollectionShape& shape) {
   const PartLimits& limits = shared.part_limits;
   return shape.elements <= limits.wide_elements &&
-         shape.bytes <= max_wide_bytes(shared, shape.kind) && !shared.has_log() &&
+         shape.bytes <= max_wide_bytes(shared, shape.kind) && !shared.keeps_dead_rows() &&
          2 * shape.bytes <= shared.cache.max_row_bytes();
 }
 
@@ -46,7 +46,7 @@ bool stays_wide(const SharedState& shared, const RowPlace& at, const RowView& pr
 
 bool is_one_row(const SharedState& shared, const RowPlace& at, const CollectionShape& shape,
                 const std::optional<RowView>& present) {
-  if (kind_entry(shape.kind).merges_in_parts && shared.has_log()) return false;
+  if (kind_entry(shape.kind).merges_in_parts && shared.keeps_dead_rows()) return false;
   if (fits_narrow_row(shared, shape)) return true;
   if (!fits_wide_row(shared, shape)) return false;
   if (present && is_wide(shared, at, *present)) return stays_wide(shared, at, *present);

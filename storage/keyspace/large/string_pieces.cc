@@ -139,7 +139,7 @@ void StringPieces::begin_change(const RowPlace& at) {
 void StringPieces::write(RowPlace& at, uint64_t offset, std::string_view bytes) {
   begin_change(at);
   // Merges may have brought pieces that the head doesn't count yet.
-  if (store_.shared().has_log()) parts_to_change();
+  if (store_.shared().keeps_dead_rows()) parts_to_change();
   write_pieces(offset, bytes);
   end_write(at);
 }

@@ -31,6 +31,18 @@ void UnsettledPurge::note_flush(uint16_t db, HlcStamp stamp, uint64_t killed_key
   flush_stamps_.emplace_back(db, stamp);
 }
 
+void UnsettledPurge::keep_dead_rows() {
+  const std::scoped_lock lock(mutex_);
+  policy_.set_mode(PurgePolicy::Mode::kNever);
+  dead_rows_may_go_ = false;
+  if (next_) next_->dead_rows_may_go = false;
+}
+
+void UnsettledPurge::note_dead_rows_may_go() {
+  const std::scoped_lock lock(mutex_);
+  dead_rows_may_go_ = true;
+}
+
 void UnsettledPurge::forget_flushes() {
   const std::lock_guard lock(mutex_);
   policy_.forget_flush_stamps();
@@ -51,6 +63,7 @@ void UnsettledPurge::forget_unsettled() {
   // Marks that are noted again must still wait for the snapshots that held these back.
   if (next_) abandoned_.push_back(next_->older_snapshots);
   next_.reset();
+  dead_rows_may_go_ = false;
   watermark_ms_ = 0;
   flush_stamps_.clear();
   flushed_keys_.clear();
@@ -96,16 +109,24 @@ Result<UnsettledPurge::Settled> UnsettledPurge::settle(Engine& engine) {
 
 // Later snapshots don't hold these marks back, so a node that always has one still gets on.
 void UnsettledPurge::choose_next(const CommitLog* log) {
-  if (watermark_ms_ == 0 && flush_stamps_.empty()) return;
+  if (watermark_ms_ == 0 && flush_stamps_.empty() && !dead_rows_may_go_) return;
   // A mark is noted once its commit is applied.
   const uint64_t offset = log != nullptr ? log->state().applied : 0;
-  next_ = {watermark_ms_, flush_stamps_, discards_, offset,
-           std::exchange(snapshots_, std::make_shared<char>())};
+  next_ = {watermark_ms_,
+           flush_stamps_,
+           discards_,
+           offset,
+           std::exchange(snapshots_, std::make_shared<char>()),
+           dead_rows_may_go_};
 }
 
 UnsettledPurge::Settled UnsettledPurge::tell_policy(const Marks& marks) {
   assert(marks.older_snapshots.expired());
   settled_offset_ = std::max(settled_offset_, marks.offset);
+  if (marks.dead_rows_may_go) {
+    policy_.set_mode(PurgePolicy::Mode::kImmediate);
+    dead_rows_may_go_ = false;
+  }
   policy_.set_drained_watermark(marks.watermark_ms);
   if (marks.discards != discards_) return Settled::kNoFlush;
   for (const auto& [db, stamp] : marks.flush_stamps) policy_.set_flush_stamp(db, stamp);

@@ -37,6 +37,10 @@ class UnsettledPurge {
   /// Before rows are written with a clock that was set back to that time.
   void limit_watermark(uint64_t expires_at_ms);
   void note_flush(uint16_t db, HlcStamp stamp, uint64_t killed_keys);
+  /// Sets the policy to kNever, at once.
+  void keep_dead_rows();
+  /// The policy is to become kImmediate. That is a mark like the others.
+  void note_dead_rows_may_go();
   /// The store has forgotten its rows. All flush stamps are void, also the settled ones.
   void forget_flushes();
   /// The store's records are about to be replaced. All marks are void, also the settled ones.
@@ -71,6 +75,7 @@ class UnsettledPurge {
     uint64_t discards = 0;
     uint64_t offset = 0;  // the commits that have set them end here, or earlier
     std::weak_ptr<const void> older_snapshots;  // expires when all have ended
+    bool dead_rows_may_go = false;
   };
 
   // With mutex_ held.
@@ -87,6 +92,7 @@ class UnsettledPurge {
   uint64_t watermark_ms_ = 0;                         // 0: nothing new
   FlushStamps flush_stamps_;
   FlushedKeys flushed_keys_;
+  bool dead_rows_may_go_ = false;
   uint64_t discards_ = 0;  // calls of forget_flushes()
   uint64_t settled_offset_ = 0;
 };

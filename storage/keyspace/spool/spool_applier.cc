@@ -31,7 +31,7 @@ void apply_with_history(TickStore& store, Parts& parts, RowPlace& at, ElementCha
                         Version version, const CollectionHead& head) {
   const EditTerms terms{.version = version,
                         .cleared = {},
-                        .has_log = true,
+                        .is_merged = true,
                         .settled = std::min(store.purge_floor(at), version.stamp - 1),
                         .is_linked = true,
                         .keeps_dead = true,
@@ -44,29 +44,23 @@ void apply_with_history(TickStore& store, Parts& parts, RowPlace& at, ElementCha
     parts.merge(at, change.name, *after);
 }
 
-// Returns whether it has changed `head`.
-bool apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& change,
-                          Version version, CollectionHead* head) {
+void apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& change,
+                          Version version, const CollectionHead& head) {
   RowPlace at = parts.find(change.name);
-  if (!at.known) return false;  // the step will be made again, or fail
+  if (!at.known) return;  // the step will be made again, or fail
   const RowView row = spooled_row(change, version);
-  if (row.kind == RowKind::kTombstone && !store.shared().keeps_dead_parts()) {
+  if (row.kind == RowKind::kTombstone && !store.shared().site.is_linked()) {
     const std::optional<RowView> part = parts.row_at(at);
-    return part && part->version <= version &&
-           parts.remove_element(at, change.name, version.stamp, head);
+    if (part && part->version <= version) parts.remove(at, change.name, version.stamp);
+    return;
   }
-  if (const Status sound = check_row(*decode_row_key(at.row_key), row); !sound.ok()) {
-    store.rows().fail(sound);
-    return false;
-  }
-  if (store.shared().site.is_linked() && !kind_entry(kind_of_owner(at.row_key)).merges_in_parts) {
-    apply_with_history(store, parts, at, change, version, *head);
-    return false;
-  }
+  if (const Status sound = check_row(*decode_row_key(at.row_key), row); !sound.ok())
+    return store.rows().fail(sound);
+  if (store.shared().site.is_linked() && !kind_entry(kind_of_owner(at.row_key)).merges_in_parts)
+    return apply_with_history(store, parts, at, change, version, head);
   std::string encoded;
   encode_row(row, &encoded);
   parts.merge(at, change.name, encoded);
-  return false;
 }
 
 }  // namespace
@@ -86,18 +80,14 @@ bool apply_spooled_changes(TickStore& store, const SpoolHeader& header,
   parts.follow_head();
   if (parts.summary().floor >= header.version) return false;
   parts.gather_changes(changes.size());
-  const RowView row = *decode_row(first->value());
-  CollectionHead head = parse_collection(row)->head;
-  bool changes_head = false;
+  const CollectionHead head = parse_collection(*decode_row(first->value()))->head;
   for (const ElementChange& change : changes)
-    changes_head |= apply_spooled_change(store, parts, change, header.version, &head);
+    apply_spooled_change(store, parts, change, header.version, head);
   parts.save();
-  if (changes_head) rewrite_head(store, owner, row, std::move(head));
   return true;
 }
 
-SpoolApplier::SpoolApplier(Keyspace& keyspace, std::optional<LogChange> change)
-    : keyspace_(keyspace), table_(keyspace.spools()), change_(std::move(change)) {}
+SpoolApplier::SpoolApplier(Keyspace& keyspace) : keyspace_(keyspace), table_(keyspace.spools()) {}
 
 bool SpoolApplier::may_write() const {
   return keyspace_.writer_role().check(kSpoolGeneration).ok();
@@ -108,17 +98,14 @@ bool SpoolApplier::has_work() const {
 }
 
 bool SpoolApplier::is_ahead_of_replicas() const {
-  if (const CommitLog* const member_log = keyspace_.shared().member_log.load())
-    return member_log->state().committed < table_.earlier_step();
-  const ReplicationLog* const log = keyspace_.replication_log();
-  return log != nullptr && log->least_applied().value_or(UINT64_MAX) < table_.earlier_step();
+  const CommitLog* const member_log = keyspace_.shared().member_log.load();
+  return member_log != nullptr && member_log->state().committed < table_.earlier_step();
 }
 
 void SpoolApplier::begin_tick(Tick& tick, ReadTier tier) const {
   tick.set_routing_generation(kSpoolGeneration);
   tick.begin_command(0, tier);  // what has expired is left to the drain
   tick.begin_background_write();
-  if (change_) tick.change_log(*change_);
 }
 
 Result<bool> SpoolApplier::step() {
@@ -131,11 +118,8 @@ Result<bool> SpoolApplier::step() {
   if (!done.ok() && !may_write()) return false;
   table_.set_failure(done);
   if (!done.ok()) return done;
-  if (const CommitLog* const member_log = keyspace_.shared().member_log.load()) {
+  if (const CommitLog* const member_log = keyspace_.shared().member_log.load())
     table_.note_step(member_log->state().end);
-  } else if (const ReplicationLog* const log = keyspace_.replication_log()) {
-    table_.note_step(log->offset());
-  }
   return true;
 }
 
@@ -192,8 +176,6 @@ Status SpoolApplier::apply(const SpoolTable::Pending& spool, uint32_t number,
 void SpoolApplier::end_spool(TickStore& store, const SpoolTable::Pending& spool) const {
   put_spool_record(store, {kSpoolPrefix, spool.id, 0}, {});
   store.note_filled(spool.header.owner().key);
-  if (store.shared().has_log())
-    table_.note_finished(spool.header.version.stamp, store.stamp_above(0));
 }
 
 Status SpoolApplier::remove_some_garbage() {
@@ -224,36 +206,18 @@ Status SpoolApplier::remove_some_garbage() {
   return done;
 }
 
-Status SpoolApplier::remove_garbage() {
-  const std::lock_guard lock(table_.step_mutex());
-  Status done;
-  while (done.ok() && table_.may_have_garbage()) done = remove_some_garbage();
-  return done;
-}
-
-Status SpoolApplier::drop_all() {
-  while (const std::optional<SpoolTable::Pending> spool = table_.next_pending()) {
-    Tick tick(keyspace_);
-    begin_tick(tick, ReadTier::kDisk);
-    end_spool(tick.store_to_write(), *spool);
-    if (const Status committed = tick.commit(); !committed.ok()) return committed;
-    table_.set_may_have_garbage(true);
-  }
-  return remove_garbage();
-}
-
 Status SpoolApplier::await(const std::function<bool()>& done) {
   constexpr std::chrono::milliseconds kLookInterval{20};
   constexpr int kMaxIdleLooks = 3000;
-  const ReplicationLog* const log = keyspace_.replication_log();
+  const CommitLog* const log = keyspace_.shared().member_log.load();
   for (int idle_looks = 0; idle_looks < kMaxIdleLooks;) {
     const uint64_t releases = table_.releases();
     if (done()) return {};
     const Result<bool> stepped = step();
     if (!stepped.ok()) return stepped.status();
-    const uint64_t offset = log != nullptr ? log->offset() : 0;
+    const uint64_t offset = log != nullptr ? log->state().applied : 0;
     if (!*stepped) table_.await_release(releases, kLookInterval);
-    const bool has_moved = *stepped || (log != nullptr && log->offset() != offset);
+    const bool has_moved = *stepped || (log != nullptr && log->state().applied != offset);
     idle_looks = has_moved ? 0 : idle_looks + 1;
   }
   return Status::unavailable("a long write to a large value has not ended yet");

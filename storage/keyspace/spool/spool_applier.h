@@ -28,23 +28,18 @@ inline constexpr uint64_t kSpoolGeneration = UINT64_MAX - 1;
 
 class SpoolApplier {
  public:
-  /// `keyspace` must outlive this. On a node that follows another one, `change` is what each commit
-  /// of remove_garbage() and drop_all() does to the log.
-  explicit SpoolApplier(Keyspace& keyspace, std::optional<LogChange> change = std::nullopt);
+  /// `keyspace` must outlive this.
+  explicit SpoolApplier(Keyspace& keyspace);
 
   /// False: step() would do nothing now.
   bool has_work() const;
-  /// Whether a replica has many steps yet to apply. A client's write may need that replica's copy, as after
-  /// a failover. It would wait for all of these steps, so the next step should wait instead.
+  /// Whether the shard has yet to commit many steps. A client's write would wait for all of them, so the next step
+  /// should wait instead.
   bool is_ahead_of_replicas() const;
   /// At most one commit. True: call it again. Errors are those of reading and of Tick::commit().
   Result<bool> step();
   /// Steps until no spool is pending, or this node may not write.
   Status finish();
-  /// Erases the records of all spools that are neither open nor pending.
-  Status remove_garbage();
-  /// Erases all spools without applying them.
-  Status drop_all();
 
   /// Steps, or waits for the node that does, until `done()`. kUnavailable: nothing has moved for a
   /// minute. Otherwise errors as step().
@@ -61,10 +56,9 @@ class SpoolApplier {
 
   Keyspace& keyspace_;
   SpoolTable& table_;
-  const std::optional<LogChange> change_;
 };
 
-/// Writes a header or a chunk; an empty value erases it. It goes to the replication log.
+/// Writes a header or a chunk; an empty value erases it.
 void put_spool_record(TickStore& store, const SpoolKey& key, std::string_view value);
 
 /// Merges the changes into the parts of the header's value. False, and nothing is written: the value

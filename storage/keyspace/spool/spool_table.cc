@@ -148,7 +148,7 @@ void SpoolTable::note_record(std::string_view key, std::string_view value) {
   const std::lock_guard lock(mutex_);
   last_id_ = std::max(last_id_, record.id);
   if (!record.is_header()) {
-    // A replica doesn't know whether the header will come.
+    // The spool was closed before this commit of its chunk.
     if (!value.empty() && !open_.contains(record.id)) may_have_garbage_ = true;
     // Its header was not committed. close() can't tell: it may come before that commit.
     if (value.empty() && !has_spool(record.id)) sources_.erase(record.id);
@@ -205,12 +205,6 @@ std::vector<SpoolId> SpoolTable::ids() const {
   return ids;
 }
 
-bool SpoolTable::has_pending(Version version) const {
-  const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(pending_,
-                             [&](const Pending& one) { return one.header.version == version; });
-}
-
 bool SpoolTable::is_in_use(SpoolId id) const {
   const std::lock_guard lock(mutex_);
   return has_spool(id);
@@ -226,25 +220,6 @@ void SpoolTable::set_failure(const Status& failure) {
   const bool is_news = failure_.ok() && !failure.ok();
   failure_ = failure;
   if (is_news) note_release();
-}
-
-void SpoolTable::note_finished(HlcStamp version, HlcStamp now) {
-  // While a member of the shard is away, no proof comes. Then the oldest two are kept as one.
-  constexpr size_t kMaxFinished = 64;
-  const std::lock_guard lock(mutex_);
-  finished_.push_back({version, now});
-  if (finished_.size() <= kMaxFinished) return;
-  finished_[1].version = std::min(finished_[0].version, finished_[1].version);
-  finished_.pop_front();
-}
-
-HlcStamp SpoolTable::limit_proof(HlcStamp proved) {
-  const std::lock_guard lock(mutex_);
-  while (!finished_.empty() && finished_.front().at <= proved) finished_.pop_front();
-  HlcStamp limit = proved;
-  for (const Finished& one : finished_) limit = std::min(limit, one.version - 1);
-  for (const Pending& one : pending_) limit = std::min(limit, one.header.version.stamp - 1);
-  return limit;
 }
 
 HlcStamp SpoolTable::limit_to_pending(HlcStamp stamp) const {

@@ -4,8 +4,7 @@
 //   pending   its header is committed. Its value is locked against all, until the header is erased.
 //
 // The stream of a feed is locked by the feed's name, which the feed's own appends don't use.
-// A lock holds for a key's name in all databases. Spool records of any other id are *garbage* on the
-// writer of the log. On a replica they may belong to a spool that is open on its primary, or was on an earlier one.
+// A lock holds for a key's name in all databases. Spool records of any other id are *garbage*.
 //
 // Invariant: the pending spools are those whose header is in the store.
 //
@@ -91,16 +90,14 @@ class SpoolTable {
   /// Each pending spool in turn.
   std::optional<Pending> next_pending();
   void note_applied(SpoolId id, uint32_t chunk);
-  /// So many steps may be on their way to a replica.
+  /// So many steps may be uncommitted.
   static constexpr size_t kMaxStepsAhead = 8;
-  /// A step has ended at that offset of the replication log.
+  /// A step has ended at that offset of the engine's log.
   void note_step(uint64_t log_offset);
   /// That of the step before the last kMaxStepsAhead; 0 if there was none.
   uint64_t earlier_step() const;
   /// Of the open and the pending spools. An id may come twice.
   std::vector<SpoolId> ids() const;
-  /// Whether a pending spool writes rows of that version.
-  bool has_pending(Version version) const;
   /// Whether the id is that of an open or a pending spool.
   bool is_in_use(SpoolId id) const;
   bool may_have_garbage() const { return may_have_garbage_.load(); }
@@ -111,11 +108,6 @@ class SpoolTable {
 
   // --- purging -------------------------------------------------------------------------------------
 
-  /// The last rows of a spool of that version are written at the stamp `now`.
-  void note_finished(HlcStamp version, HlcStamp now);
-  /// Replicas were proved to hold all rows that were here at the stamp `proved`. Returns the stamp up
-  /// to which that covers all rows: a spool writes rows later than their version says.
-  HlcStamp limit_proof(HlcStamp proved);
   /// The greatest stamp, up to `stamp`, at or below which no pending spool will write a row.
   HlcStamp limit_to_pending(HlcStamp stamp) const;
 
@@ -153,11 +145,6 @@ class SpoolTable {
   bool is_braked() const { return brakes_.load() != 0; }
 
  private:
-  struct Finished {
-    HlcStamp version = 0;
-    HlcStamp at = 0;
-  };
-
   // With mutex_ held.
   bool has_spool(SpoolId id) const;
   bool has_lock_on(std::string_view key, bool for_writing) const;
@@ -177,8 +164,7 @@ class SpoolTable {
   std::map<SpoolId, std::vector<std::string>> open_;  // with the keys that each locks, sorted
   std::deque<Pending> pending_;
   std::map<SpoolId, std::shared_ptr<const CopySource>> sources_;
-  std::deque<Finished> finished_;  // that no proof has passed yet, by the time of their end
-  std::deque<uint64_t> steps_;     // the last offsets of note_step()
+  std::deque<uint64_t> steps_;  // the last offsets of note_step()
   SpoolId last_id_ = 0;
   Status failure_;
 };

@@ -4,8 +4,8 @@
 //   name       := 00 "feed/d" db:u16 feed_name      a string: the definition
 //               | 00 "feed/l" db:u16 feed_name      a string: the listing
 //               | 00 "feed/s" db:u16 feed_name      the stream, with its parts
-//               | 00 "feed/x"                       a string: the ExpiryWatermark that feeds have reported
-//               | 00 "feed/xf"                      the same for the fields of hashes
+//               | 00 "feed/x"                       a string that only versions 1.x wrote; it is not read
+//               | 00 "feed/xf"                      the same
 //   definition := format:u8=1 db:varint feed_name:text events:varint flags:varint max_length:varint
 //                 n:varint prefix:text*n            flag 1: values, 2: snapshot
 //   listing    := format:u8=1 listed:slots slot:varint hash:varint is_open:varint cursor:varint

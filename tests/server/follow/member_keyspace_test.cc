@@ -12,6 +12,7 @@
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/local_keys.h"
 #include "storage/upkeep/active_expiry.h"
+#include "storage/upkeep/part_sweeper.h"
 #include "tests/server/follow/member_node.h"
 #include "tests/support/engine_helpers.h"
 
@@ -246,17 +247,70 @@ TEST_F(MemberKeyspaceTest, ReadsFailDuringAnInstallAlsoAfterARestart) {
 }
 
 TEST_F(MemberKeyspaceTest, FollowerKeepsTombstonesOnceItsLeaderDoes) {
-  SeededRandom random(9);
-  ASSERT_TRUE(leader_.keyspace().start_replication({}, LineageId::random(random)).ok());
+  ASSERT_TRUE(leader_.keyspace().become_site().ok());
   replicate({"SET", "k", "1"});
   replicate({"DEL", "k"});
   close_segment();
   follower_.compact();
   EXPECT_EQ(stored_rows(follower_), 1U);
-  follower_.lead();
-  EXPECT_EQ(follower_.ask({"SET", "k", "2"}), kOk);
-  EXPECT_GT(follower_.keyspace().replication_log()->offset(),
-            leader_.keyspace().replication_log()->offset());
+}
+
+TEST_F(MemberKeyspaceTest, TruncationTakesBackThatDeadRowsAreKept) {
+  follower_.catch_up(leader_);
+  ASSERT_TRUE(leader_.keyspace().become_site().ok());
+  cut_leaders_tail();
+  EXPECT_FALSE(leader_.keyspace().covers_dead_rows());
+}
+
+// As the store of a shard of versions 1.x does.
+TEST_F(MemberKeyspaceTest, StoreThatKeptDeadRowsAndIsNoSiteLosesThemAll) {
+  ASSERT_TRUE(leader_.keyspace().become_site().ok());
+  for (const char* const key : {"deleted", "drained", "emptied"})
+    replicate({"HSET", key, "a", "1", "b", "2", "c", "3", "d", "4", "e", "5"});
+  replicate({"DEL", "deleted"});
+  replicate({"PEXPIRE", "drained", "10"});
+  replicate({"HPEXPIRE", "emptied", "10", "FIELDS", "5", "a", "b", "c", "d", "e"});
+  advance_ms(20);
+  replicate({"DBSIZE"});
+  close_segment();
+  ASSERT_TRUE(leader_.member().follow().ok());
+  leader_.lead();
+  const auto expire = [this] {
+    ASSERT_TRUE(expire_due(leader_.keyspace(), leader_.clock().wall_ms(), 100).ok());
+  };
+  const size_t rows = stored_rows(leader_);
+  expire();
+  EXPECT_FALSE(leader_.keyspace().covers_dead_rows());
+  close_segment();
+  leader_.compact();
+  EXPECT_EQ(stored_rows(leader_), rows) << "the pass has not ended";
+  expire();
+  for (PartSweeper sweeper(leader_.keyspace()); *sweeper.step();) continue;
+  close_segment();
+  for (MemberNode* const node : {&leader_, &follower_}) {
+    node->compact();
+    EXPECT_EQ(stored_rows(*node), 0U);
+  }
+}
+
+TEST_F(MemberKeyspaceTest, NewLeaderWritesAboveTheClockOfALostDisk) {
+  SeededRandom random(9);
+  follower_.catch_up(leader_);
+  for (const uint64_t ahead_ms : {10'000, 3'600'000}) {
+    const HlcStamp lost = hlc_stamp(follower_.clock().wall_ms() + ahead_ms, 0);
+    ASSERT_TRUE(follower_.member().lead(LineageId::random(random), lost).ok());
+    follower_.ask({"SET", "k", "v"});
+    EXPECT_GT(follower_.keyspace().latest_stamp(), lost);
+    ASSERT_TRUE(follower_.member().follow().ok());
+  }
+}
+
+TEST_F(MemberKeyspaceTest, FieldThatALaterWriteDropsIsReportedAsExpired) {
+  replicate({"HSET", "h", "stays", "1", "expires", "2"});
+  replicate({"HPEXPIRE", "h", "10", "FIELDS", "1", "expires"});
+  ++follower_.keyspace().interest().in_events;
+  advance_ms(20);
+  EXPECT_THAT(events_of({"HSET", "h", "later", "3"}), ElementsAre("hexpired h", "hset h"));
 }
 
 TEST_F(MemberKeyspaceTest, EventsComeFromTheChangedRows) {

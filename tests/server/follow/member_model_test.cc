@@ -123,9 +123,9 @@ class MemberModel {
       note_start(i);
     }
     leader().lead();
+    // It has no list of sites, so a later leader makes it a standalone store again.
     if (seed % 5 == 0) {
-      SeededRandom lineages(seed);
-      EXPECT_TRUE(leader().keyspace().start_replication({}, LineageId::random(lineages)).ok());
+      EXPECT_TRUE(leader().keyspace().become_site().ok());
     }
     note_answers();
   }

@@ -10,7 +10,6 @@ namespace syntropy {
 namespace {
 
 using testing::encoded;
-using testing::lineage;
 using testing::PurgeStore;
 using testing::row_key_of;
 using testing::stamp_of;
@@ -35,26 +34,17 @@ class ClockRecords : public ::testing::TestWithParam<bool> {
 };
 
 TEST_P(ClockRecords, StampsGrowOverARestartThoughTheDateIsSetBack) {
-  commit([&] { return store_.applier().begin_lineage(lineage('a')); });
+  commit([&] {
+    return store_.run([](Tick& tick) { tick.put(0, "first", RowKind::kString, "v", 0); });
+  });
   store_.put("before", "v");
   store_.clock.set_wall_ms(store_.clock.wall_ms() - kHourMs);
   store_.open();
-  store_.lead('b');
   store_.put("after", "v");
   EXPECT_GT(stamp_of(*store_.row("after")), stamp_of(*store_.row("before")));
 }
 
-TEST_P(ClockRecords, StampsAreAboveTheClockOfALostDisk) {
-  for (const uint64_t ahead_ms : {10'000, 3'600'000}) {
-    const HlcStamp lost = hlc_stamp(store_.clock.wall_ms() + ahead_ms, 0);
-    commit([&] { return store_.applier().begin_lineage(lineage('a'), lost); });
-    store_.put("k", "v");
-    EXPECT_GT(stamp_of(*store_.row("k")), lost);
-  }
-}
-
 TEST_P(ClockRecords, AFlushKillsWhatWasStampedFarAheadBeforeTheRestart) {
-  store_.lead();
   const HlcStamp ahead = hlc_stamp(store_.clock.wall_ms() + kHourMs, 0);
   const std::string row = encoded({RowKind::kString, {ahead, 7}, 0, "v"});
   commit([&] {
@@ -62,7 +52,6 @@ TEST_P(ClockRecords, AFlushKillsWhatWasStampedFarAheadBeforeTheRestart) {
         [&](Tick& tick) { EXPECT_TRUE(RowMerger(tick).merge_row(row_key_of("k"), row).ok()); });
   });
   store_.open();
-  store_.lead('b');
   ASSERT_TRUE(store_.get("k"));
   ASSERT_TRUE(store_.run([](Tick& tick) { tick.flush_db(0); }).ok());
   EXPECT_FALSE(store_.get("k"));
@@ -74,7 +63,6 @@ INSTANTIATE_TEST_SUITE_P(, ClockRecords, ::testing::Bool(),
 // It is done now and then, without any row; whether that was stored is nobody's concern but the clock's.
 TEST(ClockOfAStore, CountsOnNoRefreshThatCouldNotBeStored) {
   PurgeStore store(100);
-  store.lead();
   store.clock.advance_ms(9000);
   store.engine().fail_next_write(Status::io_error("injected"));
   store.keyspace().refresh_clock();
@@ -83,14 +71,12 @@ TEST(ClockOfAStore, CountsOnNoRefreshThatCouldNotBeStored) {
   store.put("before", "v");
   store.clock.set_wall_ms(store.clock.wall_ms() - kHourMs);
   store.open();
-  store.lead('b');
   store.put("after", "v");
   EXPECT_GT(stamp_of(*store.row("after")), stamp_of(*store.row("before")));
 }
 
 TEST(ClockOfAStore, IsNotSetBackByTheBoundOfAWriteThatCameToNothing) {
   PurgeStore store(100);
-  store.lead();
   store.clock.advance_ms(kHourMs);
   const auto write_nothing = [](Tick& tick) {
     tick.put(0, "k", RowKind::kString, "v", 0);
@@ -102,7 +88,6 @@ TEST(ClockOfAStore, IsNotSetBackByTheBoundOfAWriteThatCameToNothing) {
   store.put("before", "v");
   store.clock.set_wall_ms(store.clock.wall_ms() - kHourMs);
   store.open();
-  store.lead('b');
   store.put("after", "v");
   EXPECT_GT(stamp_of(*store.row("after")), stamp_of(*store.row("before")));
 }
@@ -110,7 +95,6 @@ TEST(ClockOfAStore, IsNotSetBackByTheBoundOfAWriteThatCameToNothing) {
 // The clock doesn't follow such a stamp, so it would give each increment the same one.
 TEST(ClockOfAStore, KnowsEachIncrementOfACounterThatIsFarAhead) {
   PurgeStore store(100);
-  store.lead();
   const Version ahead{hlc_stamp(store.clock.wall_ms() + kHourMs, 0), 7};
   const std::string row = encoded({RowKind::kString, ahead, 0, "5"});
   const auto merge = [&](Tick& tick) {
@@ -128,7 +112,6 @@ TEST(ClockOfAStore, FollowsWhateverIsStampedInARow) {
   for (int part = 0; part < 3; ++part) {
     SCOPED_TRACE(part);
     PurgeStore store(100);
-    store.lead();
     const HlcStamp later = hlc_stamp(store.clock.wall_ms() + 30'000, 0);
     Counter counter{5, {}, {}};
     if (part == 1) counter.expiry_version = {later, 7};

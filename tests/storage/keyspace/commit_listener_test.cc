@@ -10,7 +10,7 @@
 
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
+#include "tests/support/linked_in_memory.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
 
@@ -89,10 +89,12 @@ TEST_F(CommitListenerTest, TickWithoutWritesIsShownOnlyIfItHasKeyChanges) {
 }
 
 TEST_F(CommitListenerTest, LogMovesWithoutTheLockAndNotForARefusedCommit) {
-  SeededRandom random(1);
-  ASSERT_TRUE(keyspace_->start_replication({}, LineageId::random(random)).ok());
+  ASSERT_TRUE(keyspace_->become_site().ok());
+  link_in_memory(*keyspace_);
+  keyspace_->site_log().begin_lineage(*LineageId::from_bytes(std::string(LineageId::kBytes, 'a')));
+  calls_.clear();
   EXPECT_EQ(put("a"), "committing 1 of 1; committed; log moved");
-  ASSERT_TRUE(LogApplier(*keyspace_).pause_writes().ok());
+  ASSERT_TRUE(keyspace_->pause_writes(true).ok());
   EXPECT_EQ(put("b"), "");
 }
 

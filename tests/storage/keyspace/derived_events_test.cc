@@ -95,32 +95,6 @@ TEST(PartEvents, PartThatLeavesNoTombstoneIsRemovedToo) {
   EXPECT_EQ(listener.names, EventNames{"hdel"});
 }
 
-TEST(FieldEvents, AReplicaReportsAFieldAsExpiredThoughALaterWriteDropsIt) {
-  for (const bool is_drained : {false, true}) {
-    MergingNode primary(100);
-    MergingNode replica(200);
-    ReplicationLog& log = *primary.keyspace().replication_log();
-    LogApplier applier(replica.keyspace());
-    ASSERT_TRUE(applier.follow(log.position().history, 0, std::nullopt).ok());
-    const auto put = [&](std::string_view name, uint64_t expires_at_ms) {
-      const uint64_t offset = log.offset();
-      primary.run([&](Tick& tick) {
-        ElementChange field{.name = name, .value = "value", .expires_at_ms = expires_at_ms};
-        tick.change_elements(0, "k", RowKind::kHash, {&field, 1});
-      });
-      ASSERT_TRUE(applier.append(offset, *log.read(offset, SIZE_MAX)).ok());
-    };
-    put("stays", 0);
-    put("expires", primary.clock().wall_ms() + 10);
-    EventListener listener(replica.keyspace());
-    primary.clock().advance_ms(20);
-    replica.clock().advance_ms(20);
-    if (is_drained) replica.run([](Tick& tick) { tick.drain_expired(100); });
-    put("later", 0);
-    EXPECT_EQ(listener.names, (EventNames{"hexpired", "hset"})) << is_drained;
-  }
-}
-
 TEST(SpreadingEvents, OfAStream) {
   const auto make = [](Tick& tick) {
     Stream stream(tick, 0, "k");

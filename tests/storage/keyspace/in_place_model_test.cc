@@ -12,7 +12,6 @@
 
 #include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 #include "storage/row/score.h"
@@ -43,7 +42,7 @@ class InPlaceModel {
     size_t ordered_elements = 4;
     size_t elements = 60;
     bool has_long_ticks = false;  // so that a tick changes one row many times
-    bool has_log = false;
+    bool is_site = false;
     bool deletes_often = false;  // so that collections are spread again, over their dead parts
     int min_buffer_bits = 18;    // below 16, changes of long rows become patch chains
   };
@@ -69,12 +68,7 @@ class InPlaceModel {
     EXPECT_TRUE(data_of(disk_.engine()) == data_of(plain_engine_));
     EXPECT_EQ(fast_->keyspace().key_count(0), plain_->keyspace().key_count(0));
     EXPECT_EQ(fast_->keyspace().expiring_count(0), plain_->keyspace().expiring_count(0));
-    if (!replica_) return;
-    append_to_replica();
-    EXPECT_TRUE(replica_->unflushed_rows() == plain_->unflushed_rows());
-    EXPECT_EQ(replica_->keyspace().key_count(0), plain_->keyspace().key_count(0));
   }
-  size_t patched_ticks() const { return patched_ticks_; }
   bool has_chains() const { return shape_.min_buffer_bits < 16; }
   size_t chained_ticks() const { return chained_ticks_; }
 
@@ -95,13 +89,9 @@ class InPlaceModel {
     fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : roomy_bytes,
                   shape_.ordered_elements, shape_.elements);
     plain_.emplace(plain_engine_, clock_, 0, shape_.ordered_elements, shape_.elements);
-    if (shape_.has_log) {
-      const LineageId lineage = LineageId::random(random_);
-      fast_->lead(lineage);
-      plain_->lead(lineage);
-      if (!replica_) replica_.emplace(replica_disk_.engine(), clock_, size_t{64} << 20);
-      append_to_replica();
-      replica_->follow(fast_->keyspace().replication_log()->position());
+    if (shape_.is_site) {
+      ASSERT_TRUE(fast_->keyspace().become_site().ok());
+      ASSERT_TRUE(plain_->keyspace().become_site().ok());
     }
     compare();
   }
@@ -251,17 +241,8 @@ class InPlaceModel {
       }));
       return answer;
     };
-    ReplicationLog* const log = fast_->keyspace().replication_log();
-    const uint64_t offset = log != nullptr ? log->offset() : 0;
-    std::optional<WholeRows> whole;
-    std::optional<WholeRows> plain_whole;  // it also makes removed parts leave tombstones
-    if (log != nullptr && ++ticks_ % 3 == 0) {
-      whole.emplace(*log);
-      plain_whole.emplace(*plain_->keyspace().replication_log());
-    }
     EXPECT_TRUE(run_on(*fast_) == run_on(*plain_));
     chained_ticks_ += disk_.chained_bytes() != 0 ? 1 : 0;
-    if (log != nullptr) replicate(*log->read(offset, SIZE_MAX), whole.has_value());
     EXPECT_TRUE(reader_ == nullptr || held_ == held_copy_) << "a row has changed under its reader";
   }
 
@@ -281,33 +262,6 @@ class InPlaceModel {
     run_tick();
     evict_all();
     for (const auto& [row, generation] : read) cache.fill(row, generation);
-  }
-
-  // The replica takes several records in one commit, so it patches some rows twice.
-  void replicate(const std::string& record, bool has_whole_rows) {
-    check_logged_rows(record);
-    EXPECT_FALSE(has_whole_rows && has_patch(record));
-    patched_ticks_ += has_patch(record) ? 1 : 0;
-    unapplied_ += record;
-    if (ticks_ % 4 == 0) append_to_replica();
-  }
-
-  void append_to_replica() {
-    if (unapplied_.empty()) return;
-    Keyspace& replica = replica_->keyspace();
-    const Status appended = LogApplier(replica).append(replica.replication_log()->offset(),
-                                                       std::exchange(unapplied_, {}));
-    EXPECT_TRUE(appended.ok()) << appended.message();
-  }
-
-  void check_logged_rows(const std::string& record) {
-    LogRecordReader reader(record);
-    for (LogItem item; *reader.next(&item);) {
-      if (item.kind != LogItem::Kind::kRow) continue;
-      std::string stored;
-      EXPECT_TRUE(plain_engine_.get(item.row_key, ReadTier::kDisk, &stored).ok());
-      EXPECT_TRUE(item.row_value == stored) << "the log has another row than the store";
-    }
   }
 
   void hold_row() {
@@ -367,13 +321,6 @@ class InPlaceModel {
   MemoryEngine plain_engine_;
   std::optional<InPlaceStore> fast_;
   std::optional<InPlaceStore> plain_;
-  // With Shape::has_log.
-  testing::MemoryDisk replica_disk_{1, nullptr};
-  std::optional<InPlaceStore> replica_;
-  std::string unapplied_;  // records
-  size_t ticks_ = 0;
-  size_t patched_ticks_ = 0;
-
   size_t chained_ticks_ = 0;
   std::unique_ptr<Tick> reader_;  // holds `held_`
   std::string_view held_;
@@ -389,7 +336,6 @@ void run_model(InPlaceModel::Shape shape, uint64_t seeds, int steps) {
     InPlaceModel model(seed, shape);
     for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) model.step();
     model.compare();
-    EXPECT_EQ(model.patched_ticks() != 0, shape.has_log);
     EXPECT_TRUE(!model.has_chains() || model.chained_ticks() != 0);
     if (::testing::Test::HasFailure()) return;
   }
@@ -407,19 +353,19 @@ TEST(InPlaceModel, WorkingCopiesGiveTheBytesOfThePlainPath) {
   run_model({.ordered_elements = 60, .has_long_ticks = true}, 2, 400);
 }
 
-TEST(InPlaceModel, WorkingCopiesOfAClusterNodeGiveTheBytesOfThePlainPath) {
-  run_model({.ordered_elements = 60, .has_long_ticks = true, .has_log = true}, 2, 400);
+TEST(InPlaceModel, WorkingCopiesOfASiteGiveTheBytesOfThePlainPath) {
+  run_model({.ordered_elements = 60, .has_long_ticks = true, .is_site = true}, 2, 400);
 }
 
-TEST(InPlaceModel, PatchesGiveAReplicaTheBytesOfThePlainPath) {
-  run_model({.has_log = true}, 2, 1000);
-  run_model({.elements = 6, .has_log = true, .deletes_often = true}, 2, 1000);
+TEST(InPlaceModel, ASiteStoresTheBytesOfThePlainPath) {
+  run_model({.is_site = true}, 2, 1000);
+  run_model({.elements = 6, .is_site = true, .deletes_often = true}, 2, 1000);
 }
 
 TEST(InPlaceModel, PatchChainsGiveTheBytesOfThePlainPath) {
   run_model({.ordered_elements = 60, .min_buffer_bits = 13}, 3, 1500);
   run_model({.has_long_ticks = true, .min_buffer_bits = 14}, 1, 400);
-  run_model({.has_log = true, .min_buffer_bits = 13}, 1, 1000);
+  run_model({.is_site = true, .min_buffer_bits = 13}, 1, 1000);
 }
 
 }  // namespace

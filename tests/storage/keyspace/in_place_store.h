@@ -9,7 +9,6 @@
 
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/types/hash.h"
 #include "tests/support/engine_helpers.h"
@@ -27,7 +26,6 @@ class InPlaceStore {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = 7;
-    options.log = kLog;
     options.row_cache_bytes = cache_bytes;
     options.part_limits.ordered_elements = ordered_elements;
     options.part_limits.elements = elements;
@@ -36,27 +34,6 @@ class InPlaceStore {
   }
 
   Keyspace& keyspace() { return *keyspace_; }
-  /// Makes it the primary of a shard.
-  void lead(const LineageId& lineage) {
-    ASSERT_TRUE(keyspace_->start_replication(kLog, lineage).ok());
-    ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(lineage).ok());
-  }
-  /// Makes it a replica of a primary whose log it has.
-  void follow(const LogPosition& primary) {
-    if (keyspace_->replication_log() == nullptr) lead(primary.history.back().id);
-    LogApplier applier(*keyspace_);
-    ASSERT_TRUE(applier.stop_writing().ok());
-    ASSERT_TRUE(applier.follow(primary.history, primary.offset, std::nullopt).ok());
-  }
-  /// A replica doesn't store what a commit both writes and flushes.
-  testing::Pairs unflushed_rows() {
-    testing::Pairs rows = testing::scan(keyspace_->engine(), {}, kRowKeysEnd);
-    const RowCoverage coverage = keyspace_->coverage();
-    std::erase_if(rows, [&](const auto& row) {
-      return !coverage.covers(*decode_row_key(row.first), *decode_row(row.second), row.first);
-    });
-    return rows;
-  }
   bool write(const TickBody& body) {
     Tick tick(*keyspace_);
     begin(tick);
@@ -75,8 +52,6 @@ class InPlaceStore {
   }
 
  private:
-  static constexpr ReplicationLogOptions kLog{.min_patch_saving = 1};
-
   Clock& clock_;
   PurgePolicy purge_{PurgePolicy::Mode::kNever};
   std::unique_ptr<Keyspace> keyspace_;

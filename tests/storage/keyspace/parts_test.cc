@@ -88,7 +88,7 @@ void tidy_up(MergingNode& node) {
     keyspace.refresh_clock();
     const HlcStamp now = keyspace.freeze({}).clock;
     const Result<PurgeScan> dead = scan_purgeable(keyspace, 0, kSlotCount - 1, now, {}, UINT64_MAX);
-    ASSERT_TRUE(LogApplier(keyspace).purge(now, dead->rows).ok());
+    ASSERT_TRUE(purge_rows(keyspace, now, dead->rows).ok());
   }
   node.compact();
 }

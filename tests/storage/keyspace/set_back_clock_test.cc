@@ -1,5 +1,5 @@
 // A clock that was ahead for a while and is right again: what expired by it stays dead, and what is
-// written afterwards lives as long as it says, here and on replicas.
+// written afterwards lives as long as it says. A site counts such keys again.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -8,12 +8,12 @@
 
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 #include "storage/upkeep/active_expiry.h"
 #include "tests/support/engine_helpers.h"
+#include "tests/support/linked_in_memory.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
 
@@ -26,8 +26,8 @@ constexpr uint64_t kDayMs = 24 * kHourMs;
 
 class ClockedStore {
  public:
-  explicit ClockedStore(bool replicated) : replicated_(replicated) {
-    purge_.set_mode(replicated ? PurgePolicy::Mode::kNever : PurgePolicy::Mode::kImmediate);
+  explicit ClockedStore(bool is_site) : is_site_(is_site) {
+    purge_.set_mode(is_site ? PurgePolicy::Mode::kNever : PurgePolicy::Mode::kImmediate);
     open();
   }
 
@@ -36,8 +36,9 @@ class ClockedStore {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = ++writer_;
-    options.replicated = replicated_;
+    options.is_site = is_site_;
     keyspace_ = std::move(*Keyspace::open(engine_, clock_, purge_, options));
+    if (is_site_) testing::link_in_memory(*keyspace_);
   }
 
   void set(std::string_view key, uint64_t ttl_ms, std::string_view value = "v") {
@@ -88,7 +89,6 @@ class ClockedStore {
   /// Whether a copy of all rows as of now would have it.
   bool exports(std::string_view key) {
     FrozenRows frozen = keyspace_->freeze({});
-    frozen.coverage.overrun.returns |= replicated_ && !log().writer();
     std::string row_key;
     encode_row_key(0, key, {}, &row_key);
     std::string bytes;
@@ -112,20 +112,13 @@ class ClockedStore {
     clock_.set_wall_ms(now_ms + 1);
   }
 
-  /// Takes all that the other's log has beyond this one's.
-  void pull(ClockedStore& from) {
-    const uint64_t offset = log().offset();
-    ASSERT_TRUE(LogApplier(*keyspace_).append(offset, *from.log().read(offset, SIZE_MAX)).ok());
-  }
-
   testing::Pairs rows() { return testing::scan(engine_, {}, kRowKeysEnd); }
-  ReplicationLog& log() { return *keyspace_->replication_log(); }
   Keyspace& keyspace() { return *keyspace_; }
   MemoryEngine& engine() { return engine_; }
   testing::ManualClock& clock() { return clock_; }
 
  private:
-  const bool replicated_;
+  const bool is_site_;
   WriterId writer_ = 0;
   testing::ManualClock clock_;
   PurgePolicy purge_{PurgePolicy::Mode::kNever};
@@ -225,85 +218,35 @@ TEST(SetBackClock, AStampAboveTheExpiryKillsNothing) {
   EXPECT_EQ(store.increment("k"), 2);
 }
 
-class SetBackClockOfShard : public ::testing::Test {
- protected:
-  void SetUp() override {
-    const LineageId id = *LineageId::from_bytes(std::string(LineageId::kBytes, 'a'));
-    ASSERT_TRUE(LogApplier(primary_.keyspace()).begin_lineage(id).ok());
-    ASSERT_TRUE(
-        LogApplier(replica_.keyspace()).follow(primary_.log().position().history, 0, {}).ok());
-  }
-
-  ClockedStore primary_{true};
-  ClockedStore replica_{true};
-};
-
-TEST_F(SetBackClockOfShard, ReplicasHearWhatTheirPrimaryHasExpired) {
-  primary_.set("old", kHourMs);
-  primary_.set("counter", kHourMs, "1");
-  EXPECT_EQ(primary_.increment("counter"), 2);
-  replica_.pull(primary_);
-  EXPECT_EQ(replica_.count(), 2u);
-  primary_.be_ahead_for_a_moment(kDayMs);
-  primary_.set("new", kMinuteMs);
-  EXPECT_FALSE(primary_.has("old"));
-  primary_.expire();
-  EXPECT_EQ(primary_.keyspace().overrun_ms(), 0u) << "nothing is left to settle";
-  replica_.pull(primary_);
-  for (ClockedStore* const store : {&primary_, &replica_}) {
-    EXPECT_FALSE(store->has("old"));
-    EXPECT_FALSE(store->has("counter"));
-    EXPECT_TRUE(store->has("new"));
-    EXPECT_EQ(store->count(), 1u);
-  }
-  EXPECT_EQ(replica_.rows(), primary_.rows());
+TEST(SetBackClock, WhatHasExpiredEarlyIsWrittenAsDead) {
+  ClockedStore store(false);
+  store.set("old", kHourMs);
+  store.set("counter", kHourMs, "1");
+  EXPECT_EQ(store.increment("counter"), 2);
+  store.be_ahead_for_a_moment(kDayMs);
+  store.set("new", kMinuteMs);
+  store.expire();
+  EXPECT_EQ(store.keyspace().overrun_ms(), 0u) << "nothing is left to settle";
+  EXPECT_FALSE(store.has("old"));
+  EXPECT_FALSE(store.has("counter"));
+  EXPECT_TRUE(store.has("new"));
+  EXPECT_EQ(store.count(), 1u);
 }
 
-TEST_F(SetBackClockOfShard, AReplicaCountsAgainWhatItsPrimaryHasNotExpired) {
-  primary_.set("k", kHourMs);
-  replica_.pull(primary_);
-  replica_.be_ahead_for_a_moment(kDayMs);
-  EXPECT_EQ(replica_.keyspace().key_count(0), 0u);
-  EXPECT_EQ(replica_.count(), 0u) << "the clock is followed back";
-  EXPECT_TRUE(replica_.exports("k"));
-  replica_.expire();
-  EXPECT_TRUE(replica_.has("k"));
-  EXPECT_EQ(replica_.count(), 1u);
-  EXPECT_EQ(replica_.rows(), primary_.rows());
-  replica_.clock().advance_ms(kHourMs);
-  EXPECT_FALSE(replica_.has("k"));
-  EXPECT_EQ(replica_.count(), 0u);
-}
-
-TEST_F(SetBackClockOfShard, AScanFindsAgainWhatItHasPassedAsExpired) {
-  primary_.set("k", kHourMs);
-  primary_.set("later", 2 * kHourMs);
-  replica_.pull(primary_);
-  replica_.be_ahead_for_a_moment(kDayMs);
-  EXPECT_EQ(replica_.scanned_keys(), 0u);
-  EXPECT_EQ(replica_.count(), 0u) << "the clock is followed back";
-  EXPECT_EQ(replica_.scanned_keys(), 2u) << "while they are alive, and not counted";
-  replica_.expire();
-  ASSERT_EQ(replica_.keyspace().overrun_ms(), 0u);
-  EXPECT_EQ(replica_.scanned_keys(), 2u);
-}
-
-// It is no write of a user's.
-TEST_F(SetBackClockOfShard, WhatWasWrittenElsewhereMeanwhileWinsOverAnExpiryAheadOfItsTime) {
-  primary_.set("k", kHourMs);
-  replica_.pull(primary_);
-  // Cut off from each other, the replica takes the primary's place.
-  const LineageId id = *LineageId::from_bytes(std::string(LineageId::kBytes, 'b'));
-  ASSERT_TRUE(LogApplier(replica_.keyspace()).begin_lineage(id).ok());
-  replica_.clock().advance_ms(1);
-  replica_.set("k", 0, "kept");
-  const uint64_t common = primary_.log().offset();
-  primary_.be_ahead_for_a_moment(kDayMs);
-  primary_.expire();
-  ASSERT_TRUE(LogApplier(replica_.keyspace())
-                  .take_over(*primary_.log().read(common, SIZE_MAX), RowSender::kPeer)
-                  .ok());
-  EXPECT_TRUE(replica_.has("k"));
+TEST(SetBackClock, ASiteCountsAgainAndScansWhatItHasDrainedEarly) {
+  ClockedStore site(true);
+  site.set("k", kHourMs);
+  site.set("later", 2 * kHourMs);
+  site.be_ahead_for_a_moment(kDayMs);
+  EXPECT_EQ(site.scanned_keys(), 0u);
+  EXPECT_EQ(site.count(), 0u) << "the clock is followed back";
+  site.expire();
+  ASSERT_EQ(site.keyspace().overrun_ms(), 0u);
+  EXPECT_TRUE(site.has("k"));
+  EXPECT_EQ(site.scanned_keys(), 2u);
+  site.clock().advance_ms(kHourMs);
+  EXPECT_FALSE(site.has("k"));
+  EXPECT_EQ(site.count(), 1u);
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
 // Scans, flushes, expiry, eviction and purges cost what they concern, however large the store is.
-// These tests count what the engine is asked, on a standalone store and on a replicated one.
+// These tests count what the engine is asked, on a standalone store and on a site.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -12,8 +12,8 @@
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/space/database_slots.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/purge_scan.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/local_keys.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/eviction.h"
@@ -71,7 +71,7 @@ class CoveredRowsCopy final : public CommitListener {
   }
 };
 
-// The parameter says whether the store is replicated.
+// The parameter says whether the store is a site.
 class SpaceCostsTest : public ::testing::TestWithParam<bool> {
  protected:
   SpaceCostsTest() { open(); }
@@ -81,11 +81,8 @@ class SpaceCostsTest : public ::testing::TestWithParam<bool> {
     options.part_limits = {.elements = 8, .wide_elements = 0};
     options.databases = 3;
     options.new_writer_id = ++writer_;
-    options.replicated = GetParam();
+    options.is_site = GetParam();
     keyspace_ = std::move(*Keyspace::open(engine_, clock_, purge_, options));
-    if (!GetParam()) return;
-    const std::string lineage(LineageId::kBytes, static_cast<char>('a' + writer_));
-    EXPECT_TRUE(LogApplier(*keyspace_).begin_lineage(*LineageId::from_bytes(lineage)).ok());
   }
 
   template <class Body>
@@ -155,7 +152,7 @@ class SpaceCostsTest : public ::testing::TestWithParam<bool> {
     const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
     const Result<PurgeScan> dead =
         scan_purgeable(*keyspace_, 0, kSlotCount - 1, now, {}, UINT64_MAX);
-    EXPECT_TRUE(LogApplier(*keyspace_).purge(now, dead->rows).ok());
+    EXPECT_TRUE(purge_rows(*keyspace_, now, dead->rows).ok());
   }
 
   void count_sizes() {

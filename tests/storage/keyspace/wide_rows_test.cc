@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/value_merger.h"
 #include "storage/row/score.h"
 #include "storage/types/collection_reader.h"
@@ -171,11 +170,9 @@ TEST_F(WideRowsTest, RepairFollowsTheRuleOfCommands) {
   EXPECT_TRUE(is_in_parts("late"));
 }
 
-TEST_F(WideRowsTest, NextChangeSpreadsTheRowOfAStoreThatHasJoinedACluster) {
+TEST_F(WideRowsTest, NextChangeSpreadsTheRowOfAStoreThatHasBecomeASite) {
   fill_hash("hash");
-  const LineageId lineage = LineageId::random(random_);
-  ASSERT_TRUE(keyspace_->start_replication({}, lineage).ok());
-  ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(lineage).ok());
+  ASSERT_TRUE(keyspace_->become_site().ok());
   EXPECT_FALSE(is_in_parts("hash"));
   set_field("hash", "7", "new");
   EXPECT_TRUE(is_in_parts("hash"));

@@ -36,11 +36,11 @@ ElementChange removal(std::string_view name) {
   return change;
 }
 
-EditTerms terms(HlcStamp stamp, WriterId writer = 1, bool has_log = true) {
+EditTerms terms(HlcStamp stamp, WriterId writer = 1, bool is_merged = true) {
   EditTerms terms;
   terms.version = {stamp, writer};
   terms.now_ms = kNowMs;
-  terms.has_log = terms.keeps_dead = has_log;
+  terms.is_merged = terms.keeps_dead = is_merged;
   return terms;
 }
 
@@ -78,7 +78,7 @@ std::string shown(const std::string& row) {
 
 TEST(Collection, HasTheBytesOfTheManual) {
   // docs/internals/row-format.md
-  const std::string row = edit({}, {put("f", "v")}, terms(3, 2, /*has_log=*/false));
+  const std::string row = edit({}, {put("f", "v")}, terms(3, 2, /*is_merged=*/false));
   EXPECT_EQ(to_hex(row),
             "0103"
             "0300000000000000"
@@ -173,7 +173,7 @@ TEST(Collection, DiesWithItsLastElement) {
   EXPECT_EQ(decode_row(row)->expires_at_ms, kNowMs + 20);
   EXPECT_EQ(key_expiry(*decode_row(row)), 0u);
   const std::string expiring =
-      expire_collection(*decode_row(row), {20, 1}, kNowMs + 15, /*has_log=*/true);
+      expire_collection(*decode_row(row), {20, 1}, kNowMs + 15, /*is_merged=*/true);
   EXPECT_EQ(decode_row(expiring)->expires_at_ms, kNowMs + 15);
   EXPECT_EQ(key_expiry(*decode_row(expiring)), kNowMs + 15);
   EXPECT_EQ(decode_row(edit(row, {put("c", "1")}, terms(30)))->expires_at_ms, 0u);
@@ -264,14 +264,14 @@ std::string edit_plainly(const std::string& row, std::vector<ElementChange> chan
     after->empty() ? void(removed.insert(name)) : void(removed.erase(name));
   }
   if (!changed) return row;
-  if (terms.has_log && !removed.empty()) head.purged = terms.version.stamp;
+  if (terms.is_merged && !removed.empty()) head.purged = terms.version.stamp;
   CollectionBuilder builder;
   for (const auto& [name, value] : elements) {
     const RowView element = *decode_row(value);
     const HlcStamp newest = *newest_stamp_of(element);
     if (named.contains(name) || is_alive(element) || (terms.keeps_dead && newest > terms.settled)) {
       builder.add(name, value, element);
-    } else if (terms.has_log) {
+    } else if (terms.is_merged) {
       head.purged = std::max(head.purged, newest);
     }
   }
@@ -297,8 +297,8 @@ TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
       now.now_ms += random.below(3);
       if (random.one_in(history % 2 == 0 ? 10 : 1)) now.version.writer = 1 + random.below(30);
       if (random.one_in(10)) {
-        now.has_log = !random.one_in(3);
-        now.keeps_dead = now.has_log && random.one_in(2);
+        now.is_merged = !random.one_in(3);
+        now.keeps_dead = now.is_merged && random.one_in(2);
       }
       if (random.one_in(8)) now.settled = now.version.stamp - 1 - random.below(4);
       if (random.one_in(30)) now.cleared = all_up_to(now.version.stamp - 1 - random.below(3));
@@ -319,7 +319,7 @@ TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
       ASSERT_TRUE(row == expected) << history << ' ' << step;
       if (!random.one_in(20)) continue;
       ++now.version.stamp;
-      row = expire_collection(*decode_row(row), now.version, 3 * kNowMs, now.has_log);
+      row = expire_collection(*decode_row(row), now.version, 3 * kNowMs, now.is_merged);
     }
   }
 }
@@ -334,7 +334,7 @@ TEST(Collection, DifferingElementsAreThoseThatAComparisonOfAllFinds) {
       const std::string name = std::to_string(random.below(60));
       const std::string value(random.below(300), 'v');
       after = edit(after, {random.below(3) == 0 ? removal(name) : put(name, value)},
-                   terms(4 * stamp - edits, 1, /*has_log=*/stamp % 2 == 0));
+                   terms(4 * stamp - edits, 1, /*is_merged=*/stamp % 2 == 0));
     }
     const std::string_view olds = parse_collection(*decode_row(before))->elements;
     const std::string_view news = parse_collection(*decode_row(after))->elements;

@@ -17,7 +17,7 @@ namespace {
 // A hash in a block, which is edited as a tick does it.
 class IndexedHash {
  public:
-  explicit IndexedHash(bool has_log) { terms_.has_log = terms_.keeps_dead = has_log; }
+  explicit IndexedHash(bool is_merged) { terms_.is_merged = terms_.keeps_dead = is_merged; }
 
   EditTerms& terms() { return terms_; }
   size_t carried() const { return carried_; }
@@ -110,7 +110,7 @@ TEST(ElementIndex, FollowsRandomEditsAndChangesNoRow) {
 TEST(ElementIndex, FollowsElementsAcrossTheMiddleOfALongRow) {
   SeededRandom random(2);
   const std::string text(ElementIndex::kNearBytes + 1000, 'v');
-  IndexedHash hash(/*has_log=*/false);
+  IndexedHash hash(/*is_merged=*/false);
   constexpr uint64_t kNames = 50;
   for (uint64_t step = 0; step < testing::soak_rounds(1000) && !HasFailure(); ++step) {
     std::vector<std::string> names(step == 0 ? kNames : 1 + random.below(3));
@@ -132,7 +132,7 @@ TEST(ElementIndex, EndsWhereTheRowOutgrowsIt) {
   // The first row comes to have too many elements, and the second one too many bytes.
   for (const size_t value_bytes : {0, 150}) {
     const std::string value(value_bytes, 'v');
-    IndexedHash hash(/*has_log=*/false);
+    IndexedHash hash(/*is_merged=*/false);
     for (uint32_t i = 0; i < ElementIndex::kMaxElements + 9 && !HasFailure(); ++i) {
       const std::string name = std::to_string(i);
       hash.edit({{name, ElementChange::What::kPut, value}});

@@ -7,6 +7,7 @@
 
 #include "storage/keyspace/memo/row_memo.h"
 #include "storage/merge/purge_scan.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/joinable.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/geo.h"
@@ -453,7 +454,7 @@ class TwoSides : public ::testing::TestWithParam<size_t> {
   }
   void purge(HlcStamp watermark) {
     const auto dead = scan_purgeable(a_.keyspace(), 0, kSlotCount - 1, watermark, {}, UINT64_MAX);
-    ASSERT_TRUE(LogApplier(a_.keyspace()).purge(watermark, dead->rows).ok());
+    ASSERT_TRUE(purge_rows(a_.keyspace(), watermark, dead->rows).ok());
   }
   // Only sites keep tombstones of elements.
   void link(HlcStamp watermark = 0) {

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/types/hash.h"
 #include "storage/upkeep/active_expiry.h"
 #include "tests/support/manual_clock.h"
@@ -17,7 +16,7 @@
 namespace syntropy::testing {
 namespace {
 
-// The parameter says whether the store is replicated.
+// The parameter says whether the store is a site.
 class CacheSweeperTest : public ::testing::TestWithParam<bool> {
  protected:
   static constexpr int kKeys = 10'000;
@@ -31,12 +30,8 @@ class CacheSweeperTest : public ::testing::TestWithParam<bool> {
     KeyspaceOptions options;
     options.new_writer_id = 1;
     options.row_cache_bytes = size_t{256} << 20;
-    options.replicated = GetParam();
+    options.is_site = GetParam();
     keyspace_ = std::move(*Keyspace::open(disk_.engine(), clock_, purge_, options));
-    SeededRandom random(1);
-    if (GetParam()) {
-      ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
-    }
     sweeper_ = std::make_unique<CacheSweeper>(*keyspace_);
   }
 
