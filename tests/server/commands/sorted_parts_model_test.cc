@@ -108,8 +108,7 @@ TEST(SortedPartsModel, GivesTheValuesThatTheNodeExports) {
     SCOPED_TRACE(seed);
     NodeWithParts node(seed);
     if (seed % 2 == 0) {  // elements leave tombstones
-      SeededRandom random(seed);
-      ASSERT_TRUE(node.keyspace->start_replication({}, LineageId::random(random)).ok());
+      ASSERT_TRUE(node.keyspace->become_site().ok());
     }
     for (const char unread : std::string_view("-0-1-2")) {
       for (int i = 0; i < 60; ++i) node.write_randomly();
