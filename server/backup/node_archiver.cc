@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "server/backup/migrate/old_journal.h"
+#include "server/cluster/cluster.h"
 #include "server/commands/server/backup_session.h"
 #include "server/config/config_store.h"
 #include "server/config/paths.h"
@@ -68,9 +69,7 @@ Result<std::unique_ptr<NodeArchiver>> NodeArchiver::open(ServerContext& server) 
     return std::unique_ptr<NodeArchiver>();
   if (Status usable = check_options(*config); !usable.ok()) return usable;
   // Until the archive's end is known, any commit of the log may be needed.
-  CommitLog& log = *server.engine.log();
-  const auto kept = std::make_shared<KeptLog>(server, log.state().begin);
-  log.set_backlog_bytes(0);
+  const auto kept = std::make_shared<KeptLog>(server, server.engine.log()->state().begin);
   // The feed tends the kept log also while this thread waits for the folder, and keeps it until the store is closed.
   const auto owner = std::make_shared<Client>();
   owner->id = UINT64_MAX;  // no connection gets that far
@@ -144,10 +143,9 @@ void NodeArchiver::stand_by() {
   source_.reset();
   wants_full_ = has_failed_ = false;
   const ArchiveBoard::State told = board.state();
-  const Result<uint64_t> offset = told.end ? kept_->find(told.end->offset) : Status::not_found("");
-  if (offset.ok()) kept_->keep_from(*offset);
-  const bool can_go_on = offset.ok() && told.sharing == FolderSharing::kProved &&
-                         archive_position(server_.keyspace).contains(*told.end);
+  if (told.end) kept_->keep_from(told.end->offset);
+  const bool can_go_on =
+      told.end && told.sharing == FolderSharing::kProved && kept_->leads_on_from(*told.end).ok();
   board.note_progress(can_go_on ? ArchiveRole::kStandby : ArchiveRole::kWaiting, now_ms());
   if (told.is_newest_lost) {
     first_missed_ms_ = 0;  // the primary doesn't find the archive either
@@ -163,8 +161,7 @@ Status NodeArchiver::find_announced(const ArchiveBoard::State& told,
   const Result<Backup> newest = BackupFolder::read_newest(location, told.end_ms);
   if (!newest.ok()) return newest.status();
   const std::optional<LogPoint>& end = newest->point;
-  if (end &&
-      (end->lineage == told.end->lineage || archive_position(server_.keyspace).contains(*end)))
+  if (end && (end->lineage == told.end->lineage || server_.engine.log()->position().contains(*end)))
     return {};
   return Status::corruption(location.folder + " has the backups of another writer");
 }
@@ -208,7 +205,7 @@ Status NodeArchiver::check_owner(const BackupLocation& location) const {
   if (!folder.ok()) return folder.status().is(StatusCode::kNotFound) ? Status() : folder.status();
   // The first primary may have failed before it could tell this member.
   const std::optional<LogPoint>& end = folder->catalog().rbegin()->second.point;
-  if (end && archive_position(server_.keyspace).contains(*end)) return {};
+  if (end && server_.engine.log()->position().contains(*end)) return {};
   return Status::invalid_argument(
       location.folder +
       " has the backups of another store. Restore from it first. Then name a new folder in "
@@ -258,7 +255,7 @@ Status NodeArchiver::archive() {
     if (!deadline_ms && must_end()) deadline_ms = now_ms() + kEndingMs;
     return !deadline_ms || now_ms() < *deadline_ms;
   };
-  const uint64_t term = archiving_term(server_);
+  const Term term = server_.cluster != nullptr ? server_.cluster->replication().term : 0;
   options.location.writer = {writer_group(*config), term, watch};
   if (Status usable = check_folder(options.location); !usable.ok()) return usable;
   uint64_t end_ms = board.state().end_ms;
@@ -275,9 +272,7 @@ Status NodeArchiver::archive() {
     // Beside the first backup, no archive shows progress. But a backup that fails again and again is none.
     if (!work.empty() && !has_failed_) board.note_progress(ArchiveRole::kArchiving, now_ms());
     board.set_journal_bytes(kept_->bytes());
-    // In a new term, the next run checks anew that the log leads on from the archive.
-    const bool has_ended = must_end() || archiving_term(server_) != term;
-    return has_ended ? Status::unavailable("this node no longer archives") : Status();
+    return must_end() ? Status::unavailable("this node no longer archives") : Status();
   };
   return run_backup(options, *source_, pulse,
                     [](const std::string& event) { logger().info("backup: {}", event); });

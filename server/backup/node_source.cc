@@ -48,32 +48,25 @@ class LogChanges final : public ChangeSource {
   /// A mass deletion from before `begun_ms` is no event of this archive.
   LogChanges(const ServerContext& server, ArchiveReader::Start start, uint64_t begun_ms)
       : server_(server),
-        term_(archiving_term(server)),
         begun_ms_(begun_ms),
-        offset_(std::make_shared<uint64_t>(start.offset)),
-        point_(start.point),
-        reader_(server.keyspace, std::move(start)) {}
+        offset_(std::make_shared<uint64_t>(start.point.offset)),
+        reader_(server.engine, std::move(start)) {}
 
   std::vector<Commits> poll(Round round, ArchiveEvents& events) override {
     is_behind_ = false;
-    if (!trouble_.empty() || !is_in_term()) return {};
+    if (!trouble_.empty() || !is_archiving_primary(server_)) return {};
     Result<ArchiveReader::Chunk> chunk = reader_.read(bounds(round));
-    // The commit point may have been that of another primary's log.
-    if (!is_in_term()) {
-      trouble_ = "this node is no longer the primary";
-      return {};
-    }
     if (!chunk.ok()) {
       trouble_ = chunk.status().message();
       return {};
     }
     is_behind_ = chunk->has_more;
     *offset_ = reader_.offset();
-    point_ = reader_.point();
     // If this node was replaced, another one takes writes that this log lacks.
     const Cluster* const cluster = server_.cluster;
     if (cluster == nullptr ||
-        cluster->gate().may_serve(server_.clock.lease_ms(), server_.clock.wall_ms()))
+        (cluster->gate().may_serve(server_.clock.lease_ms(), server_.clock.wall_ms()) &&
+         is_archiving_primary(server_)))
       reach_ms_ = std::max(reach_ms_, chunk->complete_ms);
     const MassDeletion deletion = server_.health->deletions().last_mass_deletion();
     if (deletion.before_ms >= begun_ms_)
@@ -82,16 +75,12 @@ class LogChanges final : public ChangeSource {
   }
   bool is_behind() const override { return is_behind_; }
   uint64_t reach_ms() const override { return reach_ms_; }
-  std::optional<LogPoint> point() const override { return point_; }
+  std::optional<LogPoint> point() const override { return reader_.point(); }
   std::string trouble() const override { return trouble_; }
   /// Of the log, behind the commits that the polls have given.
   std::weak_ptr<const uint64_t> offset() const { return offset_; }
 
  private:
-  bool is_in_term() const {
-    return is_archiving_primary(server_) && archiving_term(server_) == term_;
-  }
-
   // The archive takes nothing that a power cut or a failover could still discard.
   ArchiveReader::Bounds bounds(Round round) {
     constexpr uint64_t kSyncEveryUs = 500'000;
@@ -107,18 +96,12 @@ class LogChanges final : public ChangeSource {
           server_.engine.sync();  // after a failure, the commits wait until the disk has recovered
       state = log.state();
     }
-    const Cluster* const cluster = server_.cluster;
-    return {.now_ms = now_ms,
-            .end = end,
-            .max_offset = std::min(state.synced, state.committed),
-            .max_point = cluster == nullptr ? UINT64_MAX : cluster->replication().committed};
+    return {.now_ms = now_ms, .end = end, .max_offset = std::min(state.synced, state.committed)};
   }
 
   const ServerContext& server_;
-  const uint64_t term_;
   const uint64_t begun_ms_;
   const std::shared_ptr<uint64_t> offset_;
-  LogPoint point_;
   ArchiveReader reader_;
   uint64_t next_sync_us_ = 0;  // monotonic
   uint64_t reach_ms_ = 0;
@@ -140,11 +123,7 @@ bool is_archiving_primary(const ServerContext& server) {
   const Cluster* const cluster = server.cluster;
   if (cluster == nullptr) return true;
   const std::shared_ptr<const Routing> routing = cluster->gate().routing();
-  return routing && routing->leads_set() && writes_own_log(server.keyspace);
-}
-
-uint64_t archiving_term(const ServerContext& server) {
-  return server.cluster != nullptr ? server.cluster->replication().term : 0;
+  return routing && routing->leads_set() && !server.keyspace.is_follower();
 }
 
 std::unique_ptr<ChangeSource> NodeSource::changes_from(ArchiveReader::Start start,
@@ -162,8 +141,7 @@ Result<FrozenShards> NodeSource::freeze(uint64_t /*number*/) {
   const Result<BackupSession::Start> start = rows->session().open_rows([&](const auto& frozen) {
     // The archive would lack the first chunks of a long write that is being spooled.
     server_.keyspace.spools().spoil_open();
-    const uint64_t offset = server_.engine.log()->state().applied;
-    changes = changes_from({offset, frozen.point, frozen.slots, frozen.time_ms}, frozen.time_ms);
+    changes = changes_from({frozen.point, frozen.slots, frozen.time_ms}, frozen.time_ms);
   });
   if (!start.ok()) return start.status();
   return FrozenShards{.time_ms = start->time_ms,
@@ -177,18 +155,15 @@ Result<FrozenShards> NodeSource::resume(const Backup& backup) {
   if (!backup.point) return Status::unavailable("'syntropy backup' has written it");
   if (backup.last_ms() > server_.clock.wall_ms() + kMaxSkewMs)
     return Status::unavailable("this node's clock is behind that moment");
-  if (!archive_position(server_.keyspace).contains(*backup.point))
-    return Status::unavailable("this node's log doesn't have the last archived write");
+  if (Status leads_on = kept_.leads_on_from(*backup.point); !leads_on.ok()) return leads_on;
   if (databases_of_backup(backup) < server_.keyspace.databases())
     return Status::unavailable("this node has more databases than that backup");
   const std::lock_guard lock(mutex_);
-  const Result<uint64_t> offset = kept_.find(backup.point->offset);
-  if (!offset.ok()) return offset.status();
-  kept_.keep_from(*offset);
+  kept_.keep_from(backup.point->offset);
   std::string databases;
   put_database_numbers(server_.keyspace.database_mapping(), &databases);
   // The archive has promised that it has all commits up to its last moment.
-  const ArchiveReader::Start start{*offset, *backup.point, SlotRanges::all(), backup.last_ms() + 1};
+  const ArchiveReader::Start start{*backup.point, SlotRanges::all(), backup.last_ms() + 1};
   return FrozenShards{.shards = {{"this node", start.slots, databases}},
                       .rows = {},
                       .changes = changes_from(start, backup.last_ms())};
@@ -200,13 +175,14 @@ void NodeSource::announce(const Backup& newest) {
   (void)note_last_backup(server_, newest.last_ms(), end);  // the next note is stored again
   server_.health->archive().note_progress(ArchiveBoard::Role::kArchiving,
                                           server_.clock.monotonic_us() / 1000);
-  if (Result<uint64_t> offset = kept_.find(end.offset); offset.ok()) {
+  {
     // The archive of the next backup may not have read as far.
     const std::lock_guard lock(mutex_);
+    uint64_t offset = end.offset;
     for (const auto& listed : offsets_) {
-      if (const auto read = listed.lock()) *offset = std::min(*offset, *read);
+      if (const auto read = listed.lock()) offset = std::min(offset, *read);
     }
-    kept_.keep_from(*offset);
+    kept_.keep_from(offset);
   }
   RespCommand note = {"BACKUP", "NOTE", std::to_string(newest.last_ms()), ""};
   put_log_point(end, &note.back());

@@ -25,8 +25,6 @@ namespace syntropy {
 
 /// Whether the node writes the log of its set, or is a standalone node.
 bool is_archiving_primary(const ServerContext& server);
-/// The term of the node's set; 0 for a standalone node. Between two terms, a member may have discarded writes.
-uint64_t archiving_term(const ServerContext& server);
 
 class NodeSource final : public BackupSource {
  public:

@@ -175,6 +175,7 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
   Session::Tries& tries = session.tries();
   request.is_proxied = client.proxied || session.is_link();
   request.waited_for_room = tries.waited_for_room;
+  request.waited_for_replay = session.has_waited_for_replay();
   request.waited_for_slot = tries.has_waited_for_owner(
       server_.forwards_requests ? turn.config.cluster.write_acks_timeout_ms : kSlotWaitMs,
       turn.now_ms);
@@ -194,6 +195,8 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
     case Action::kWaitForRoom:
       tries.waited_for_room = true;
       return Wait::kRoom;
+    case Action::kWaitForReplay:
+      return session.await_replay();
     case Action::kWaitForScript:
     case Action::kWaitForPause:
     case Action::kWaitForQuorum:
@@ -261,7 +264,9 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if (awaits_key(session.tries(), server_.keyspace.spools())) return Wait::kPause;
   if (needs_worker(client, request, turn)) return session.await_worker();
   std::optional<Answer> answer;
-  if (request.spec->series_handler != nullptr) answer = series_.run(session, request, turn);
+  // A series runs the next requests without admitting them.
+  if (request.spec->series_handler != nullptr && !session.has_waited_for_replay_alone())
+    answer = series_.run(session, request, turn);
   if (!answer) answer = run_single(session, request, turn);
   if (answer == Answer::kMissedRows) return session.await_rows(turn);
   if (answer == Answer::kLockedKey) {

@@ -38,7 +38,7 @@ struct RelayMessage {
     kIdle,     // `number` bytes of requests are answered; `bytes` is the state if that has changed
     kLost,     // the guest is gone, because the node stops or is no longer the primary
     kScript,   // for the member's cache, without a channel; `number` 1: it is pinned
-    kReceipt,  // of the commit at the log offset `number`; without bytes if none can be given
+    kReceipt,  // of the commit that has the log offset `number`; without bytes if none can be given
     kServed,   // the commit at that offset has served a waiting request, with the reply `bytes`
     /// The next request can't run in a tick of its term, so the member is to send the term 0. `number` 1:
     /// this node is a replica, and the member may close the channel instead.

@@ -87,6 +87,8 @@ NodeState state_in_turn(const ServerContext& server, const Client& client, const
   if (node.in_cluster && is_routed(request, client)) {
     add_routing(server, turn.config, request, turn.routing(*server.cluster), turn.now_ms, turn.tick,
                 &node);
+    if (node.routing != nullptr && node.routing->primary)
+      node.readability = server.cluster->readability();
   }
   if (node.is_joining) {
     std::vector<std::string_view> keys;
@@ -152,6 +154,7 @@ Admission admit_again(const ServerContext& server, Client& client, Request& requ
                       std::string* error) {
   request.needs_room = false;
   request.waited_for_room = true;
+  request.waited_for_replay = true;
   return admit_now(server, client, request, turn, error);
 }
 

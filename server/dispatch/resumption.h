@@ -31,7 +31,7 @@
 namespace syntropy {
 
 struct Receipt {
-  uint64_t log_offset = 0;      // at which the commit begins
+  uint64_t log_offset = 0;      // of a byte of the commit
   uint64_t answered_bytes = 0;  // of all requests, with these replies
   std::string replies = {};     // all that the member hasn't had
   std::string state = {};       // of the guest afterwards; empty: the member has it

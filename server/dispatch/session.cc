@@ -55,6 +55,14 @@ Session::Wait Session::await_rows(Turn& turn) {
   return Wait::kFetch;
 }
 
+Session::Wait Session::await_replay() {
+  // The request comes again behind the forwarded ones, and must wait then.
+  if (!forwarder_.empty()) return Wait::kForward;
+  tries_.waited_for_replay = true;
+  replayed_for_bytes_ = client_->shared.total_in.load(std::memory_order_relaxed);
+  return Wait::kReplay;
+}
+
 Session::Wait Session::await_worker() {
   // A worker's reply can't wait for forwarded ones, so the request comes again behind them.
   if (!forwarder_.empty()) return Wait::kForward;

@@ -37,6 +37,7 @@ class Session {
     kFetch,  // rows are being read from disk: misses() says which
     kPause,  // for a pause, a long script, a locked key, a slot's owner or the quorum; looked at now and then
     kRoom,     // a round of eviction (server/services/upkeep/evictor.h)
+    kReplay,   // this replica replays what it has acknowledged (Cluster::await_read())
     kLogin,    // its address has been wrong too often (server/services/clients/login_throttle.h)
     kForward,  // other nodes execute the forwarder's batch
     kRelay,    // the primary of a replica set answers the requests before it
@@ -51,6 +52,7 @@ class Session {
   struct Tries {
     int fetches = 0;
     bool waited_for_room = false;
+    bool waited_for_replay = false;
     bool is_blocking = false;                  // it would take an element or an entry
     uint64_t unserved_since_ms = 0;            // wall; it waits for a slot's owner. 0: it doesn't
     std::optional<LockedKey> locked_key = {};  // that has stopped it, here or on a worker
@@ -92,6 +94,13 @@ class Session {
   Wait await_rows(Turn& turn);
   /// The wait of that request for a worker.
   Wait await_worker();
+  /// The wait of that request for a replica's replay. It also counts for the requests behind it that have come.
+  Wait await_replay();
+  bool has_waited_for_replay() const { return tries_.waited_for_replay || is_replayed_for_all(); }
+  /// Whether requests may lie behind the one at hand that have come since its wait began.
+  bool has_waited_for_replay_alone() const {
+    return tries_.waited_for_replay && !is_replayed_for_all();
+  }
   const std::vector<std::string>& misses() const { return misses_; }
   /// Until resume().
   HeldRequest& worker_request() { return worker_request_; }
@@ -125,6 +134,9 @@ class Session {
                        bool undone = false);
 
  private:
+  bool is_replayed_for_all() const {
+    return replayed_for_bytes_ == client_->shared.total_in.load(std::memory_order_relaxed);
+  }
   bool await_copies(const ServerContext& server, const Request& request, bool is_pending,
                     Turn& turn);
 
@@ -138,6 +150,7 @@ class Session {
   Wait wait_ = Wait::kNone;
   std::optional<WriteAcks> awaited_acks_;
   Tries tries_;
+  std::optional<uint64_t> replayed_for_bytes_;  // ClientShared::total_in at the last await_replay()
   std::vector<std::string> misses_;
   HeldRequest worker_request_;
 };

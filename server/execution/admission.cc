@@ -97,6 +97,15 @@ Admission check_quorum(const Request& request, const Client& client, const NodeS
   return {Action::kRun};
 }
 
+// A replica under load is always a little behind, so a read waits only for what was acknowledged when it came.
+Admission check_replay(const Request& request, Readability readability) {
+  if (!uses_rows(request)) return {Action::kRun};
+  if (!request.waited_for_replay) return {Action::kWaitForReplay};
+  // A replica that can't catch up serves its older rows. It never shows what a failover may take back.
+  if (readability == Readability::kUncommitted) return {Action::kRefuse, RefusalCode::kLoading};
+  return {Action::kRun};
+}
+
 }  // namespace
 
 RefusalCode check_client(const Request& request, const Client& client) {
@@ -166,6 +175,7 @@ bool is_routed(const Request& request, const Client& client) {
   if (no_room != RefusalCode::kNone) return {Action::kRefuse, no_room};
   if (is_queued) return {Action::kQueue};
   if (is_paused(request, node.pause)) return {Action::kWaitForPause};
+  if (node.readability != Readability::kCurrent) return check_replay(request, node.readability);
   return check_quorum(request, client, node);
 }
 

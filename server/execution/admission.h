@@ -14,6 +14,7 @@
 //   6. MULTI        the command is queued
 //   7. pauses       CLIENT PAUSE, and the pause of a manual failover
 //   8. the quorum   the primary has its lease, and enough members follow for the client's write-acks
+//   9. the replay   a replica has replayed what it had acknowledged, and shows only what is committed
 //
 // The result is a value. Its text is made last, by admission_error(), and nothing branches on that.
 //
@@ -28,6 +29,7 @@
 #include <string_view>
 
 #include "server/cluster/redirect.h"
+#include "server/cluster/replication/readability.h"
 #include "server/execution/command.h"
 #include "server/services/access/selector.h"
 #include "server/services/clients/client.h"
@@ -80,6 +82,7 @@ struct Request {
   // What it has waited for, as long as it may.
   bool waited_for_slot = false;
   bool waited_for_room = false;
+  bool waited_for_replay = false;
 
   bool reads() const { return (all_flags & kReadOnly) != 0 || runs_scripts; }
   bool is_exec() const { return (flags & kExec) != 0; }
@@ -94,11 +97,12 @@ struct NodeState {
   std::string_view busy_error = {};  // empty until that script has run for busy-reply-threshold
 
   bool in_cluster = false;
-  const Routing* routing = nullptr;             // null until the node has one
-  bool may_serve = false;                       // ClusterGate::may_serve()
-  bool has_lease = false;                       // ClusterGate::has_lease()
-  bool reads_when_down = false;                 // the option for this kind of request
-  WriteAcks write_acks = WriteAcks::kMajority;  // cluster-write-acks
+  const Routing* routing = nullptr;                 // null until the node has one
+  bool may_serve = false;                           // ClusterGate::may_serve()
+  bool has_lease = false;                           // ClusterGate::has_lease()
+  bool reads_when_down = false;                     // the option for this kind of request
+  WriteAcks write_acks = WriteAcks::kMajority;      // cluster-write-acks
+  Readability readability = Readability::kCurrent;  // Cluster::readability()
 
   Upstream upstream = Upstream::kNone;
   bool is_joining = false;      // its site has yet to copy the rows that the request needs
@@ -120,6 +124,7 @@ struct Admission {
     kWaitForRoom,
     kWaitForPause,
     kWaitForQuorum,  // a caller that can't wait gives the client `refusal`
+    kWaitForReplay,  // Cluster::await_read()
     kForward,        // to the proxy, which asks again until the request can be served
     kRedirect,       // the client gets `redirect`
     kRefuse,         // the client gets `refusal`
@@ -141,12 +146,15 @@ RefusalCode check_write(const NodeState& node);
 RefusalCode check_room(const Client& client, const NodeState& node);
 /// Whether admit() looks at the cluster's part of the NodeState for this request.
 bool is_routed(const Request& request, const Client& client);
-/// Whether the request uses a primary's rows, so that it needs the lease and the quorum of the shard.
-inline bool needs_quorum(const Request& request, const Routing& routing) {
-  if (routing.primary) return false;
+/// Whether the request reads or writes rows.
+inline bool uses_rows(const Request& request) {
   // The keys of a shard channel are no rows.
   const bool names_rows = !request.keys.empty() && (request.flags & kPubSub) == 0;
   return request.may_write || request.reads() || names_rows;
+}
+/// Whether the request uses a primary's rows, so that it needs the lease and the quorum of the shard.
+inline bool needs_quorum(const Request& request, const Routing& routing) {
+  return !routing.primary && uses_rows(request);
 }
 
 /// The client that stands for the node's own program. It may do everything.

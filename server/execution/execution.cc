@@ -207,7 +207,7 @@ Guarantee await_quorum(const ServerContext& server, const Request& request) {
 }
 
 void hold_notifications(const ServerContext& server) {
-  const auto applies = [&server] { return server.keyspace.replication_log()->writer(); };
+  const auto applies = [&server] { return !server.keyspace.is_follower(); };
   const auto run = [&server](std::function<void()> publish) {
     const Copies copies{WriteAcks::kMajority, server.cluster->gate().routing()->quorum.term,
                         server.cluster->slot_offsets().end()};

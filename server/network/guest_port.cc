@@ -10,6 +10,7 @@
 #include "server/services/clients/waiters.h"
 #include "server/services/scripts/scripting.h"
 #include "storage/base/clock.h"
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -177,12 +178,14 @@ Commit GuestPort::commit(Turn& turn, const std::vector<ConnectionPtr>& connectio
     return commit_tick(turn.tick, server_.durability);
   }
   assert(turn.tick.holds_lock());
-  const ReplicationLog& log = *server_.keyspace.replication_log();
+  const CommitLog& log = *server_.engine.log();
   Marker& marker = server_.cluster->relay_links()->marker();
-  const uint64_t offset = log.offset();
+  const uint64_t offset = log.state().end;
   std::optional<Marker::Unreported> unreported(std::in_place, marker, offset);
   return commit_tick(turn.tick, server_.durability, [&] {
-    add_receipts(turn, connections, offset);
+    // Commits of no tick may lie between `offset` and this one, and a successor may have only those.
+    const uint64_t end = turn.tick.log_end();
+    add_receipts(turn, connections, end != 0 ? end - 1 : offset);
     if (const auto mark = marker.mark(log.position(), server_.cluster->gate(), &*unreported)) {
       for (const auto& [link, count] : placed_) outbox_.add_mark(link, *mark);
     }

@@ -93,6 +93,10 @@ void ParkedClients::park(const ConnectionPtr& connection) {
       return start_fetch(connection);
     case Session::Wait::kRoom:
       return start_eviction(connection);
+    case Session::Wait::kReplay:
+      // Admission looks at the replica again, so the outcome isn't needed.
+      return parts_.server.cluster->await_read(
+          [this, connection](Readability) { post_resume(connection); });
     case Session::Wait::kWorker:
       return start_worker(connection);
     case Session::Wait::kReplicas:
@@ -306,7 +310,7 @@ void ParkedClients::start_sync_wait(const ConnectionPtr& connection,
   };
   Cluster* const cluster = parts_.server.cluster;
   if (cluster != nullptr) {
-    cluster->wait_for_syncs(wait.replicas, wait.timeout_ms, [=, this](uint64_t replicas) {
+    cluster->wait(wait.replicas, wait.timeout_ms, [=, this](uint64_t replicas) {
       parts_.loop.post([=] {
         syncs->replicas = replicas;
         answer();

@@ -11,6 +11,7 @@
 #include "server/network/relay_notes.h"
 #include "server/system/logger.h"
 #include "storage/base/clock.h"
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -30,7 +31,7 @@ RelayOutcome outcome_of(const Resumption::Plan& plan) {
 // shard of one in which the node was born, whose terms say nothing about those of the set.
 std::optional<LeaderMark> present_mark(const ServerContext& server) {
   const std::optional<LeaderMark> mark = server.cluster->relay_links()->marker().last();
-  const History history = server.keyspace.replication_log()->position().history;
+  const History history = server.engine.log()->position().history;
   return mark && !history.empty() && mark->lineage == history.back().id ? mark : std::nullopt;
 }
 

@@ -56,7 +56,9 @@ ReplySender::ReplySender(ServerContext& server, Durability& durability, ThreadSt
 void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
   const uint64_t started_us = server_.clock.monotonic_us();
   // An element that goes straight to a client that waited needn't touch the disk.
-  if (!turn.served.empty() && server_.watch->watched().empty()) turn.tick.drop_transient_writes();
+  // In a shard it must: receipts, and watches that come from other nodes, go by what the log has.
+  if (!turn.served.empty() && server_.cluster == nullptr && server_.watch->watched().empty())
+    turn.tick.drop_transient_writes();
   const Commit commit =
       server_.forwards_requests ? events_.commit(turn, connections) : commit_tick(turn.tick, durability_);
   if (commit.wrote) {

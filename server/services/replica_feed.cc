@@ -8,6 +8,7 @@
 #include "server/system/logger.h"
 #include "storage/base/clock.h"
 #include "storage/base/lineage_id.h"
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -18,6 +19,13 @@ constexpr uint64_t kBacklogLifeMs = 300'000;
 constexpr uint64_t kFailureLifeMs = 3'600'000;  // above the longest pause
 constexpr std::string_view kPingRequest = "*1\r\n$4\r\nPING\r\n";
 constexpr std::string_view kAckRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
+
+// Each term of a leader has another one. None: the store follows.
+LineageId lineage_written_by(Keyspace& keyspace) {
+  if (keyspace.is_follower()) return {};
+  const History history = keyspace.engine().log()->position().history;
+  return history.empty() ? LineageId() : history.back().id;
+}
 
 }  // namespace
 
@@ -83,7 +91,9 @@ ReplicaFeed::Replica& ReplicaFeed::add(const std::shared_ptr<Client>& client) {
 ReplicaFeed::Position ReplicaFeed::attach(const std::shared_ptr<Client>& client,
                                           bool acknowledges) {
   const std::lock_guard lock(mutex_);
+  end_stream_of_former_lineage();
   if (position_.id.empty()) {
+    lineage_ = lineage_written_by(keyspace_);
     SeededRandom random(system_seed());
     position_.id = LineageId::random(random).hex().replace(0, kIdPrefix.size(), kIdPrefix);
     pinged_ms_ = now_ms();
@@ -115,6 +125,7 @@ void ReplicaFeed::dump_sent(const Client& client) {
 
 bool ReplicaFeed::resume(const std::shared_ptr<Client>& client, const Position& from) {
   const std::lock_guard lock(mutex_);
+  end_stream_of_former_lineage();
   if (from.id.empty() || from.id != position_.id || from.offset > position_.offset) return false;
   const uint64_t missed = position_.offset - from.offset;
   if (missed > std::min<uint64_t>(backlog_.size(), most_unsent_bytes())) return false;
@@ -187,6 +198,14 @@ void ReplicaFeed::break_stream() {
   end_stream();
 }
 
+// The node may have followed and led again since the last call.
+void ReplicaFeed::end_stream_of_former_lineage() {
+  if (position_.id.empty()) return;
+  if (!keyspace_.is_follower() && lineage_written_by(keyspace_) == lineage_) return;
+  logger().info("this node's role has changed, so its stream for Redis replicas ends");
+  end_stream();
+}
+
 void ReplicaFeed::update_interest() {
   const bool streams = !position_.id.empty();
   if (std::exchange(is_streaming_, streams) != streams) {
@@ -229,6 +248,7 @@ std::shared_ptr<ReplicaFeed::Tap> ReplicaFeed::tap_of(uint64_t client) const {
 void ReplicaFeed::committing(const CommitView& commit) {
   {
     const std::lock_guard lock(mutex_);
+    end_stream_of_former_lineage();
     if (position_.id.empty()) return;
   }
   staged_ = translate_(commit, &selected_, most_unsent_bytes());
@@ -251,6 +271,7 @@ void ReplicaFeed::rows_reset(KilledRows killed) {
 void ReplicaFeed::tend() {
   tend_taps();
   const std::lock_guard lock(mutex_);
+  end_stream_of_former_lineage();
   const auto config = config_.current();
   const uint64_t now = now_ms();
   std::erase_if(announced_,

@@ -8,7 +8,8 @@
 //
 // Invariants
 //   1. A replica gets every byte from its offset on, or is disconnected.
-//   2. If a change can't be told, the stream ends. All replicas then come back for a dump.
+//   2. If a change can't be told, the stream ends. All replicas then come back for a dump. So it ends when this
+//      node stops leading its shard, because a follower's writes pass no tick.
 //   3. A replica that has acknowledged neither of its last two dumps waits for the next one.
 //
 // Thread safety: any thread.
@@ -29,6 +30,7 @@
 
 #include "server/protocol/rdb/rdb_value.h"
 #include "server/services/clients/client.h"
+#include "storage/base/lineage_id.h"
 #include "storage/keyspace/commit/commit_listener.h"
 
 namespace syntropy {
@@ -160,6 +162,7 @@ class ReplicaFeed final : public CommitListener {
   void append(std::string_view bytes);
   void end_stream();
   void break_stream();
+  void end_stream_of_former_lineage();
   void update_interest();
   void set_listening(bool listens);
 
@@ -176,6 +179,7 @@ class ReplicaFeed final : public CommitListener {
   bool is_listening_ = false;
   bool is_streaming_ = false;  // counted in KeyInterest::in_whole_commands
   Position position_;
+  LineageId lineage_;  // of the write-ahead log, when the stream began
   std::deque<char> backlog_;
   std::map<uint64_t, Replica> replicas_;     // by client
   std::map<uint64_t, OwnedTap> taps_;        // the same

@@ -71,6 +71,13 @@ bool has_first_row(Tick& tick, uint16_t db, std::string_view key) {
   return static_cast<bool>(tick.store().locate(db, key).row);
 }
 
+DroppedKeys::Fate fate_of_absent_key(Tick& tick, uint16_t db, std::string_view key, HlcStamp since,
+                                     bool has_seen_own_writes) {
+  TickStore& store = tick.store();
+  const std::string& row_key = store.first_row_key(tick.physical_database(db), key);
+  return store.shared().purge.dropped_keys().fate(row_key, since, has_seen_own_writes);
+}
+
 HlcStamp purged_keys_up_to(Tick& tick) { return tick.store().databases().purged_keys_up_to(); }
 
 HlcStamp last_swap_stamp(Tick& tick) {

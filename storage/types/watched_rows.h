@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "storage/base/hlc.h"
+#include "storage/keyspace/space/dropped_keys.h"
 
 namespace syntropy {
 
@@ -26,13 +27,17 @@ uint64_t watch_fingerprint(Tick& tick, uint16_t db, std::string_view key, HlcSta
 /// Whether a fingerprint is that of an absent key.
 constexpr bool is_of_absent_key(uint64_t fingerprint) { return (fingerprint & 2) == 0; }
 
-/// Whether the key has a first row, alive or dead. If not, it may have come, gone and been purged.
+/// Whether the key has a first row, alive or dead. If not, it may have come and gone, and its dead row too.
 bool has_first_row(Tick& tick, uint16_t db, std::string_view key);
+
+/// DroppedKeys::fate() of a key that has no first row.
+DroppedKeys::Fate fate_of_absent_key(Tick& tick, uint16_t db, std::string_view key, HlcStamp since,
+                                     bool has_seen_own_writes);
 
 /// Keyspace::purged_keys_up_to(), as the tick sees it.
 HlcStamp purged_keys_up_to(Tick& tick);
 
-/// The stamp of the last SWAPDB in a replicated store. 0: none is known.
+/// The stamp of the last SWAPDB in a shard. 0: none is known.
 HlcStamp last_swap_stamp(Tick& tick);
 
 }  // namespace syntropy

@@ -67,7 +67,8 @@ void swapdb_command(Call& call) {
   if (call.server.has_slots()) {
     return call.reply.error("ERR SWAPDB is not allowed in cluster mode");
   }
-  if (call.server.keyspace.replication_log() != nullptr && !call.server.forwards_requests) {
+  // A set's members have one log. A site of one node has no way to tell the other sites.
+  if (call.server.keyspace.covers_dead_rows() && !call.server.forwards_requests) {
     return call.reply.error("ERR SWAPDB is not possible once a node has been part of a cluster");
   }
   const std::optional<int32_t> first = parse_int32(call.args[1]);

@@ -4,7 +4,6 @@
 #include <cassert>
 #include <utility>
 
-#include "storage/keyspace/keyspace.h"
 #include "storage/log/backup_item.h"
 #include "storage/row/feeds/feed_rows.h"
 #include "storage/row/library_row.h"
@@ -22,10 +21,6 @@ constexpr uint64_t kMaxClockStepBackMs = 1000;
 Status clock_was_set_back() { return Status::unavailable("this node's clock was set back"); }
 
 Status log_is_ill_formed() { return Status::corruption("a commit of this node's log is damaged"); }
-
-LogPoint point_in_history(History history, uint64_t offset) {
-  return {LogPosition{std::move(history), offset, {}}.lineage(), offset};
-}
 
 // A restore must know whether the removal of a part is newer than a pending spool. A tombstone has its stamp.
 // An erased part leaves nothing that could win, so the spool writes that part again, as it does on the node.
@@ -58,19 +53,13 @@ std::optional<std::string> plain_backup_row(std::string_view row) {
   return without_histories(*decoded, /*marks_sums=*/true);
 }
 
-ArchiveReader::ArchiveReader(Keyspace& keyspace, Start start)
-    : keyspace_(keyspace),
-      log_(*keyspace.engine().log()),
+ArchiveReader::ArchiveReader(Engine& engine, Start start)
+    : engine_(engine),
+      log_(*engine.log()),
       slots_(std::move(start.slots)),
-      offset_(start.offset),
-      own_point_(point_in_history(log_.position().history, start.offset)),
+      offset_(start.point.offset),
       point_(start.point),
-      floor_ms_(start.floor_ms) {
-  if (const ReplicationLog* const log = keyspace_.replication_log()) {
-    replicated_ = point_.offset;
-    replicated_history_ = log->position().history;
-  }
-}
+      floor_ms_(start.floor_ms) {}
 
 Result<ArchiveReader::Chunk> ArchiveReader::read(const Bounds& bounds) {
   if (failure_.ok() && bounds.now_ms + kMaxClockStepBackMs < last_now_ms_)
@@ -103,23 +92,16 @@ Status ArchiveReader::read_commits(const Bounds& bounds, Chunk* chunk) {
       if (!segment) return outgrown();
       cursor_.emplace(log_, *segment);
     }
-    if (!next_) {
-      const Result<std::optional<LogCommit>> read = cursor_->next(limit);
-      // The disk has not taken the last commits. The log repeats their outcome when the disk has recovered.
-      if (!read.ok() && !keyspace_.engine().health().ok()) break;
-      if (!read.ok()) return read.status().is(StatusCode::kNotFound) ? outgrown() : read.status();
-      next_ = *read;
-    }
-    if (!next_ || next_->header.end() > limit) break;
-    // Of the commits before the start, only the values are needed.
-    const bool is_new = next_->header.end() > offset_;
-    const std::optional<ArchiveNote> note =
-        is_new ? find_archive_note(next_->attachments) : std::nullopt;
-    if (note && note->span && note->span->end > bounds.max_point) break;
-    const LogCommit commit = *std::exchange(next_, std::nullopt);
+    const Result<std::optional<LogCommit>> next = cursor_->next(limit);
+    // The disk has not taken the last commits. They can be read when it has recovered.
+    if (!next.ok() && !engine_.health().ok()) break;
+    if (!next.ok()) return next.status().is(StatusCode::kNotFound) ? outgrown() : next.status();
+    if (!next->has_value()) break;
+    const LogCommit& commit = **next;
     replayed_bytes += commit.header.bytes();
     Status done = replay(commit);
-    if (done.ok() && is_new) done = add_commit(commit.header, note, &chunk->items);
+    // Of the commits before the start, only the values are needed.
+    if (done.ok() && commit.header.end() > offset_) done = add_commit(commit, &chunk->items);
     if (!done.ok()) return done;
   }
   return {};
@@ -139,23 +121,13 @@ Status ArchiveReader::replay(const LogCommit& commit) {
   return fits ? Status() : log_is_ill_formed();
 }
 
-Status ArchiveReader::check_continuity(const CommitHeader& header,
-                                       const std::optional<ArchiveNote>& note) {
-  // A restart of the log doesn't say how far its rows reach in the replication log.
-  if (replicated_ && header.offset != offset_)
-    return Status::unavailable("this member's disk has failed to take some writes");
-  if (!note) return {};
-  if (header.time_ms + kMaxClockStepBackMs < last_commit_ms_) return clock_was_set_back();
-  last_commit_ms_ = std::max(last_commit_ms_, header.time_ms);
-  if (const std::optional<ArchiveNote::Span>& span = note->span;
-      span && (span->is_outside || span->begin > replicated_.value_or(span->begin)))
-    return Status::unavailable("this member has got rows outside the replication log");
-  return {};
-}
-
-Status ArchiveReader::add_commit(const CommitHeader& header, const std::optional<ArchiveNote>& note,
-                                 std::string* items) {
-  if (Status checked = check_continuity(header, note); !checked.ok()) return checked;
+Status ArchiveReader::add_commit(const LogCommit& commit, std::string* items) {
+  const CommitHeader& header = commit.header;
+  const std::optional<ArchiveNote> note = find_archive_note(commit.attachments);
+  if (note) {
+    if (header.time_ms + kMaxClockStepBackMs < last_commit_ms_) return clock_was_set_back();
+    last_commit_ms_ = std::max(last_commit_ms_, header.time_ms);
+  }
   const bool is_restart = header.kind == CommitKind::kRestart;
   const bool has_read_all_before = std::exchange(offset_, header.end()) == header.offset;
   // A restart only repeats the outcome of earlier commits.
@@ -167,16 +139,13 @@ Status ArchiveReader::add_commit(const CommitHeader& header, const std::optional
   if (!note && !is_restart && std::ranges::any_of(changes_, is_archived))
     return Status::unavailable(
         "this node has discarded its data, or has written without archiving");
-  // The archive has a part of such a commit from the former primary, so the bases of its patches are gone.
-  const bool is_archived_in_part = note && note->span && replicated_ > note->span->begin;
-  if (note && note->span) replicated_ = note->span->end;
 
   const size_t begin = items->size();
   const uint64_t time_ms = std::max(header.time_ms, floor_ms_);
   put_backup_item(items, {BackupItem::Kind::kTime, time_ms});
   const size_t first_item = items->size();
   Status added = add_records(items);
-  if (added.ok()) added = add_rows(note && !is_archived_in_part ? &*note : nullptr, items);
+  if (added.ok()) added = add_rows(note ? &*note : nullptr, items);
   if (!added.ok()) return added;
   if (items->size() - begin > kMaxArchiveLagBytes)
     return Status::unavailable("one commit was too large for the archive");
@@ -221,7 +190,7 @@ Status ArchiveReader::add_records(std::string* items) const {
   return {};
 }
 
-// `note`: null if all rows must be whole.
+// `note` is null for a restart of the log.
 Status ArchiveReader::add_rows(const ArchiveNote* note, std::string* items) const {
   std::span<const ArchiveNote::Patch> patches;
   if (note != nullptr) patches = note->patches;
@@ -253,18 +222,12 @@ bool ArchiveReader::is_archived_row(std::string_view key) const {
 }
 
 Status ArchiveReader::name_point() {
-  LogPosition own = log_.position();
-  if (!own.contains(own_point_)) return Status::unavailable("this node has discarded writes");
-  assert(own_point_.offset <= offset_);
-  if (own_point_.offset != offset_) own_point_ = point_in_history(std::move(own.history), offset_);
-  const ReplicationLog* const log = keyspace_.replication_log();
-  if (log != nullptr) {
-    LogPosition present = log->position();
-    // The store has got a replication log since the start, and has not written since.
-    if (!replicated_ && log_.state().applied == offset_) replicated_ = present.offset;
-    if (log->writer()) replicated_history_ = std::move(present.history);
-  }
-  point_ = replicated_ ? point_in_history(replicated_history_, *replicated_) : own_point_;
+  LogPosition position = log_.position();
+  // Only the start can lie beyond the commit point, where a failover may truncate the log.
+  if (!position.contains(point_)) return Status::unavailable("this node has discarded writes");
+  assert(point_.offset <= offset_);
+  position.offset = offset_;
+  if (point_.offset != offset_) point_ = {position.lineage(), offset_};
   return {};
 }
 

@@ -8,7 +8,7 @@
 //   the records flush/ and databases   a flush, and the numbers of the databases
 //
 // It replays the segment that it reads into a table of its own. So it takes up to the memory of one write buffer.
-// It keeps nothing on disk: its owner needs a KeptLog (backup_kept_log.h), which also explains points and offsets.
+// It keeps nothing on disk: its owner needs a KeptLog (backup_kept_log.h).
 //
 // Invariants
 //   1. The rows as of the start, and the items so far, give the rows at offset(). If a commit can't be
@@ -33,8 +33,6 @@
 
 namespace syntropy {
 
-class Keyspace;
-
 /// Appends the item that has the number of each database. `physical`: as Keyspace::database_mapping().
 void put_database_numbers(const std::vector<uint16_t>& physical, std::string* out);
 /// Whether the row belongs to the stream of a feed, and a backup of a shard with these slots has it. The
@@ -46,8 +44,7 @@ std::optional<std::string> plain_backup_row(std::string_view row);
 class ArchiveReader {
  public:
   struct Start {
-    uint64_t offset = 0;
-    LogPoint point = {};    // of that offset
+    LogPoint point = {};    // of the store's log
     SlotRanges slots = {};  // whose rows are archived
     uint64_t floor_ms = 0;  // no commit is given an earlier Unix time
   };
@@ -56,7 +53,6 @@ class ArchiveReader {
     /// An offset that was read after `now_ms`: no commit beyond it was answered by then.
     uint64_t end = 0;
     uint64_t max_offset = UINT64_MAX;  // no commit that ends beyond it is read
-    uint64_t max_point = UINT64_MAX;   // the same in the replication log, if the store has one
   };
   struct Chunk {
     std::string items = {};
@@ -64,8 +60,8 @@ class ArchiveReader {
     bool has_more = false;     // within the bounds
   };
 
-  /// `keyspace` must outlive this.
-  ArchiveReader(Keyspace& keyspace, Start start);
+  /// `engine` has a log, and must outlive this.
+  ArchiveReader(Engine& engine, Start start);
 
   /// The next commits, about 8 MiB of items at most. The error says why the archive can't go on.
   Result<Chunk> read(const Bounds& bounds);
@@ -81,25 +77,19 @@ class ArchiveReader {
  private:
   Status read_commits(const Bounds& bounds, Chunk* chunk);
   Status replay(const LogCommit& commit);
-  Status check_continuity(const CommitHeader& header, const std::optional<ArchiveNote>& note);
-  Status add_commit(const CommitHeader& header, const std::optional<ArchiveNote>& note,
-                    std::string* items);
+  Status add_commit(const LogCommit& commit, std::string* items);
   Status add_records(std::string* items) const;
   Status add_rows(const ArchiveNote* note, std::string* items) const;
   bool is_archived_row(std::string_view key) const;
   Status name_point();
 
-  Keyspace& keyspace_;
+  const Engine& engine_;
   CommitLog& log_;
   SlotRanges slots_;
   Status failure_;  // ok while the archive can go on
 
   uint64_t offset_;
-  LogPoint own_point_;  // of offset_, in the write-ahead log
-  LogPoint point_;
-  /// Of offset_ in the replication log. Unset: the store has none.
-  std::optional<uint64_t> replicated_;
-  History replicated_history_;  // as last seen while this node wrote that log
+  LogPoint point_;  // of offset_, as of the last read()
 
   uint64_t floor_ms_;
   uint64_t last_now_ms_ = 0;     // the greatest Bounds::now_ms so far
@@ -107,7 +97,6 @@ class ArchiveReader {
   LineageId last_lineage_;
 
   std::optional<CommitCursor> cursor_;  // made by the first read of a commit
-  std::optional<LogCommit> next_;       // that the cursor has given, and that lay beyond the bounds
   SegmentReplay segment_;
   // Of the commit at hand.
   LoggedChanges logged_;

@@ -51,13 +51,13 @@ Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode
   const auto routing = server.cluster == nullptr ? nullptr : server.cluster->gate().routing();
   const bool is_replica = routing != nullptr && routing->primary;
   if (mode == Mode::kStandby) {
-    if (!is_replica || !routing->has_copy || archive_position(server.keyspace).owed)
+    if (!is_replica || !routing->has_copy || server.engine.log()->state().is_installing)
       return Status::unavailable("this node is no replica with a whole copy");
     return slots_of_own_shard(*routing);
   }
   if (routing == nullptr) return SlotRanges::all();
   SlotRanges slots = slots_of_own_shard(*routing);
-  if (is_replica || (slots.empty() && mode != Mode::kFollow))
+  if (is_replica || server.keyspace.is_follower() || (slots.empty() && mode != Mode::kFollow))
     return Status::unavailable("this node owns no slots");
   return slots;
 }
@@ -84,7 +84,7 @@ Status BackupSession::begin(Mode mode, Start* start) {
   const std::lock_guard lock(mutex_);
   mode_ = mode;
   start->slots = saved_slots_ = slots_ = *slots;
-  const LogPosition position = archive_position(keyspace_);
+  const LogPosition position = server_.engine.log()->position();
   start->point = {position.lineage(), position.offset};
   start->time_ms = started_ms_ = taken_ms_ = server_.clock.wall_ms();
   put_database_numbers(keyspace_.database_mapping(), &start->items);
@@ -92,11 +92,11 @@ Status BackupSession::begin(Mode mode, Start* start) {
     ended_ = Status::invalid_argument("send BACKUP OPEN FOLLOW first");
     return {};
   }
-  seen_ = taken_ = same_slots_from_ = server_.engine.log()->state().applied;
+  seen_ = taken_ = same_slots_from_ = position.offset;
   if (mode == Mode::kStandby) return {};
   // The archive would lack the first chunks of a long write that is being spooled.
   keyspace_.spools().spoil_open();
-  reader_.emplace(keyspace_, ArchiveReader::Start{seen_, start->point, *slots, start->time_ms});
+  reader_.emplace(server_.engine, ArchiveReader::Start{start->point, *slots, start->time_ms});
   return {};
 }
 
@@ -223,7 +223,7 @@ void BackupSession::check_routing(const Routing& routing) {
     // During a failover, the node that a replica takes for its primary has no slots for a moment.
     if (slots.empty()) return;
     // A replica learns of new slots by gossip, so it can't tell at which commit they have changed.
-    same_slots_from_ = seen_;
+    same_slots_from_ = server_.engine.log()->state().end;
   } else {
     slot_changes_.push_back({seen_, server_.clock.wall_ms(), slots});
   }
@@ -237,7 +237,7 @@ bool BackupSession::is_following() {
     return end_following(Status::unavailable("this node is loading a new copy of its data")).ok();
   if (server_.cluster == nullptr) return true;
   const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
-  if (mode_ != Mode::kStandby && (routing->primary || !writes_own_log(keyspace_))) {
+  if (mode_ != Mode::kStandby && (routing->primary || keyspace_.is_follower())) {
     ended_ = Status::unavailable("this node is no longer a primary");
     is_demoted_ = true;
     return false;
@@ -317,35 +317,28 @@ Result<BackupSession::Changes> BackupSession::take_changes() {
   return changes;
 }
 
-Result<BackupSession::Standing> BackupSession::keep_from(uint64_t point_offset) {
+Result<BackupSession::Standing> BackupSession::keep_from(uint64_t offset) {
   {
     const std::lock_guard lock(mutex_);
     if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
     if (!is_following()) return why_ended();
   }
-  // If the log doesn't reach back that far, it may do so for a later point.
-  if (const Result<uint64_t> offset = kept_->find(point_offset); offset.ok())
-    kept_->keep_from(*offset);
-  const bool is_primary = served_slots(server_, Mode::kRows).ok() && writes_own_log(keyspace_);
-  return Standing{archive_position(keyspace_).offset, is_primary};
+  kept_->keep_from(offset);
+  const bool is_primary = served_slots(server_, Mode::kRows).ok() && !keyspace_.is_follower();
+  return Standing{server_.engine.log()->state().end, is_primary};
 }
 
 Status BackupSession::resume(const LogPoint& from, const SlotRanges& slots) {
-  std::unique_lock lock(mutex_);
+  const std::lock_guard lock(mutex_);
   if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
-  lock.unlock();
-  if (!writes_own_log(keyspace_)) return Status::unavailable("this node is not a primary");
-  if (!archive_position(keyspace_).contains(from))
-    return Status::unavailable("this node lacks writes of the former primary that are archived");
-  const Result<uint64_t> offset = kept_->find(from.offset);
-  lock.lock();
   if (!is_following()) return why_ended();
-  if (!offset.ok() || *offset < same_slots_from_ || slots != slots_)
-    return Status::unavailable("this node's log does not reach back to the last archived write");
+  if (keyspace_.is_follower()) return Status::unavailable("this node is not a primary");
+  if (Status leads_on = kept_->leads_on_from(from); !leads_on.ok()) return leads_on;
+  if (from.offset < same_slots_from_ || slots != slots_)
+    return Status::unavailable("this node's log may have commits of other slots behind that point");
   mode_ = Mode::kFollow;
-  taken_ = *offset;
-  lock.unlock();
-  reader_.emplace(keyspace_, ArchiveReader::Start{*offset, from, slots});
+  taken_ = from.offset;
+  reader_.emplace(server_.engine, ArchiveReader::Start{from, slots});
   return {};
 }
 

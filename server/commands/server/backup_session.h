@@ -54,7 +54,7 @@ class BackupSession final : public ReplicaFeed::Tap, private LogListener {
 
   struct Start {
     uint64_t time_ms = 0;  // Unix time
-    LogPoint point;        // of that moment (backup_kept_log.h)
+    LogPoint point;        // of the log, at that moment
     SlotRanges slots;
     std::string items;  // the numbers of the databases, and the libraries of functions
   };
@@ -66,7 +66,7 @@ class BackupSession final : public ReplicaFeed::Tap, private LogListener {
     SlotRanges slots;  // of these commits
   };
   struct Standing {
-    uint64_t offset = 0;  // of the point at which the standby stands
+    uint64_t offset = 0;  // where the standby's log ends
     bool is_primary = false;
   };
 
@@ -94,11 +94,10 @@ class BackupSession final : public ReplicaFeed::Tap, private LogListener {
   void close_rows() { rows_ = {}; }
   /// The oldest changes, about 8 MiB at most. The error says why the session follows no more. Reads the disk.
   Result<Changes> take_changes();
-  /// Of a standby: the archive has the commits up to the point with that offset, so their log may go. Errors as
-  /// take_changes(). Reads the disk.
-  Result<Standing> keep_from(uint64_t point_offset);
+  /// Of a standby: the archive has the commits up to that offset, so their log may go. Errors as take_changes().
+  Result<Standing> keep_from(uint64_t offset);
   /// Of a standby that was promoted: goes on behind `from`, where the shard had `slots`. kUnavailable:
-  /// this node's log doesn't continue there. Reads the disk.
+  /// this node's log doesn't continue there.
   Status resume(const LogPoint& from, const SlotRanges& slots);
 
   void tend() override;

@@ -145,11 +145,7 @@ StoreDump::StoreDump(const ServerContext& server, uint64_t now_ms,
       logical_[keyspace.physical_database(static_cast<uint16_t>(db))] = static_cast<uint16_t>(db);
   });
   status_ = rows.status();
-  if (!rows.ok()) return;
-  rows_ = *std::move(rows);
-  // What expired before its time is alive on a node whose primary hasn't said that it is dead.
-  const ReplicationLog* const log = keyspace.replication_log();
-  if (log != nullptr && !log->writer()) rows_.coverage.overrun.returns = true;
+  if (rows.ok()) rows_ = *std::move(rows);
 }
 
 Status StoreDump::for_each_key(Tick& tick,

@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "rpc/crypto.h"
+#include "server/cluster/cluster.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/server/store_dump.h"
@@ -191,6 +192,11 @@ Status send_dump(Call& call, Transfer transfer) {
 // False if this node can't be followed now. The errors are those after which a redis-server asks again.
 bool may_follow(Call& call) {
   if (call.client.shared.replica) return false;
+  // The stream is made of ticks, and a follower has none.
+  if (call.server.keyspace.is_follower()) {
+    call.reply.error("NOMASTERLINK this node is a replica, and sends no writes: follow its primary");
+    return false;
+  }
   if (call.server.feed != nullptr &&
       upstream_of(call.server) != NodeState::Upstream::kCopying)
     return true;
@@ -199,6 +205,9 @@ bool may_follow(Call& call) {
 }
 
 void transfer_dump(Call& call, Transfer transfer) {
+  if (call.server.cluster != nullptr && call.server.keyspace.is_follower() &&
+      call.server.cluster->readability() == Readability::kUncommitted)
+    return call.reply.error("LOADING this replica has no whole copy now: try again later");
   // Each holds a worker as long as its client reads.
   static std::atomic<bool> sending{false};
   if (sending.exchange(true)) {

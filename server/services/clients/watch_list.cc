@@ -37,7 +37,15 @@ WatchVerdict WatchList::Entry::verdict(Tick& tick) const {
   // After a SWAPDB that this list has not seen, the rows may be those of another database.
   if (handover_ && last_swap_stamp(tick) > since_) return WatchVerdict::kUnknown;
   if (is_of_absent_key(state_.fingerprint) && !has_first_row(tick, state_.db, state_.key)) {
-    // note_writes() has seen each row that was written or purged here, but none that went earlier.
+    // note_writes() has seen each row that a tick of this node has written or purged since the watch came.
+    switch (fate_of_absent_key(tick, state_.db, state_.key, since_, !handover_.has_value())) {
+      case DroppedKeys::Fate::kCameAndWent:
+        return WatchVerdict::kChanged;
+      case DroppedKeys::Fate::kUnknown:
+        return WatchVerdict::kUnknown;
+      case DroppedKeys::Fate::kStayedAbsent:
+        break;
+    }
     const bool may_have_missed_row = handover_ && handover_->purged_up_to > since_;
     return may_have_missed_row ? WatchVerdict::kUnknown : noted_.load();
   }

@@ -4,7 +4,8 @@
 // node of the shard. This list notes what the rows don't tell, or will forget:
 //
 //   - SWAPDB puts other rows in their place.
-//   - An absent key comes and goes, and its tombstone is purged.
+//   - An absent key comes and goes, and its tombstone is dropped. If another node has made those writes,
+//     storage/keyspace/space/dropped_keys.h has what is left of them.
 //   - A command counts as a write though it changes nothing.
 //
 // Invariant: a watch is broken only by a write to its key. If this node may have missed such a write, the

@@ -5,15 +5,14 @@
 #include "storage/base/coding.h"
 #include "storage/engine/commit_log.h"
 #include "storage/keyspace/tick_store.h"
-#include "storage/log/replication_log.h"
 #include "storage/row/collection.h"
 #include "storage/row/library_row.h"
 
 namespace syntropy {
 namespace {
 
-constexpr uint8_t kNoteHasSpan = 1;
-constexpr uint8_t kNoteIsOutside = 2;
+// An empty attachment would count as none.
+constexpr char kNoteFirstByte = '\0';
 
 // A backup leaves out the rows that are flushed, and those that its node has seen expire.
 bool is_in_each_backup(TickStore& store, const RowView& row, uint16_t db) {
@@ -50,27 +49,10 @@ bool may_archive_as_patch(TickStore& store, const Overlay::Entry& entry) {
   // A restore keeps libraries apart, and applies no patches to them.
   if (is_library_row(row.key())) return false;
   // Where a file is damaged, the tick may have read a row that was replaced long ago.
-  if (ReadAroundDamage::active() || store.rows().has_skipped_damage()) return false;
+  if (ReadAroundDamage::active()) return false;
   const Result<RowView> before = decode_row(base.value());
   return before.ok() && is_in_each_backup(store, *before, entry.db) &&
          !involves_histories(store, base, row);
-}
-
-bool follows_replication_log(TickStore& store) {
-  const ReplicationLog* const log = store.shared().log.load();
-  return log != nullptr && !log->writer();
-}
-
-// Whether a replica has, or is about to get, rows by a comparison. A later record doesn't change such a row
-// again, so the archive would lack it.
-bool has_rows_outside(TickStore& store, const ReplicationLog& log) {
-  if (log.writer()) return false;
-  if (log.position().owed) return true;
-  if (!log.staged_records().empty()) return false;
-  bool changes_rows = store.databases().rearranged();
-  store.rows().overlay().for_each_as_written(
-      [&](const Overlay::Entry& entry) { changes_rows = changes_rows || !entry.unchanged(); });
-  return changes_rows;
 }
 
 }  // namespace
@@ -78,17 +60,9 @@ bool has_rows_outside(TickStore& store, const ReplicationLog& log) {
 std::optional<ArchiveNote> find_archive_note(std::string_view attachments) {
   const std::optional<std::string_view> bytes =
       find_attachment(attachments, AttachmentTag::kArchive);
-  if (!bytes) return std::nullopt;
-  ByteReader in(*bytes);
+  if (!bytes || !bytes->starts_with(kNoteFirstByte)) return std::nullopt;
+  ByteReader in(bytes->substr(1));
   ArchiveNote note;
-  uint8_t flags = 0;
-  if (!in.read_u8(&flags)) return std::nullopt;
-  if ((flags & kNoteHasSpan) != 0) {
-    uint64_t begin = 0;
-    uint64_t span_bytes = 0;
-    if (!in.read_varint64(&begin) || !in.read_varint64(&span_bytes)) return std::nullopt;
-    note.span = {begin, begin + span_bytes, (flags & kNoteIsOutside) != 0};
-  }
   while (!in.at_end()) {
     ArchiveNote::Patch& patch = note.patches.emplace_back();
     uint8_t kind = 0;
@@ -101,35 +75,31 @@ std::optional<ArchiveNote> find_archive_note(std::string_view attachments) {
   return note;
 }
 
+void ArchiveNoter::begin_note() {
+  constexpr size_t kMaxKeptBytes = size_t{1} << 20;
+  if (note_.capacity() > kMaxKeptBytes) std::string().swap(note_);
+  note_.assign(1, kNoteFirstByte);
+}
+
 void ArchiveNoter::add_row(TickStore& store, Overlay::Entry& entry, size_t change) {
   const RowBlock& row = *entry.current.get();
   const bool has_patch = may_archive_as_patch(store, entry) &&
                          patcher_.add(*entry.base.get(), row, row.value_bytes() / 2).has_value();
-  // The archiver can't make a row of a chain. A replica's commit may hold several records of its primary, and
-  // an archive that ends among those needs the commit's rows whole.
-  if (!has_patch || follows_replication_log(store)) entry.is_base_kept = false;
-  if (!has_patch) return;
+  if (!has_patch) {
+    // The archiver can't make a row of a chain, so the log must have this row whole.
+    entry.is_base_kept = false;
+    return;
+  }
   const BackupItem::Kind kind =
       takes_element_patch(row) ? BackupItem::Kind::kElementPatch : BackupItem::Kind::kRangePatch;
-  put_varint64(&patches_, change);
-  patches_.push_back(static_cast<char>(kind));
-  put_fixed64_le(&patches_, backup_row_name(*entry.base.get()));
-  put_sized_bytes(&patches_, patcher_.patches());
+  put_varint64(&note_, change);
+  note_.push_back(static_cast<char>(kind));
+  put_fixed64_le(&note_, backup_row_name(*entry.base.get()));
+  put_sized_bytes(&note_, patcher_.patches());
   patcher_.clear();
 }
 
-void ArchiveNoter::attach_note(TickStore& store, EngineBatch& batch) {
-  constexpr size_t kMaxKeptBytes = size_t{1} << 20;
-  if (note_.capacity() > kMaxKeptBytes) std::string().swap(note_);
-  note_.assign(1, '\0');
-  if (const ReplicationLog* const log = store.shared().log.load()) {
-    note_.front() =
-        static_cast<char>(kNoteHasSpan | (has_rows_outside(store, *log) ? kNoteIsOutside : 0));
-    put_varint64(&note_, log->offset());
-    put_varint64(&note_, log->staged_records().size());
-  }
-  note_ += patches_;
-  if (patches_.capacity() > kMaxKeptBytes) std::string().swap(patches_);
+void ArchiveNoter::attach_note(EngineBatch& batch) {
   batch.attach(AttachmentTag::kArchive,
                [this](std::span<const CommitChange>, std::string* out) { out->append(note_); });
 }

@@ -1,8 +1,7 @@
 // The archive's note: what a commit of the write-ahead log tells an archiver beyond its changes. While
 // KeyInterest::in_archive is set, the commit of each tick has one, as the attachment AttachmentTag::kArchive.
 //
-//   note  := flags:u8 span? patch*                        flag 1: it has a span; flag 2: Span::is_outside
-//   span  := begin:varint bytes:varint
+//   note  := 00 patch*
 //   patch := change:varint kind:u8 base:u64 bytes:varint data              (little-endian; ascending by change)
 //
 // A patch is a backup item (storage/log/backup_item.h) for the change with that index. The log's own patches
@@ -33,18 +32,11 @@ class TickStore;
 
 /// Points into the bytes from which it was decoded.
 struct ArchiveNote {
-  /// What the commit adds to the replication log (storage/log/replication_log.h), in its offsets.
-  struct Span {
-    uint64_t begin = 0;
-    uint64_t end = 0;
-    bool is_outside = false;  // the store has rows that the replication log doesn't account for
-  };
   struct Patch {
     uint64_t change = 0;   // its index in the commit
     BackupItem item = {};  // without the key
   };
 
-  std::optional<Span> span = {};  // unset: the store has no replication log
   std::vector<Patch> patches = {};
 };
 
@@ -59,25 +51,25 @@ class ArchiveNoter {
   /// Before the rows of each commit. False: the other functions do nothing for this commit.
   void begin(bool is_wanted) {
     is_wanted_ = is_wanted;
-    patches_.clear();
+    if (is_wanted) begin_note();
   }
   /// For a row that is put, as the change with that index. It may clear `entry.is_base_kept`.
   void add(TickStore& store, Overlay::Entry& entry, size_t change) {
     if (is_wanted_) add_row(store, entry, change);
   }
-  /// After the last row, when the replication log has staged the commit. This must outlive the batch's write.
-  void attach(TickStore& store, EngineBatch& batch) {
-    if (is_wanted_) attach_note(store, batch);
+  /// After the last row. This must outlive the batch's write.
+  void attach(EngineBatch& batch) {
+    if (is_wanted_) attach_note(batch);
   }
 
  private:
+  void begin_note();
   void add_row(TickStore& store, Overlay::Entry& entry, size_t change);
-  void attach_note(TickStore& store, EngineBatch& batch);
+  void attach_note(EngineBatch& batch);
 
   bool is_wanted_ = false;
   RowPatcher patcher_;
-  std::string patches_;  // of the commit that is being filled
-  std::string note_;     // of the last commit
+  std::string note_;  // of the commit at hand
 };
 
 }  // namespace syntropy

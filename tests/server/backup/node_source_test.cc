@@ -115,8 +115,7 @@ class NodeSourceTest : public ::testing::Test {
     } while (node_->changes->is_behind());
     backup_.point = node_->changes->point();
     backup_.archived_ms = node_->changes->reach_ms();
-    const Result<uint64_t> offset = node_->kept.find(backup_.point->offset);
-    if (offset.ok()) node_->kept.keep_from(*offset);
+    node_->kept.keep_from(backup_.point->offset);
   }
   /// Long enough for the archiver to sync the log itself.
   void wait_and_archive() {

@@ -12,8 +12,8 @@
 #include "server/commands/server/backup_session.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/replica_feed.h"
+#include "storage/keyspace/follow/member_keyspace.h"
 #include "storage/keyspace/spool/spool_writer.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/sites/site_rows.h"
 #include "storage/types/types.h"
@@ -118,8 +118,7 @@ class ArchivedNode : public SpoolingNode {
   }
 
   bool has_chains() { return engine.disk().chained_bytes() != 0; }
-  LogApplier applier() { return LogApplier(*keyspace); }
-  ReplicationLog& log() { return *keyspace->replication_log(); }
+  CommitLog& log() { return *engine.log(); }
 
   RowMap stored_rows() {
     RowMap rows;
@@ -202,11 +201,10 @@ TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
   for (uint32_t seed = 1; seed <= quick_share(soak_rounds(12)) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     ArchivedNode node(seed, seed % 4 == 1 ? 1 << 20 : 256 << 20);  // a small cache has ghosts
-    SeededRandom random(seed);
     // Short segments have patch chains.
     if (seed % 3 != 0) node.engine.log()->limit_segments(kShortSegmentBytes);
     if (seed % 2 == 0) {
-      ASSERT_TRUE(node.keyspace->start_replication({}, LineageId::random(random)).ok());
+      ASSERT_TRUE(node.keyspace->become_site().ok());
     }
     if (seed % 3 == 0) node.context.watch->set_notifications(UINT32_MAX);  // no row stays partial
     for (int i = 0; i < 300; ++i) node.write_randomly();
@@ -234,82 +232,83 @@ TEST(ArchiveModel, EachMomentHasTheRowsThatItsWritesLeadTo) {
   EXPECT_GT(chained, 0U);
 }
 
-// Does what the session of a standby does, which needs a cluster.
-class StandbyLog {
- public:
-  explicit StandbyLog(ArchivedNode& node)
-      : node_(node), kept_(node.context, node.engine.log()->state().applied) {
-    ++node.keyspace->interest().in_archive;
-  }
-
-  /// The archive ends at that point. Errors as KeptLog::find().
-  Status keep_from(const LogPoint& point) {
-    const Result<uint64_t> offset = kept_.find(point.offset);
-    if (!offset.ok()) return offset.status();
-    kept_.keep_from(*offset);
-    start_ = {*offset, point, SlotRanges::all()};
-    return {};
-  }
-  /// The commits since the last call, or since that point.
-  std::string take(uint64_t max_point = UINT64_MAX) {
-    if (!reader_) reader_.emplace(*node_.keyspace, start_);
-    std::string items;
-    for (bool has_more = true; has_more;) {
-      const Result<ArchiveReader::Chunk> chunk =
-          reader_->read({.now_ms = node_.clock.wall_ms(),
-                         .end = node_.engine.log()->state().applied,
-                         .max_point = max_point});
-      EXPECT_TRUE(chunk.ok()) << chunk.status().message();
-      has_more = chunk.ok() && chunk->has_more;
-      if (chunk.ok()) items += chunk->items;
-    }
-    return items;
-  }
-
- private:
-  ArchivedNode& node_;
-  KeptLog kept_;
-  ArchiveReader::Start start_;
-  std::optional<ArchiveReader> reader_;
-};
-
 LogPoint present_point(ArchivedNode& node) {
-  const LogPosition position = archive_position(*node.keyspace);
+  const LogPosition position = node.log().position();
   return {position.lineage(), position.offset};
 }
 
-// A primary and its replica, which takes several records at once.
+// A leader and its follower. The leader's writes count as committed, also while the follower lacks them.
 struct ArchivedPair {
-  explicit ArchivedPair(uint32_t seed) : primary(seed), replica(seed + 1000), lineages(seed) {
-    const LineageId first = LineageId::random(lineages);
-    const ReplicationLogOptions options{.min_patch_saving = seed % 2 == 0 ? 256U : 1U};
-    EXPECT_TRUE(primary.keyspace->start_replication(options, first).ok());
-    EXPECT_TRUE(replica.keyspace->start_replication(options, first).ok());
-    EXPECT_TRUE(replica.applier().stop_writing().ok());
-    EXPECT_TRUE(replica.applier().follow(primary.log().position().history, 0, {}).ok());
+  explicit ArchivedPair(uint32_t seed)
+      : primary(seed),
+        replica(seed + 1000),
+        leader(*MemberKeyspace::open(*primary.keyspace)),
+        follower(*MemberKeyspace::open(*replica.keyspace)),
+        lineages(seed) {
+    primary.log().set_backlog_bytes(kMaxArchiveLagBytes);
+    EXPECT_TRUE(leader->lead(LineageId::random(lineages)).ok() && follower->follow().ok());
+    install();
   }
 
+  /// The follower gives up its log, and goes on where the leader's newest segment begins. No row is copied.
+  void install() {
+    const Result<LogPoint> start = primary.log().begin_segment();
+    ASSERT_TRUE(start.ok() && follower->begin_install().ok());
+    ASSERT_TRUE(follower->finish_install(primary.log().position().history, start->offset).ok());
+    catch_up();
+  }
+  static void commit(ArchivedNode& node) {
+    ASSERT_TRUE(node.engine.sync().ok());
+    node.log().set_committed(node.log().state().end);
+  }
   void catch_up() {
+    commit(primary);
     replica.clock.advance_ms(primary.clock.wall_ms() - replica.clock.wall_ms());
-    while (replica.log().offset() < primary.log().offset()) {
-      const uint64_t offset = replica.log().offset();
-      const Status appended =
-          replica.applier().append(offset, *primary.log().read(offset, SIZE_MAX));
-      ASSERT_TRUE(appended.ok()) << appended.message();
+    std::string commits;
+    for (const uint64_t end = replica.log().state().end;
+         end + commits.size() < primary.log().state().end;) {
+      const Result<CommitLog::Piece> piece =
+          primary.log().read(end + commits.size(), size_t{1} << 20, ReadTier::kDisk);
+      ASSERT_TRUE(piece.ok() && !piece->bytes.empty());
+      commits += piece->bytes;
+    }
+    ASSERT_TRUE(commits.empty() || replica.log().append(commits).ok());
+    commit(replica);
+    for (auto applied = CommitLog::Applied::kMore; applied != CommitLog::Applied::kAll;) {
+      const Result<CommitLog::Applied> step = follower->apply(size_t{100} << 10);
+      ASSERT_TRUE(step.ok()) << step.status().message();
+      applied = *step;
+      ASSERT_TRUE(applied != CommitLog::Applied::kNoRoom || replica.engine.flush().ok());
     }
   }
   void write(size_t commands, uint32_t catches_up_one_in) {
     for (size_t i = 0; i < commands; ++i) {
       primary.write_randomly();
+      commit(primary);
       if (catches_up_one_in != 0 && primary.random() % catches_up_one_in == 0) catch_up();
     }
   }
 
   ArchivedNode primary;
   ArchivedNode replica;
+  std::unique_ptr<MemberKeyspace> leader;
+  std::unique_ptr<MemberKeyspace> follower;
   SeededRandom lineages;
 };
 
+std::string read_to_end(ArchiveReader& reader, ArchivedNode& node) {
+  std::string items;
+  for (bool has_more = true; has_more;) {
+    const Result<ArchiveReader::Chunk> chunk =
+        reader.read({.now_ms = node.clock.wall_ms(), .end = node.log().state().applied});
+    EXPECT_TRUE(chunk.ok()) << chunk.status().message();
+    has_more = chunk.ok() && chunk->has_more;
+    if (chunk.ok()) items += chunk->items;
+  }
+  return items;
+}
+
+// The replica does what the session of a standby does, which needs a cluster.
 TEST(ArchiveModel, StandbyGoesOnBehindAnyCommitOfItsPrimary) {
   size_t followed_patches = 0;
   size_t own_patches = 0;
@@ -319,39 +318,36 @@ TEST(ArchiveModel, StandbyGoesOnBehindAnyCommitOfItsPrimary) {
     ArchivedPair pair(seed);
     ArchivedNode& replica = pair.replica;
     if (seed % 4 != 0) {
-      pair.primary.engine.log()->limit_segments(kShortSegmentBytes);
-      replica.engine.log()->limit_segments(kShortSegmentBytes);
+      pair.primary.log().limit_segments(kShortSegmentBytes);
+      replica.log().limit_segments(kShortSegmentBytes);
     }
     pair.write(300, 10);
     BackupSession& session = pair.primary.open();
     const RowMap saved = saved_rows(session);
-    pair.write(pair.primary.random() % 50, 10);
-    pair.catch_up();
-    StandbyLog standby(replica);
-    pair.write(pair.primary.random() % 300, 10);
+    KeptLog kept(replica.context, replica.log().state().begin);
+    ++replica.keyspace->interest().in_archive;
+    pair.write(pair.primary.random() % 400, 10);
+    ArchivedPair::commit(pair.primary);
     std::string items = all_changes(session);
-    ASSERT_TRUE(standby.keep_from(present_point(pair.primary)).ok());
-    // The archive ends among the records that the replica takes next.
-    pair.write(40, 0);
-    items += all_changes(session);
     const LogPoint archived = present_point(pair.primary);
+    kept.keep_from(archived.offset);
     pair.write(40, 0);
     pair.catch_up();
-    ASSERT_TRUE(standby.keep_from(archived).ok());
+    ASSERT_TRUE(kept.leads_on_from(archived).ok());
+    ArchiveReader reader(replica.engine, {archived, SlotRanges::all()});
     for (int i = 0; i < 8 && !HasFailure(); ++i) {
       const bool is_promoted = i >= 4;
       if (i == 4) {
-        ASSERT_TRUE(replica.applier().begin_lineage(LineageId::random(pair.lineages)).ok());
+        ASSERT_TRUE(pair.follower->lead(LineageId::random(pair.lineages)).ok());
       }
-      if (is_promoted) {
-        for (int k = 0; k < 50; ++k) replica.write_randomly();
-      } else {
-        pair.write(30, 10);
+      ArchivedNode& writer = is_promoted ? replica : pair.primary;
+      for (int k = 0; k < 40; ++k) {
+        writer.write_randomly();
+        ArchivedPair::commit(writer);
       }
-      while ((is_promoted ? replica : pair.primary).step()) {
-      }
+      while (writer.step()) ArchivedPair::commit(writer);
       if (!is_promoted) pair.catch_up();
-      const std::string taken = standby.take();
+      const std::string taken = read_to_end(reader, replica);
       (is_promoted ? own_patches : followed_patches) += count_patches(taken);
       items += taken;
       SCOPED_TRACE(i);
@@ -361,23 +357,6 @@ TEST(ArchiveModel, StandbyGoesOnBehindAnyCommitOfItsPrimary) {
   }
   EXPECT_GT(followed_patches, 5 * seeds);
   EXPECT_GT(own_patches, 5 * seeds);
-}
-
-// Each node removes flushed rows when it likes.
-TEST(ArchiveModel, StandbyPatchesNoFlushedRow) {
-  ArchivedPair pair(1);
-  StandbyLog standby(pair.replica);
-  ASSERT_TRUE(standby.keep_from(present_point(pair.primary)).ok());
-  const std::vector<Words> commands = {{"SET", "first", "commit"},
-                                       {"SET", "long", std::string(5000, 'x')},
-                                       {"SETRANGE", "long", "7", "y"},
-                                       {"FLUSHDB"},
-                                       {"SET", "long", std::string(5000, 'x')}};
-  for (const Words& command : commands) {
-    pair.primary.ask(command);
-    pair.catch_up();
-    EXPECT_EQ(count_patches(standby.take()), command[0] == "SETRANGE" ? 1U : 0U);
-  }
 }
 
 // The former primary may have taken a backup without that row, by a clock that was ahead.
@@ -406,33 +385,36 @@ TEST(ArchiveModel, RowOfAnotherWriterThatExpiresSoonIsNoBase) {
 
 TEST(ArchiveModel, CommitWaitsForTheCommitPoint) {
   ArchivedPair pair(1);
-  StandbyLog log(pair.primary);
-  ASSERT_TRUE(log.keep_from(present_point(pair.primary)).ok());
+  BackupSession& session = pair.primary.open();
   pair.primary.ask({"SET", "committed", "1"});
-  const uint64_t committed = pair.primary.log().offset();
+  pair.catch_up();
   pair.primary.ask({"SET", "uncommitted", "1"});
-  EXPECT_EQ(count_items(log.take(committed), BackupItem::Kind::kRow), 1U);
-  EXPECT_EQ(count_items(log.take(), BackupItem::Kind::kRow), 1U);
+  EXPECT_EQ(count_items(all_changes(session), BackupItem::Kind::kRow), 1U);
+  pair.catch_up();
+  EXPECT_EQ(count_items(all_changes(session), BackupItem::Kind::kRow), 1U);
 }
 
-TEST(ArchiveModel, StandbyWhoseLogHasJumpedDoesNotGoOnFromBefore) {
+TEST(ArchiveModel, StandbyThatHasInstalledASnapshotDoesNotGoOnFromBefore) {
   ArchivedPair pair(1);
-  StandbyLog standby(pair.replica);
-  const auto write = [&pair](const char* key) {
-    pair.primary.ask({"SET", key, "v"});
-    return present_point(pair.primary);
-  };
-  const LogPoint before = write("followed");
+  const KeptLog kept(pair.replica.context, pair.replica.log().state().begin);
+  pair.primary.ask({"SET", "followed", "v"});
   pair.catch_up();
-  ASSERT_TRUE(standby.keep_from(before).ok());
-  const LogPoint skipped = write("skipped");
-  ASSERT_TRUE(pair.replica.applier()
-                  .follow(pair.primary.log().position().history, skipped.offset, {})
-                  .ok());
-  write("later");
-  pair.catch_up();
-  EXPECT_FALSE(standby.keep_from(before).ok());
-  EXPECT_TRUE(standby.keep_from(skipped).ok());
+  const LogPoint before = present_point(pair.primary);
+  ASSERT_TRUE(kept.leads_on_from(before).ok());
+  pair.primary.ask({"SET", "skipped", "v"});
+  pair.install();
+  EXPECT_FALSE(kept.leads_on_from(before).ok());
+  EXPECT_TRUE(kept.leads_on_from(present_point(pair.primary)).ok());
+}
+
+// The backup has a write that the log no longer has.
+TEST(ArchiveModel, ArchiveThatBeginsBehindAnUncommittedWriteEndsWhenThatIsTruncated) {
+  ArchivedPair pair(1);
+  const uint64_t committed = pair.primary.log().state().committed;
+  pair.primary.ask({"SET", "uncommitted", "1"});
+  ArchiveReader reader(pair.primary.engine, {present_point(pair.primary), SlotRanges::all()});
+  ASSERT_TRUE(pair.leader->follow().ok() && pair.leader->truncate(committed).ok());
+  EXPECT_FALSE(reader.read({.now_ms = pair.primary.clock.wall_ms(), .end = committed}).ok());
 }
 
 class ArchiveTest : public ::testing::Test {
@@ -464,8 +446,8 @@ TEST_F(ArchiveTest, CollectionGetsAnElementPatchAndStringARangePatch) {
 
 // The backup has the hash without its histories, so a patch of the stored row would not fit.
 TEST(ArchiveModel, StoreThatHasLeftItsSitesPatchesNoRowWithHistories) {
-  ArchivedPair pair(1);
-  ArchivedNode& node = pair.primary;
+  ArchivedNode node;
+  ASSERT_TRUE(node.keyspace->become_site().ok());
   const auto change_store = [&node](const std::function<Status(Tick&)>& change) {
     Tick tick(*node.keyspace);
     tick.begin_command(node.clock.wall_ms(), ReadTier::kDisk);

@@ -78,7 +78,7 @@ class Twins {
     for (auto [node, log] : {std::pair(&spooling_, &spooled_events_), {&plain_, &plain_events_}}) {
       node->keyspace->listeners().add(log);
       node->context.watch->set_notifications(UINT32_MAX);
-      if (seed % 2 == 0) replicate(*node);
+      if (seed % 2 == 0) keep_dead_rows(*node);
     }
   }
 
@@ -115,10 +115,7 @@ class Twins {
   }
 
  private:
-  static void replicate(SpoolingNode& node) {
-    SeededRandom random(1);
-    ASSERT_TRUE(node.keyspace->start_replication({}, LineageId::random(random)).ok());
-  }
+  static void keep_dead_rows(SpoolingNode& node) { ASSERT_TRUE(node.keyspace->become_site().ok()); }
 
   void run_transaction(char type) {
     both({"MULTI"});

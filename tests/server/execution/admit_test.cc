@@ -119,6 +119,17 @@ TEST_F(Admit, AFullStoreGetsOneRoundOfEviction) {
   EXPECT_EQ(refusal(write_), RefusalCode::kStoreFull);
 }
 
+TEST_F(Admit, AReplicaWaitsOnceForItsReplayAndShowsNothingUncommitted) {
+  routing_.primary = node_id('2');
+  node_.readability = Readability::kBehind;
+  EXPECT_EQ(action(Request()), Action::kRun);
+  EXPECT_EQ(action(read_), Action::kWaitForReplay);
+  read_.waited_for_replay = true;
+  EXPECT_EQ(action(read_), Action::kRun);
+  node_.readability = Readability::kUncommitted;
+  EXPECT_EQ(refusal(read_), RefusalCode::kLoading);
+}
+
 TEST_F(Admit, APauseOfWritesHoldsNeitherReadsNorWhatIsQueued) {
   node_.pause = NodeState::Pause::kWrites;
   EXPECT_EQ(action(read_), Action::kRun);
