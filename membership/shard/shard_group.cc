@@ -35,7 +35,6 @@ void ShardGroup::set_known(KnownShard known) {
   state_ = ShardState{known_.id};
   highest_ = 0;
   is_reset_ = false;
-  leader_commit_ = {};
 }
 
 bool ShardGroup::set_progress(LogProgress progress) {
@@ -110,7 +109,6 @@ void ShardGroup::on(const NodeId& from, const ShardCall& call, TimeMs now) {
   if (call.term != state_.promised) return answer(from, 0);
   if (call.caught_up && std::exchange(state_.recovering, false)) ready_.store = true;
   if (call.yields) grant_.release(call.term);
-  if (call.committed != 0) leader_commit_ = std::max(leader_commit_, {call.term, call.committed});
   // A candidate may hold the vote of a member that has lost its disk since.
   const bool keeps_to_leader = call.beat != 0 && role_ == Role::kFollower &&
                                grant_.extend(call.term, now + call.config.lease_ms);

@@ -143,8 +143,6 @@ class ShardGroup {
   std::optional<Term> lineage_term() const;
   /// Whether that lineage begins a reset.
   bool is_reset() const { return is_reset_; }
-  /// Up to where the log of a leader is committed, as that leader has said last. Term 0: none has.
-  const LogMark& leader_commit() const { return leader_commit_; }
   /// When this node's lease ends. 0: it has none.
   TimeMs lease_until() const { return lease_until_; }
   /// Of a leader: whether the member has answered a beat that was sent at `time` or later.
@@ -276,8 +274,7 @@ class ShardGroup {
   std::optional<ShardSlots> committed_slots_;
   TimeMs beat_at_ = UINT64_MAX;  // of a leader's next beat, or a replica's next reminder
   TimeMs last_beat_at_ = 0;
-  uint64_t sent_commit_ = 0;  // LogProgress::committed at the last beat
-  LogMark leader_commit_;
+  uint64_t sent_commit_ = 0;     // LogProgress::committed at the last beat
   TimeMs wake_at_ = UINT64_MAX;  // a lease ends
 };
 

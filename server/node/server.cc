@@ -104,6 +104,9 @@ StoreMender::Peers shard_as_peers(const ServerContext& server) {
           },
           [&server](const std::string& peer, uint16_t slot) {
             return fetch_index(*server.proxy, peer, slot);
+          },
+          [&server] {
+            if (server.cluster != nullptr) server.cluster->replace_damaged_store();
           }};
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <system_error>
 
@@ -25,11 +26,11 @@ std::string compression_name(Compression compression) {
   return "zstd";
 }
 
-// 0 if the file system doesn't tell.
-uint64_t free_bytes_in(const std::string& dir) {
+// nullopt if the file system doesn't tell.
+std::optional<uint64_t> free_bytes_in(const std::string& dir) {
   std::error_code error;
   const std::filesystem::space_info space = std::filesystem::space(dir, error);
-  return error ? 0 : space.available;
+  return error ? std::nullopt : std::optional<uint64_t>(space.available);
 }
 
 }  // namespace
@@ -63,17 +64,15 @@ RocksOptions rocks_options(const StorageConfig& storage) {
 }
 
 uint64_t kept_log_bytes(const Config& config) {
-  constexpr uint64_t kDefaultBytes = uint64_t{1} << 30;
   if (!config.cluster.has_peers() || config.cluster.is_witness) return 0;
-  const uint64_t asked = config.replication.backlog_size;
-  if (asked != ReplicationConfig().backlog_size) return asked;
-  return std::min(kDefaultBytes, free_bytes_in(config.storage.dir) / 8);
+  return config.kept_log_bytes(free_bytes_in(config.storage.dir));
 }
 
 uint64_t max_held_log_bytes(const Config& config) {
   constexpr uint64_t kMinBytes = uint64_t{64} << 20;
   constexpr uint64_t kMaxBytes = uint64_t{4} << 30;
-  return std::clamp(free_bytes_in(config.storage.dir) / 4, kMinBytes, kMaxBytes);
+  return std::clamp(free_bytes_in(config.storage.dir).value_or(UINT64_MAX) / 4, kMinBytes,
+                    kMaxBytes);
 }
 
 void warn_of_old_fractions(Engine& engine) {

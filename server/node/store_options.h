@@ -18,8 +18,8 @@ inline IfMember if_member(const Config& config) {
   return config.cluster.leaves_set ? IfMember::kLeave : IfMember::kRefuse;
 }
 
-/// How much of the write-ahead log stays on disk for replicas that return. It is `repl-backlog-size` if that is set.
-/// Otherwise it is a gigabyte, or an eighth of the free space if that is less. It asks the file system.
+/// Config::kept_log_bytes() as of now, or 0 if the node has no replicas that could read its log. It asks the file
+/// system.
 uint64_t kept_log_bytes(const Config& config);
 /// How much of that log a primary keeps for a replica that is connected and behind: a quarter of the free space,
 /// from 64 MiB to 4 GiB. It asks the file system.
