@@ -206,6 +206,7 @@ void SiteService::stop() {
 }
 
 void SiteService::apply(const Config& config) {
+  server_.keyspace.site_log().set_options({.backlog_bytes = config.backlog_bytes()});
   if (store_ != &lone_store_) cluster_home_->set_write_acks(config.cluster.write_acks);
   if (const std::shared_ptr<Links> running = links())
     running->node.set_options(site_options(config, running->bus.address));
@@ -319,12 +320,9 @@ Status SiteService::link(SiteList list, const std::function<Status(const SiteLis
   if (list.sites.size() == 1 && bus->address.empty())
     return Status::invalid_argument("other sites must reach the founder: set 'site-port'");
   Status done;
-  if (server_.keyspace.replication_log() == nullptr) {
-    ReplicationLogOptions options;
-    options.backlog_bytes = server_.config.current()->backlog_bytes();
-    done = host_.run_exclusively(
-        [&] { return server_.keyspace.start_replication(options, LineageId::random(random_)); });
-  }
+  // A long command that is under way must not go on without tombstones. Members are linked while they serve.
+  if (store_ == &lone_store_ && !server_.keyspace.covers_dead_rows())
+    done = host_.run_exclusively([&] { return server_.keyspace.become_site(); });
   if (done.ok()) done = store(list);
   if (done.ok()) done = start_links(std::move(*bus), list);
   return done.ok() ? await_copies(store_.load()->home()) : done;

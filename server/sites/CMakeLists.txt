@@ -16,10 +16,11 @@ syntropy_library(
           log_spill.cc
           lost_deletions.cc
           mark_book.cc
+          purge/site_purger.cc
           site_link.cc
           site_node.cc
           site_store.cc
           site_upkeep.cc
   LINK syntropy_cluster syntropy_config syntropy_types syntropy::zstd
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_sites 20)
+syntropy_lump(syntropy_sites 21)

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "storage/base/text_coding.h"
+#include "storage/engine/commit_log.h"
 
 namespace syntropy {
 namespace {
@@ -152,7 +153,7 @@ void ClusterHome::await_copies(const Done& done) {
   const WriteAcks wanted = write_acks_;
   const WriteAcks acks = wanted == WriteAcks::kOne ? WriteAcks::kMajority : wanted;
   const Term term = cluster_.gate().routing()->quorum.term;
-  cluster_.await({acks, term, keyspace_.replication_log()->offset()}, kShardTimeoutMs, done);
+  cluster_.await({acks, term, keyspace_.engine().log()->state().end}, kShardTimeoutMs, done);
 }
 
 void ClusterHome::await_shard_synced(const Done& done) {

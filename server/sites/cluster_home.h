@@ -43,7 +43,6 @@ class ClusterHome final : public SiteHome {
   std::vector<SlotAddress> owners() const override;
   std::vector<std::string> addresses() const override;
   SlotRanges loaded_elsewhere() const override;
-  uint64_t held_bytes() const override { return cluster_.replication().held_bytes; }
   void announce(const std::string& address, TimeMs now) override;
   bool may_discard(uint64_t offset) const override;
   void await_commit(uint64_t offset, const Done& done) override;

@@ -90,7 +90,7 @@ struct LinkContext {
   LinkEvents events = {};
 
   Keyspace& keyspace() const { return store.keyspace(); }
-  ReplicationLog& log() const { return *keyspace().replication_log(); }
+  SiteLog& log() const { return store.log(); }
 };
 
 /// Runs jobs off the loop and brings their results back, until it is cancelled or destroyed. A job that

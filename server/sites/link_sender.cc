@@ -34,9 +34,9 @@ void LinkSender::begin_round(TimeMs now) {
   if (unloaded.difference(terms_.peer_marks.unloaded()).intersects(terms_.slots)) return;
   state_ = State::kFreezing;
   unheld_.push_back({0, 0, now});
-  ReplicationLog& log = context_.log();
+  const SiteLog& log = context_.log();
   // An edge needs little of the log, so it is better off with a comparison.
-  const bool resumes = follow_.from && log.position().contains(*follow_.from) &&
+  const bool resumes = follow_.from && log.contains(*follow_.from) &&
                        (terms_.peer.is_edge() ? log.covers(follow_.from->offset)
                                               : context_.spill.covers(follow_.from->offset));
   if (!resumes && !terms_.outgoing.slots.empty()) return freeze();
@@ -51,7 +51,8 @@ void LinkSender::freeze() {
     Keyspace& keyspace = context.keyspace();
     auto rows = ComparedRows::freeze(context.trees, terms.outgoing, [&] {
       const uint64_t offset = context.log().offset();
-      snapshot->reader.emplace(context.log(), offset, LogReader::For::kOtherSite);
+      snapshot->reader.emplace(context.log(), offset);
+      snapshot->shard_offset = context.store.shard_offset();
       snapshot->start = {round,
                          {terms.lineage, offset},
                          /*compares=*/true,
@@ -78,7 +79,7 @@ void LinkSender::prepare(const std::shared_ptr<Snapshot>& snapshot) {
                 if (!prepared.ok()) return;
                 snapshot->responder.emplace(snapshot->rows.get());
                 snapshot_ = snapshot;
-                when_safe(snapshot->start.point.offset, [this] { start(snapshot_->start); });
+                when_safe(snapshot->shard_offset, [this] { start(snapshot_->start); });
               });
 }
 
@@ -92,18 +93,18 @@ void LinkSender::start(const LinkStart& start) {
   channel_.push(start);
 }
 
-void LinkSender::when_safe(uint64_t offset, const std::function<void()>& send) {
+void LinkSender::when_safe(uint64_t shard_offset, const std::function<void()>& send) {
   SiteHome& home = context_.store.home();
-  if (!terms_.peer.is_edge() && !home.may_discard(offset)) return send();
+  if (!terms_.peer.is_edge() && !home.may_discard(shard_offset)) return send();
   is_waiting_ = true;
   const auto safe = calls_.on_loop([this, send](const Status& done) {
     is_waiting_ = false;
     status_ = done;
     if (done.ok()) send();
   });
-  if (!terms_.peer.is_edge()) return home.await_commit(offset, safe);
-  context_.work.when_synced(calls_.on_loop([&home, offset, safe](const Status& synced) {
-    synced.ok() ? home.await_commit(offset, safe) : safe(synced);
+  if (!terms_.peer.is_edge()) return home.await_commit(shard_offset, safe);
+  context_.work.when_synced(calls_.on_loop([&home, shard_offset, safe](const Status& synced) {
+    synced.ok() ? home.await_commit(shard_offset, safe) : safe(synced);
   }));
 }
 
@@ -195,9 +196,10 @@ LinkSender::Cycle LinkSender::begin_cycle(TimeMs now) {
   }
   keyspace.between_commits([&] {
     cycle.end = context_.log().offset();
+    cycle.shard_offset = context_.store.shard_offset();
     cycle.clock = keyspace.spools().limit_to_pending(keyspace.clock_stamp());
   });
-  // What a node logs as a replica is not its to ship.
+  // The offsets go on in a later lineage, but the peer may lack what another primary has written in between.
   if (context_.store.reign().lineage != terms_.lineage)
     status_ = Status::unavailable("this node is no longer the primary");
   // From a retirement on, patches may count on rows that only the retired site would have sent.
@@ -254,7 +256,7 @@ void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
     channel_.push(*rows);
     if (mark) channel_.push(LinkMark{follow_.round, *mark});
   };
-  count == 0 ? send() : when_safe(offset, send);
+  count == 0 ? send() : when_safe(cycle.shard_offset, send);
 }
 
 void LinkSender::pump(TimeMs now) {

@@ -63,11 +63,13 @@ class LinkSender {
   struct Snapshot {
     std::unique_ptr<ComparedRows> rows;
     std::optional<Responder> responder;
-    std::optional<LogReader> reader;  // holds the backlog from `start` on
+    std::optional<SiteLogReader> reader;  // holds the backlog from `start` on
     LinkStart start;
+    uint64_t shard_offset = 0;  // SiteStore::shard_offset() of the frozen rows
   };
   struct Cycle {
     uint64_t end = 0;
+    uint64_t shard_offset = 0;  // SiteStore::shard_offset() when the log ended there
     HlcStamp clock = 0;
     uint64_t epoch = 0;
     uint64_t poll = 0;
@@ -87,7 +89,7 @@ class LinkSender {
   void freeze();
   void prepare(const std::shared_ptr<Snapshot>& snapshot);
   void start(const LinkStart& start);
-  void when_safe(uint64_t offset, const std::function<void()>& send);
+  void when_safe(uint64_t shard_offset, const std::function<void()>& send);
   void answer_next();
   bool wants_cycle(TimeMs now) const;
   bool has_room() const;

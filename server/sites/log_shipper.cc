@@ -63,10 +63,10 @@ class BatchRows {
 
 }  // namespace
 
-LogShipper::LogShipper(ReplicationLog& log, uint64_t offset, const EchoTable& echoes,
+LogShipper::LogShipper(SiteLog& log, uint64_t offset, const EchoTable& echoes,
                        const LinkTerms& terms, HlcStamp peer_clock)
     : log_(log), offset_(offset), echoes_(echoes), terms_(terms), peer_clock_(peer_clock) {
-  if (log.covers(offset)) reader_.emplace(log, offset, LogReader::For::kOtherSite);
+  if (log.covers(offset)) reader_.emplace(log, offset);
 }
 
 void LogShipper::feed(LogSegment segment) {
@@ -89,7 +89,7 @@ Result<size_t> LogShipper::read_records(uint64_t end, size_t bytes) {
     }
     if (whole != 0) return whole;
     const uint64_t from = offset_ + unread_.size();
-    if (!reader_) reader_.emplace(log_, from, LogReader::For::kOtherSite);
+    if (!reader_) reader_.emplace(log_, from);
     const Result<std::string> read = reader_->read(std::min<uint64_t>(bytes, end - from));
     if (!read.ok() || read->empty()) {
       reader_.reset();
@@ -113,10 +113,8 @@ Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes) {
     LogItem item;
     Result<bool> more = reader.next(&item);
     for (; more.ok() && *more; more = reader.next(&item)) {
-      const bool is_row = item.kind == LogItem::Kind::kRow;
-      if ((!is_row && !item.is_patch()) || !terms_.outgoing.admits(item.row_key)) continue;
-      if (!is_row && item.whole_hash == 0)
-        return Status::unavailable("the log has a patch from before this site was linked");
+      if (!terms_.outgoing.admits(item.row_key)) continue;
+      const bool is_row = !item.is_patch();
       const bool is_echo =
           echo && echo->has(is_row ? hash_of_row(item.row_key, item.row_value) : item.whole_hash);
       // The peer must still get the write that has lost in this merge, to count it and to keep it.

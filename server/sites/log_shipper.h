@@ -16,7 +16,7 @@
 
 #include "server/sites/echo_table.h"
 #include "server/sites/link_terms.h"
-#include "storage/log/replication_log.h"
+#include "storage/log/site_log.h"
 
 namespace syntropy {
 
@@ -35,14 +35,13 @@ class LogShipper {
   };
 
   /// A record begins at `offset`. `peer_clock` is LinkFollow::clock. All others outlive this.
-  LogShipper(ReplicationLog& log, uint64_t offset, const EchoTable& echoes, const LinkTerms& terms,
+  LogShipper(SiteLog& log, uint64_t offset, const EchoTable& echoes, const LinkTerms& terms,
              HlcStamp peer_clock);
 
   /// The records before it are in the batches so far.
   uint64_t offset() const { return offset_; }
   /// The next whole records before `end`, where a record ends: about `bytes` of the log, or one record.
-  /// kNotFound: the backlog no longer reaches back that far. kUnavailable: the log has a patch from before
-  /// this site was linked.
+  /// kNotFound: the backlog no longer reaches back that far.
   Result<Batch> next(uint64_t end, size_t bytes);
   /// next() goes on in that segment, which has offset().
   void feed(LogSegment segment);
@@ -50,10 +49,10 @@ class LogShipper {
  private:
   Result<size_t> read_records(uint64_t end, size_t bytes);
 
-  ReplicationLog& log_;
+  SiteLog& log_;
   uint64_t offset_;
-  std::string unread_;               // the log from `offset_` on
-  std::optional<LogReader> reader_;  // at the end of `unread_`, if the backlog has that
+  std::string unread_;                   // the log from `offset_` on
+  std::optional<SiteLogReader> reader_;  // at the end of `unread_`, if the backlog has that
   std::shared_ptr<EchoTable> fed_echoes_;
   uint64_t fed_end_ = 0;
   const EchoTable& echoes_;

@@ -69,7 +69,7 @@ std::optional<LogSegment> decode_segment(std::string_view bytes, uint64_t begin,
 }
 
 // Whole records: at most `bytes` of them, or one.
-Result<std::string> read_whole_records(const ReplicationLog& log, uint64_t begin, size_t bytes) {
+Result<std::string> read_whole_records(const SiteLog& log, uint64_t begin, size_t bytes) {
   for (;; bytes *= 2) {
     Result<std::string> records = log.read(begin, bytes);
     const Result<size_t> whole = records.ok() ? whole_log_records(*records) : records.status();
@@ -86,12 +86,12 @@ void LogSpill::note_need(SiteId site, const SlotRanges& slots, uint64_t offset) 
 }
 
 bool LogSpill::covers(uint64_t offset) const {
-  const ReplicationLog& log = context_.log();
+  const SiteLog& log = context_.log();
   if (spans_.empty() || offset >= spans_.back().end) return log.covers(offset);
   return offset >= spans_.front().begin && log.covers(spans_.back().end);
 }
 
-// A site that has not linked with this primary yet may resume where it was with the one before.
+// A site whose link has yet to begin will compare, so it needs nothing from before the present backlog.
 std::optional<uint64_t> LogSpill::oldest_need(const SiteList& list) {
   std::optional<uint64_t> oldest;
   for (const Site* const site : list.peers()) {
@@ -109,7 +109,7 @@ std::optional<uint64_t> LogSpill::oldest_need(const SiteList& list) {
 
 bool LogSpill::is_due() const {
   if (!unwritten_ || is_writing_) return false;
-  const ReplicationLog& log = context_.log();
+  const SiteLog& log = context_.log();
   return log.offset() >= unwritten_->offset() + std::max<uint64_t>(log.backlog_bytes() / 2,
                                                                    context_.options.segment_bytes);
 }
@@ -128,8 +128,8 @@ void LogSpill::pump(const SiteList* list, const Reign& reign) {
   if (!need) return clear();
   while (!spans_.empty() && spans_.front().end <= *need) remove_oldest();
   if (is_writing_) return;
-  unwritten_ = std::make_unique<LogReader>(
-      context_.log(), spans_.empty() ? *need : spans_.back().end, LogReader::For::kOtherSite);
+  unwritten_ =
+      std::make_unique<SiteLogReader>(context_.log(), spans_.empty() ? *need : spans_.back().end);
   if (is_due()) write_next();
 }
 

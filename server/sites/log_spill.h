@@ -65,7 +65,8 @@ class LogSpill {
   SlotRanges slots_;                    // that this node has led last
   std::map<SiteId, SlotStamps> needs_;  // offsets, and not stamps
   std::deque<Span> spans_;
-  std::unique_ptr<LogReader> unwritten_;  // holds the backlog from where the next segment begins
+  std::unique_ptr<SiteLogReader>
+      unwritten_;  // holds the backlog from where the next segment begins
   uint64_t next_file_ = 1;
   bool is_writing_ = false;
   bool has_files_ = true;  // maybe of an earlier process

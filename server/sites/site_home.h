@@ -27,7 +27,7 @@ class SiteHome {
 
   virtual ~SiteHome() = default;
 
-  /// True: there is no cluster, so nothing else purges this store.
+  /// True: there is no cluster.
   virtual bool is_alone() const = 0;
   virtual LedSlots slots() const = 0;
   /// Where other sites find the primaries of this site, as far as this node knows.
@@ -36,12 +36,10 @@ class SiteHome {
   virtual std::vector<std::string> addresses() const { return {}; }
   /// The slots of other primaries that they have loaded, as far as this node has heard.
   virtual SlotRanges loaded_elsewhere() const { return {}; }
-  /// Purger::held_bytes() of the shard, unless is_alone().
-  virtual uint64_t held_bytes() const { return 0; }
   /// To be called often while the store is linked. `address` is this node's; empty for an edge.
   virtual void announce(const std::string& /*address*/, TimeMs /*now*/) {}
 
-  /// Whether a failover could still discard the log up to that offset. Such rows must not leave.
+  /// Whether a failover could still discard the engine's log up to that offset. Such rows must not leave.
   virtual bool may_discard(uint64_t /*offset*/) const { return false; }
   /// Calls `done` when that is so no longer.
   virtual void await_commit(uint64_t /*offset*/, const Done& done) { done(Status()); }

@@ -254,10 +254,10 @@ bool SiteNode::holds(const Site& site, uint64_t offset) const {
 }
 
 void SiteNode::wait(uint64_t sites, uint64_t timeout_ms, std::function<void(uint64_t)> done) {
-  const LogPosition position = context_.log().position();
+  const LogPoint position = context_.log().end();
   const auto check = [this, sites, position, done = std::move(done)](bool is_last) {
-    const bool leads = list_ && !position.history.empty() &&
-                       context_.store.reign().lineage == position.history.back().id;
+    const bool leads =
+        list_ && position.lineage && context_.store.reign().lineage == position.lineage;
     uint64_t count = 0;
     for (const Site* const site : leads ? list_->peers() : std::vector<const Site*>())
       count += !site->is_edge() && holds(*site, position.offset) ? 1 : 0;
@@ -422,7 +422,8 @@ void SiteNode::publish_report(TimeMs now) {
                own.is_retired(), marks->unloaded().intersects(slots),
                slots.count(),    wall_ms - std::min(wall_ms, since_ms),
                upkeep_.error(),  {}};
-    report->held_bytes = upkeep_.held_bytes();
+    report->held_bytes = upkeep_.purger().held_bytes();
+    report->purged_rows = upkeep_.purger().purged_rows();
     report->log_bytes = spill_.bytes();
     report->secrets = list_->keys.size();
     report->has_tls = !list_->authority.empty();

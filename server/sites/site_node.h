@@ -1,11 +1,11 @@
 // SiteNode: a node's part in a group of sites, running. The same class runs in the server and in
 // tests/sites.
 //
-//   commits ──> ReplicationLog ──> LinkSender ────────────> other sites
+//   commits ──> SiteLog ──> LinkSender ───────────────────> other sites
 //   SiteStore <── LinkReceiver <───────────────────────────
 //                      │ marks
 //                      v
-//                   MarkBook ──> SiteUpkeep ──> the stored watermarks ──> the shard's Purger
+//                   MarkBook ──> SiteUpkeep ──> the stored watermarks ──> SitePurger
 //
 // Every node of a linked site has one. Only that of a primary has links.
 //

@@ -79,6 +79,7 @@ struct SiteReport {
   std::vector<PeerReport> peers = {};  // by name
   std::string node_error = {};         // why this node runs no links; or empty
   uint64_t held_bytes = 0;             // of the dead rows that wait for other sites
+  uint64_t purged_rows = 0;            // by this node, since its start
   uint64_t log_bytes = 0;              // LogSpill::bytes()
   uint64_t secrets = 1;                // that are valid; more than one during a rotation
   bool has_tls = false;

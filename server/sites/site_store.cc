@@ -72,10 +72,8 @@ bool adds_data(const SiteRow& sent) {
 }  // namespace
 
 Reign SiteStore::reign() const {
-  const ReplicationLog& log = *keyspace_.replication_log();
-  const LogPosition position = log.position();
-  if (!log.writer() || position.history.empty()) return {};
-  return {home_.slots().led, position.history.back().id};
+  const LineageId lineage = log().end().lineage;
+  return lineage ? Reign{home_.slots().led, lineage} : Reign();
 }
 
 bool SiteStore::is_site_loading() const {
@@ -139,7 +137,14 @@ Status SiteStore::check_join(const SiteList& list, bool keeps_keys) const {
       "its keys into a new folder, and join from there");
 }
 
+// Before the list is written, so that no deletion of a linked store lacks its tombstone.
+Status SiteStore::keep_dead_rows() {
+  return keyspace_.covers_dead_rows() ? Status() : keyspace_.become_site();
+}
+
 Status SiteStore::create(const SiteList& list) {
+  if (Status ready = check_create(); !ready.ok()) return ready;
+  if (Status kept = keep_dead_rows(); !kept.ok()) return kept;
   SiteList first = list;
   first.flushed = std::max(first.flushed, last_flush());
   const Status written = commit(std::nullopt, [&](Tick& tick) {
@@ -174,6 +179,7 @@ Status SiteStore::join(const SiteList& list) {
   const bool keeps_keys = may_keep_keys(list);
   Status done = check_join(list, keeps_keys);
   if (done.ok() && !keeps_keys) done = empty_store();
+  if (done.ok()) done = keep_dead_rows();
   if (!done.ok()) return done;
   done = commit(std::nullopt, [&](Tick& tick) {
     Status ready = check_join(list, keeps_keys);
@@ -305,9 +311,8 @@ Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const
       if (Status merged = merger.merge(row); !merged.ok()) return merged;
     }
     counts = merger.finish(&losers);
-    const ReplicationLog& log = *keyspace_.replication_log();
-    echo.offset = log.offset();
-    if (tick.has_writes()) echoes_.add(std::move(echo), log.backlog_begin());
+    echo.offset = log().offset();
+    if (tick.has_writes()) echoes_.add(std::move(echo), log().backlog_begin());
     return counts.status();
   });
   if (done.ok() && merging.losers) merging.losers->add(std::move(losers));

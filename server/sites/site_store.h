@@ -16,7 +16,9 @@
 #include "server/sites/echo_table.h"
 #include "server/sites/link_terms.h"
 #include "server/sites/site_home.h"
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/log/site_log.h"
 #include "storage/types/sites/offline_work.h"
 
 namespace syntropy {
@@ -54,19 +56,22 @@ class LoserList {
 
 class SiteStore {
  public:
-  /// Both outlive this. The keyspace must be replicated before any call. While `is_disk_spent`
+  /// Both outlive this, and the keyspace's engine has a log. While `is_disk_spent`
   /// holds, merge() takes only deletions. It is called on any thread, and may be empty.
   SiteStore(Keyspace& keyspace, SiteHome& home, std::function<bool()> is_disk_spent = {})
       : keyspace_(keyspace), home_(home), is_disk_spent_(std::move(is_disk_spent)) {}
 
   Keyspace& keyspace() const { return keyspace_; }
+  SiteLog& log() const { return keyspace_.site_log(); }
+  /// Where the engine's log ends, for SiteHome. Under the keyspace's lock, it has all rows that log() has.
+  uint64_t shard_offset() const { return keyspace_.engine().log()->state().end; }
   SiteHome& home() const { return home_; }
   const EchoTable& echoes() const { return echoes_; }
   Reign reign() const;
   /// Whether a slot of the site is not known to be loaded, here or at another primary.
   bool is_site_loading() const;
 
-  /// What create() and join() would refuse. The keyspace need not be replicated for these two.
+  /// What create() and join() would refuse.
   Status check_create() const;
   Status check_join(const SiteList& list) const;
   /// Makes the store the founder's. kAlreadyExists: it is linked. kInvalidArgument: it has swapped databases.
@@ -131,6 +136,7 @@ class SiteStore {
   Status commit(const std::optional<Reign>& reign, const std::function<Status(Tick&)>& fill);
   /// It also fails if this edge has got other prefixes since the link began.
   Status commit_for(const LinkTerms& terms, const std::function<Status(Tick&)>& fill);
+  Status keep_dead_rows();
   Status empty_store();
   Status check_join(const SiteList& list, bool keeps_keys) const;
   /// It takes the keyspace's lock.

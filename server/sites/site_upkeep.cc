@@ -16,15 +16,11 @@ constexpr TimeMs kMaxGraceMs = 3'600'000;
 }  // namespace
 
 SiteUpkeep::SiteUpkeep(const LinkContext& context, LinkTable& links)
-    : context_(context), links_(links) {
-  if (!context.store.home().is_alone()) return;
-  purger_.emplace(
-      context.keyspace(), context.trees, applier_, context.work,
-      Purger::Events{.post = [&context](auto job) { context.transport.post(std::move(job)); },
-                     .foreign = [] { return SlotRanges(); },
-                     .leaving = [] { return SlotRanges(); },
-                     .done = [] {}});
-}
+    : context_(context),
+      links_(links),
+      purger_(context.keyspace(), context.trees, context.work,
+              {.post = [&context](auto job) { context.transport.post(std::move(job)); },
+               .led_slots = [&context] { return context.store.home().slots().led; }}) {}
 
 void SiteUpkeep::reset(TimeMs now) {
   calls_.cancel();
@@ -63,14 +59,16 @@ void SiteUpkeep::drop_old_conflicts() {
 }
 
 TimeMs SiteUpkeep::next_deadline() const {
-  const TimeMs own = links_.reign().slots.empty() ? UINT64_MAX : round_at_;
-  return purger_ ? std::min(own, purger_->next_deadline()) : own;
+  if (links_.reign().slots.empty()) return UINT64_MAX;
+  return std::min(round_at_, purger_.next_deadline());
 }
 
 void SiteUpkeep::tick(const SiteList& list, TimeMs now) {
   context_.store.home().announce(context_.options.address, now);
-  if (purger_) purge_alone(now);
+  if (context_.store.home().is_alone()) set_aside_.look();
   if (links_.reign().slots.empty()) return;
+  purger_.set_options({.interval_ms = context_.options.purge_ms});
+  purger_.tick(now);
   Keyspace& keyspace = context_.keyspace();
   if (has_excess_conflicts(keyspace.set_aside(), keyspace.clock().wall_ms())) drop_old_conflicts();
   // A program may close its edge soon after the link. A mark from before that has promised nothing.
@@ -80,19 +78,13 @@ void SiteUpkeep::tick(const SiteList& list, TimeMs now) {
   if (now >= list_at_) tend_list(list, now);
 }
 
-void SiteUpkeep::purge_alone(TimeMs now) {
-  set_aside_.look();
-  purger_->set_options({.interval_ms = context_.options.purge_ms});
-  if (purger_->wants_proof(now)) purger_->prove(std::nullopt, now);
-  purger_->tick(now);
-}
-
 void SiteUpkeep::begin_round(const SiteList& list) {
   round_at_ = UINT64_MAX;
   links_begun_ = links_.links_begun();
   const MarkBook::Round round = context_.marks.begin(list, links_.reign().slots);
   const auto job = [&store = context_.store, round, reign = links_.reign(), digest = list.digest(),
-                    max_clock = max_promise(list), held = purger_ ? delivered(list) : 0] {
+                    max_clock = max_promise(list),
+                    held = context_.store.home().is_alone() ? delivered(list) : 0] {
     if (held != 0) (void)store.note_delivered(held);  // if the disk fails, so does the round
     const auto change = [&round](SiteMarks stored, const SlotRanges& owned) {
       return round.to_store(std::move(stored), owned);

@@ -2,8 +2,8 @@
 //
 //   - a round of marks (mark_book.h), four times in each anti-entropy-interval
 //   - it notes which edges are linked, retires those that stay away, and lists its site's addresses
-//   - it drops old conflicts
-//   - without a cluster, it purges, counts what is set aside, and stores how far its writes have come
+//   - it drops old conflicts, and purges the dead rows that all sites hold
+//   - without a cluster, it counts what is set aside, and stores how far its writes have come
 //
 // Thread safety: the loop of the bus between sites.
 #pragma once
@@ -11,9 +11,9 @@
 #include <optional>
 #include <string>
 
-#include "server/cluster/replication/purger.h"
 #include "server/cluster/replication/set_aside_watch.h"
 #include "server/sites/link_table.h"
+#include "server/sites/purge/site_purger.h"
 
 namespace syntropy {
 
@@ -34,17 +34,13 @@ class SiteUpkeep {
 
   /// Why the last round has failed. Empty: it has not.
   const std::string& error() const { return error_; }
-  /// Of the dead rows that wait for other sites.
-  uint64_t held_bytes() const {
-    return purger_ ? purger_->held_bytes() : context_.store.home().held_bytes();
-  }
+  const SitePurger& purger() const { return purger_; }
 
  private:
   void begin_round(const SiteList& list);
   void await_shard(const MarkBook::Round& round, const SiteStore::StoredMarks& stored);
   void end_round(const Status& status);
   void tend_list(const SiteList& list, TimeMs now);
-  void purge_alone(TimeMs now);
   HlcStamp max_promise(const SiteList& list);
   void drop_old_conflicts();
 
@@ -58,8 +54,7 @@ class SiteUpkeep {
   bool is_dropping_ = false;  // drop_old_conflicts() is under way
   HlcStamp delivered_ = 0;
   std::string error_;
-  LogApplier applier_{context_.keyspace()};
-  std::optional<Purger> purger_;  // unset in a cluster
+  SitePurger purger_;
   SetAsideWatch set_aside_{context_.keyspace(), context_.work};
 };
 

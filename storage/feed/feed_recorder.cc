@@ -56,17 +56,6 @@ std::string_view cause_of(TickStore::RowSource source) {
   return {};
 }
 
-// A replica drains later than its primary. So it would also wait for the report of a row that was dead
-// when it came to the primary.
-bool needs_expiry_report(TickStore& store, const NotedKey& key) {
-  if (key.drained_ms != 0) return true;
-  if (key.first_row == nullptr || store.source() == TickStore::RowSource::kClients) return false;
-  const RowPlace at = store.rows().find(key.db, key.first_row->row_key);
-  const Result<RowView> row = at.row ? decode_row(at.row->value()) : RowView{};
-  return row.ok() && row->expires_at_ms != 0 &&
-         store.expiry().watermark().covers(row->expires_at_ms, at.row_key);
-}
-
 void record_flushes_of_new_slots(Tick& tick) {
   const FeedTable& table = tick.feeds().table();
   if (table.epoch == 0) return;  // no slot has come to this shard
@@ -88,14 +77,11 @@ class Recording {
   Recording(Tick& tick, bool by_command) : tick_(tick), by_command_(by_command) {}
 
   void run() {
-    bool reports_expiry = false;
     for (const NotedKey& key : keys_of(notes_)) {
       // A command such as DBSIZE drains the expired keys of all slots, also of one that is still arriving.
       const bool is_written = key.first_row != nullptr || !key.parts.empty();
       if ((by_command_ && is_written) || table_.slots.contains(key.slot)) compare(key);
-      reports_expiry = reports_expiry || needs_expiry_report(store_, key);
     }
-    if (reports_expiry) report_drained_expiries(tick_.store_to_write());
     if (changes_.empty() && std::ranges::none_of(notes_, is_about_database)) return;
     record_flushes_of_new_slots(tick_);
     const std::string version = next_feed_version(tick_);

@@ -1,8 +1,7 @@
-# Brings the rows of other nodes into a keyspace.
+# Brings the rows of other stores into a keyspace.
 syntropy_library(
   syntropy_merge
-  SOURCES log_applier.cc
-          purge_scan.cc
+  SOURCES purge_scan.cc
           row_merger.cc
           row_merger_parts.cc
           row_purger.cc

@@ -26,7 +26,7 @@ ElementMerger::ElementMerger(TickStore& store, CopyStamps& stamps, StoredKey& ou
       stamps_(stamps),
       ours_(ours),
       kind_(kind),
-      is_replicated_(store.shared().has_log()),
+      is_replicated_(store.shared().keeps_dead_rows()),
       continues_(ours.value() && ours.value()->kind == kind),
       was_spread_(continues_ && is_spread(*ours.value())),
       floor_(store.write_floor(ours.place())) {

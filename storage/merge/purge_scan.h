@@ -1,5 +1,5 @@
-// PurgeScan: finds the rows that may be removed for good once it is proved that every replica of a
-// store holds what died at or before a purge watermark (Keyspace::purged_up_to()).
+// PurgeScan: finds the rows that may be removed for good at a site, once all sites hold what
+// died at or before a watermark (Keyspace::purged_up_to()).
 //
 // These are the rows of some slots of which nothing is newer than the watermark, and which are
 //   1. tombstones, empty collections, and parts of values that were deleted or have expired;

@@ -6,13 +6,10 @@
 
 #include "storage/base/hlc.h"
 #include "storage/base/last_stamp.h"
-#include "storage/engine/wal/value_patch.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/tick_scan.h"
-#include "storage/log/patch_base.h"
 #include "storage/merge/stream_merge.h"
-#include "storage/row/changes/element_patch.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
@@ -55,90 +52,6 @@ Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row
   return merge_news(row_key, row_value, ignored, 0);
 }
 
-Result<bool> RowMerger::replace_row(std::string_view row_key, std::string_view row_value) {
-  return merge_news(row_key, row_value, Ignored::kAny, 0);
-}
-
-Status RowMerger::fail_without_base(std::string_view row_key) {
-  rows_.fail_at(decode_row_key(row_key)->key,
-                Status::not_found("the log changes a row that differs here, or can't be read"));
-  return rows_.outcome();
-}
-
-Status RowMerger::apply_element_patch(std::string_view row_key, std::string_view patch,
-                                      uint64_t base) {
-  const Result<RowPlace*> place = store_.locate_given(row_key);
-  if (!place.ok()) return place.status();
-  RowPlace& at = **place;
-  if (!at.row || element_patch_base_of(*at.row.get()) != base) return fail_without_base(row_key);
-  const Result<RowView> present = decode_row(at.row->value());
-  if (!present.ok() || !check_payload(*at.row.get(), *present).ok())
-    return fail_without_base(row_key);
-  const ElementIndex index = index_of_collection(*at.row.get(), *present);
-  const auto take = [&](size_t bytes, const EditedCollection& patched, Splices splices) {
-    const RowView head = *decode_row(splices.front().added);
-    const HlcStamp flushed = databases_.flush_stamp(at.db);
-    // The merge refuses such a row, or drops what this node knows to be flushed.
-    if (!check_stamp(head.version.stamp, "row").ok() || head.version.stamp <= flushed ||
-        has_older_elements(head, flushed)) {
-      return false;
-    }
-    shared_.versions.follow(head.version.stamp);
-    splice_collection(store_, at, splices, {head.kind, patched.count, bytes}, index);
-    return true;
-  };
-  const Result<EditedCollection> patched = patch_collection(*present, patch, std::cref(take), index);
-  if (patched.status().is(StatusCode::kNotFound)) return fail_without_base(row_key);
-  if (!patched.ok()) return patched.status();
-  return patched->row.empty() ? rows_.outcome() : merge_row(row_key, patched->row).status();
-}
-
-Status RowMerger::apply_range_patch(std::string_view row_key, std::string_view patch,
-                                    uint64_t base) {
-  const Result<RowPlace*> place = store_.locate_given(row_key);
-  if (!place.ok()) return place.status();
-  RowPlace& at = **place;
-  if (!at.row || range_patch_base_of(*at.row.get()) != base) return fail_without_base(row_key);
-  std::vector<Splice> splices;
-  ByteReader reader(patch);
-  if (!read_patch(&reader, &splices) || !reader.at_end() ||
-      !fits_value(splices, at.row->value_bytes())) {
-    return Status::corruption("log record: a patch is ill-formed");
-  }
-  const std::string_view stored = at.row->value();
-  const size_t bytes = spliced_bytes(stored.size(), splices);
-  std::string row(std::min(bytes, RowBlock::kLeadingBytes), '\0');
-  write_spliced(stored, splices, row);
-  // Any bytes are a string, so its header says all.
-  const Result<RowView> header = decode_row(row);
-  bool is_spliced = header.ok() && header->kind == RowKind::kString && take_splices(at, splices, row);
-  if (!is_spliced) {
-    row.clear();
-    row.reserve(bytes);
-    for_each_stretch(stored, splices, [&](std::string_view stretch) { row.append(stretch); });
-    is_spliced = take_splices(at, splices, row);
-  }
-  return is_spliced ? rows_.outcome() : merge_row(row_key, row).status();
-}
-
-// The writer has made `row_value` of the stored row, so a merge would add nothing to it.
-// False: nothing is written, because the row may affect parts, or because the merge has to refuse it.
-bool RowMerger::take_splices(RowPlace& at, Splices splices, std::string_view row_value) {
-  if (has_subkey(at.row_key) || at.db == kLibraryDb) return false;
-  const Result<RowView> row = decode_row(row_value);
-  if (!row.ok() || (row->kind != RowKind::kString && layout_of(row->kind) != Layout::kJoinable))
-    return false;
-  const Result<RowView> present = decode_row(at.row->value());
-  if (!present.ok() || present->kind != row->kind || row->version < present->version) return false;
-  if (row->version.stamp <= databases_.flush_stamp(at.db) || !check_layout(*row).ok() ||
-      !check_stamp(*newest_stamp_of(*row), "row").ok()) {
-    return false;
-  }
-  follow_clocks_of(*row);
-  store_.splice_row(at, splices);
-  return true;
-}
-
 Result<bool> RowMerger::merge_copied(std::string_view row_key, std::string_view row_value) {
   is_copied_ = true;
   Result<bool> merged = merge_row(row_key, row_value);
@@ -148,7 +61,7 @@ Result<bool> RowMerger::merge_copied(std::string_view row_key, std::string_view 
 
 Result<bool> RowMerger::copy_row(std::string_view row_key, std::string_view row_value) {
   is_copied_ = true;
-  Result<bool> copied = replace_row(row_key, row_value);
+  Result<bool> copied = merge_news(row_key, row_value, Ignored::kAny, 0);
   is_copied_ = false;
   return copied;
 }
@@ -192,9 +105,6 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   const Result<bool> joined = join_stored(*key, row_key, *row, row_value, ignored, purged);
   if (!joined.ok()) return joined;
   if (*joined && kind == RowKind::kStream) store_.note_filled(key->key);
-  // Replicas would wait for the report of keys that have expired here before the feed came.
-  if (*joined && decides() && feed_row_of(row_key) == FeedRow::kDefinition)
-    report_drained_expiries(store_);
   if (!rows_.ok()) return rows_.outcome();
   return was_spread || *joined;
 }

@@ -31,17 +31,6 @@ class RowMerger {
   /// reading it met. A stamp too far ahead of our clock is counted for an alarm, and stored.
   Result<bool> merge_row(std::string_view row_key, std::string_view row_value,
                          Deletions deletions = Deletions::kCount);
-  /// merge_row() as if no row were stored at that key. The other rows of its value stay.
-  Result<bool> replace_row(std::string_view row_key, std::string_view row_value);
-  /// These two have the effect of merge_row() with the row that a patch of the log makes of the stored one
-  /// (storage/log/log_record.h). Errors as there, or kNotFound: the stored row is not the patch's base.
-  Status apply_range_patch(std::string_view row_key, std::string_view patch, uint64_t base);
-  Status apply_element_patch(std::string_view row_key, std::string_view patch, uint64_t base);
-  /// This node becomes the writer: from here on its versions are above all that the last writer can
-  /// have given until now, what never came here included. That one's clock may be ahead of ours.
-  void advance_past_last_writer(HlcStamp known = 0) {
-    shared_.versions.advance_past_last_writer(known);
-  }
   /// Another node's clock has come to `stamp`: what is written here from now on is above it.
   void observe(HlcStamp stamp) { shared_.versions.follow(stamp); }
   /// merge_row() for the row of a node that may have missed a purge: but for what was purged here meanwhile. That is
@@ -50,7 +39,8 @@ class RowMerger {
   /// merge_row() for a key that was not written here, so its sender has already added what a merge of a
   /// stream adds (stream_merge.h).
   Result<bool> merge_copied(std::string_view row_key, std::string_view row_value);
-  /// replace_row() for a row of a slot that moves here. As in merge_copied(), nothing is added to a stream.
+  /// merge_copied() as if no row were stored at that key, for a slot that moves here. The other rows of its
+  /// value stay.
   Result<bool> copy_row(std::string_view row_key, std::string_view row_value);
   /// Merges what FLUSHDB does on another node: rows of the *physical* database with a stamp up to
   /// `stamp` are dead; the greatest stamp stays. False when that changes nothing. Constant time if
@@ -67,9 +57,7 @@ class RowMerger {
   Result<bool> join_stored(const RowKeyView& key, std::string_view row_key, const RowView& row,
                            std::string_view row_value, Ignored ignored, HlcStamp purged);
   /// Whether this node adds what a merge of a stream adds (stream_merge.h).
-  bool decides() const { return shared_.has_log() && !rows_.follows_log() && !is_copied_; }
-  Status fail_without_base(std::string_view row_key);
-  bool take_splices(RowPlace& at, Splices splices, std::string_view row_value);
+  bool decides() const { return shared_.keeps_dead_rows() && !is_copied_; }
   std::string_view without_flushed(std::string_view row, uint16_t physical_db,
                                    std::string* buffer) const;
   void follow_clocks_of(const RowView& row);

@@ -6,9 +6,11 @@
 #include <string>
 #include <vector>
 
+#include "storage/base/last_stamp.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/large/string_pieces.h"
+#include "storage/merge/background_commit.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {
@@ -28,7 +30,7 @@ Result<bool> RowPurger::purge_row(std::string_view row_key, HlcStamp stamp, Live
     const bool purged = purge_part(key, **at, *row, stamp, alive);
     return rows_.ok() ? Result<bool>(purged) : rows_.outcome();
   }
-  const bool may_live = !rows_.follows_log() && alive == LiveRow::kKeep;
+  const bool may_live = alive == LiveRow::kKeep;
   if (may_live && store_.live(*row, (*at)->db, row_key)) return false;
   // A node that copies dead parts knows only by the first row that they are dead.
   if (may_live && has_stored_parts(key)) return false;
@@ -55,7 +57,7 @@ Result<bool> RowPurger::restamp_row(std::string_view row_key, HlcStamp floor) {
     done = restamp_parts(at, *row, floor, version);
   } else if (is_collection(row->kind)) {
     store_.write_encoded(at, renew_collection(*row, version, all_up_to(above), key_expiry(*row),
-                                              expiry_.now_ms(), shared_.has_log()));
+                                              expiry_.now_ms(), shared_.keeps_dead_rows()));
   } else {
     store_.write_encoded(at, renew_row(*row, version));
   }
@@ -68,12 +70,8 @@ void RowPurger::note_purged_key(HlcStamp stamp) {
 }
 
 void RowPurger::raise_purge_watermark(HlcStamp stamp) {
-  note_purged_key(stamp);
-  follow_purge_watermark(stamp);
-}
-
-void RowPurger::follow_purge_watermark(HlcStamp stamp) {
   assert(stamp != UINT64_MAX);
+  note_purged_key(stamp);
   if (stamp <= databases_.purged_up_to()) return;
   databases_.set_purged_up_to(stamp);
   rows_.note_uncommitted();
@@ -111,7 +109,7 @@ void RowPurger::note_spreading_settled(const PartOwner& owner, const RowView& ro
 
 bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
                            LiveRow alive) {
-  if (!rows_.follows_log() && alive == LiveRow::kKeep) {
+  if (alive == LiveRow::kKeep) {
     // A part keeps its version when its collection is spread. So a node that lacks an old one may
     // not have purged it: it may just not have heard of the spreading.
     const std::optional<RowView> head = head_of(owner_of(key));
@@ -183,7 +181,8 @@ bool RowPurger::restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor,
   Parts parts(store_, owner);
   const bool done = parts.restamp_some(floor, version);
   parts.save();
-  const std::string renewed = expire_collection(head, version, key_expiry(head), shared_.has_log());
+  const std::string renewed =
+      expire_collection(head, version, key_expiry(head), shared_.keeps_dead_rows());
   // In the end the head is what the flush would make of it.
   std::string cleared;
   clear_collection(*decode_row(renewed), done ? all_up_to(floor) : Version{}, &cleared);
@@ -191,17 +190,27 @@ bool RowPurger::restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor,
   return done;
 }
 
+Status purge_rows(Keyspace& keyspace, HlcStamp watermark, std::span<const PurgedRow> rows) {
+  if (Status checked = check_stamp(watermark, "purge watermark"); !checked.ok()) return checked;
+  return commit_in_background(keyspace, [&](Tick& tick) {
+    RowPurger(tick).raise_purge_watermark(watermark);
+    for (const PurgedRow& row : rows) {
+      const Result<bool> purged = RowPurger(tick).purge_row(row.row_key, row.stamp);
+      if (!purged.ok()) return purged.status();
+    }
+    return Status();
+  });
+}
+
 Status remove_rows(Keyspace& keyspace, std::span<const PurgedRow> rows) {
-  Tick tick(keyspace);
-  tick.begin_command(0, ReadTier::kDisk);
-  tick.begin_background_write();
-  tick.store_to_write().take_foreign_rows();
-  for (const PurgedRow& row : rows) {
-    const Result<bool> gone =
-        RowPurger(tick).purge_row(row.row_key, row.stamp, RowPurger::LiveRow::kRemove);
-    if (!gone.ok()) return gone.status();
-  }
-  return tick.commit();
+  return commit_in_background(keyspace, [&](Tick& tick) {
+    for (const PurgedRow& row : rows) {
+      const Result<bool> gone =
+          RowPurger(tick).purge_row(row.row_key, row.stamp, RowPurger::LiveRow::kRemove);
+      if (!gone.ok()) return gone.status();
+    }
+    return Status();
+  });
 }
 
 }  // namespace syntropy

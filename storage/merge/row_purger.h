@@ -1,20 +1,19 @@
 // RowPurger: what a tick removes for good, once it is proved that no node needs it any more.
 //
-// Every replica of a range has held a dead row, at one position of the log, before the writer purges
-// it. So only a node that was away since then can bring back the row that was deleted. The stamps
-// stop such a node:
+// All sites hold a dead row before one of them purges it (server/sites/mark_book.h). So only a site that starts
+// from an old copy, or a row that is long on its way, can bring back what was deleted. The stamps stop that:
 //
 //   1. Rows go by the newest stamp in them, not by their version, which in a counter that was
 //      incremented is that of its base. What was written after the proof is above the watermark
 //      and stays.
-//   2. The writer doesn't purge what is alive: between the proof and the purge a dead counter can
-//      have come to life by a merge that brought nothing newer. Followers do as the log says.
+//   2. Nothing is purged that is alive: between the proof and the purge a dead counter can
+//      have come to life by a merge that brought nothing newer.
 //   3. What is written from then on, counters that begin anew included, is above the watermark
 //      (TickStore::purge_floor()). So whatever comes back with another node loses against it.
 //   4. A row or element of which nothing is above the watermark, and which this node lacks, was purged
 //      here, and is no news (RowMerger::merge_unless_purged()).
 //
-// What a writer purges goes to its log. Errors are those of RowMerger::merge_row().
+// Replicas replay a purge as any other commit. Errors are those of RowMerger::merge_row().
 //
 // Thread safety: as the tick.
 #pragma once
@@ -40,8 +39,8 @@ class RowPurger {
   enum class LiveRow { kKeep, kRemove };
 
   /// Removes the row for good, as if it had never been: no tombstone stays. False when there is
-  /// none, or something of it is newer than `stamp` (newest_stamp_of()), or, in a tick that changes
-  /// no log, it is alive as of now_ms(), unless `alive` says that it goes. Counts and expiry index follow.
+  /// none, or something of it is newer than `stamp` (newest_stamp_of()), or it is
+  /// alive as of now_ms(), unless `alive` says that it goes. Counts and expiry index follow.
   /// What is written in its place is stamped above `stamp`.
   Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep);
   /// The same for a first row, alive or not, and all parts of its key: the value has gone to another node.
@@ -53,9 +52,6 @@ class RowPurger {
   /// From here on Keyspace::purged_up_to() is at least `stamp`, which is not UINT64_MAX, and all
   /// that is written here is stamped above it.
   void raise_purge_watermark(HlcStamp stamp);
-  /// raise_purge_watermark() for a node that follows the log. That log names each purged row, so
-  /// Keyspace::purged_keys_up_to() rises only with these.
-  void follow_purge_watermark(HlcStamp stamp);
 
  private:
   void note_purged_key(HlcStamp stamp);
@@ -74,6 +70,10 @@ class RowPurger {
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
 };
+
+/// Raises the purge watermark, and removes those of `rows` that RowPurger::purge_row() lets go, in one commit.
+/// May read the disk. kUnavailable: this node may not write now. After an error nothing has changed.
+Status purge_rows(Keyspace& keyspace, HlcStamp watermark, std::span<const PurgedRow> rows);
 
 /// Removes rows for good in one commit, dead or alive, unless something in them is newer than it was. For rows
 /// that another node has. May read the disk. kUnavailable: this node may not write now.

@@ -94,7 +94,7 @@ class ImageReader {
       }
     }
     const bool has_dead = parts.summary().rows > parts.summary().listed;
-    if (has_dead && tick_.store().shared().has_log()) read_tombstones(owner);
+    if (has_dead && tick_.store().shared().keeps_dead_rows()) read_tombstones(owner);
   }
 
   // No directory lists them. They are few, because they are purged soon.
@@ -191,7 +191,7 @@ StoredKey::StoredKey(TickStore& store, uint16_t physical_db, std::string_view ke
 
 // A standalone store may drop a tombstone at any time, so nothing must depend on one.
 void StoredKey::find_deletion() {
-  const bool keeps_tombstones = store_.shared().has_log();
+  const bool keeps_tombstones = store_.shared().keeps_dead_rows();
   Version version;
   if (stored_->kind == RowKind::kTombstone && keeps_tombstones) version = stored_->version;
   if (value_ && is_collection(value_->kind)) version = cleared_of(*value_);
@@ -210,7 +210,7 @@ bool StoredKey::counts(const RowView& element) const {
   const HlcStamp flushed =
       store_.rows().is_frozen() ? 0 : store_.databases().flush_stamp(place_.db);
   if (element.version.stamp <= flushed) return false;
-  if (element.kind == RowKind::kTombstone) return store_.shared().has_log();
+  if (element.kind == RowKind::kTombstone) return store_.shared().keeps_dead_rows();
   return !element.expired(store_.expiry().now_ms());
 }
 

@@ -156,7 +156,7 @@ ValueChange ValueMerger::write_single_row(StoredKey& ours, const RowView& row) {
   HlcStamp floor = store_.write_floor(ours.place());
   bool is_too_old = row.version.stamp <= floor;
   // Replicas merge the new row with the old one, and parts die only by a greater version.
-  if (old && (store_.shared().has_log() || has_parts(*old))) {
+  if (old && (store_.shared().keeps_dead_rows() || has_parts(*old))) {
     std::string merged;
     syntropy::merge(*old, row, &merged);
     is_too_old = is_too_old || merged != encoded;
@@ -205,8 +205,8 @@ ValueChange ValueMerger::replace_string(StoredKey& ours, const ValueImage& image
 ValueChange ValueMerger::join_strings(StoredKey& ours, const ValueImage& image,
                                       const RowView& theirs) {
   LongString head = *parse_long_string(*ours.value());
-  const bool needs_copies =
-      store_.shared().has_log() || is_copy_version(head.version) || is_copy_version(head.changed);
+  const bool needs_copies = store_.shared().keeps_dead_rows() || is_copy_version(head.version) ||
+                            is_copy_version(head.changed);
   const HlcStamp floor = std::max(store_.write_floor(ours.place()), head.changed.stamp);
   const auto to_store = [&](Version original) {
     store_.shared().versions.follow(original.stamp);

@@ -10,8 +10,6 @@
 #include "storage/keyspace/large/part_check.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/local_keys.h"
-#include "storage/row/local_records.h"
-#include "storage/upkeep/active_expiry.h"
 
 namespace syntropy::testing {
 namespace {
@@ -20,19 +18,18 @@ constexpr TimeMs kSetUpMs = 60'000;
 constexpr TimeMs kRestMs = 30'000;
 constexpr TimeMs kLookMs = 20;
 constexpr TimeMs kFaultLookMs = 10;  // no fault is shorter
-constexpr TimeMs kNoticeMs = 100;    // until a node's timer sees that its clock was set back
+constexpr TimeMs kNoticeMs = 100;    // until a node's timer has run
 
-// But for those that a flush has killed: each store is rid of them in its own time.
-std::map<std::string, std::string> rows_of(Engine& engine) {
+// Without the dead ones: each store's compaction is rid of those in its own time.
+std::map<std::string, std::string> rows_of(SimNode& node) {
+  const RowCoverage coverage = node.keyspace().coverage();
   std::map<std::string, std::string> rows;
-  std::string record;
-  const bool flushed = engine.get(flush_record_key(0), ReadTier::kDisk, &record).ok();
-  const Result<uint64_t> stamp = decode_u64(flushed ? record : encode_u64(0));
-  const HlcStamp flush_stamp = stamp.ok() ? *stamp : 0;
-  const auto at = engine.iterate({}, kRowKeysEnd, nullptr);
+  const auto at = node.engine().iterate({}, kRowKeysEnd, nullptr);
   for (at->seek({}); at->valid(); at->next()) {
     const Result<RowView> row = decode_row(at->value());
-    if (!row.ok() || row->version.stamp > flush_stamp) rows.emplace(at->key(), at->value());
+    const auto key = decode_row_key(at->key());
+    if (!row.ok() || !key.ok() || coverage.covers(*key, *row, at->key()))
+      rows.emplace(at->key(), at->value());
   }
   return rows;
 }
@@ -82,7 +79,6 @@ void Simulation::look() {
     note_moves(*node);
     if (world_.options().trace) world_.trace_change(*node);
     note_rare_states(*node);
-    if (world_.settings().purge && world_.random().one_in(20)) (void)node->engine().compact({}, {});
   }
 }
 
@@ -90,8 +86,7 @@ void Simulation::look() {
 void Simulation::look_at_comparisons(SimNode& node) {
   if (!node.running()) return;
   const ReplicationStatus replication = node.cluster().replication();
-  if (replication.mended_rows > 0) world_.fail("a replica of " + node.name() + " had other rows");
-  if (replication.missed_patches > 0) world_.fail(node.name() + " lacked the base of a patch");
+  if (replication.failed_checks > 0) world_.fail(node.name() + " had other rows than its primary");
   for (const auto& replica : replication.replicas)
     world_.figures().compared += replica.equal_ms < kLookMs;
 }
@@ -125,7 +120,8 @@ void Simulation::note_rare_states(SimNode& node) {
   // To ask a disk reads all its rows.
   const bool may_chain = world_.mix().long_rows && !world_.has_reached(RareState::kPatchChain);
   if (may_chain && node.disk().chained_bytes() != 0) world_.reach(RareState::kPatchChain);
-  if (node.keyspace().purged_up_to() != 0) world_.reach(RareState::kPurge);
+  if (node.has_purged_as_follower()) world_.reach(RareState::kPurge);
+  note_log(node, &role);
   if (const NodeId host = node.membership().witness_host()) {
     const NodeId former = std::exchange(role.witness_host, host);
     if (former && former != host) world_.reach(RareState::kWitnessReplaced);
@@ -133,11 +129,29 @@ void Simulation::note_rare_states(SimNode& node) {
   const NodeId primary = node.membership().primary();
   if (role.primary && !primary) note_promotion(node, role);
   role.primary = primary;
-  if (!primary || node.is_witness() || !node.log().position().owed) return;
+  if (!primary || node.is_witness() || !node.is_installing()) return;
   role.copied_at = world_.now();
   SimNode* const source = world_.find(primary);
   if (source != nullptr && source->up() && source->keyspace().spools().pending_count() != 0)
     world_.reach(RareState::kCopyDuringLongWrite);
+}
+
+// A snapshot moves the beginning of the log to its own offset, and an append or a truncation doesn't.
+void Simulation::note_log(SimNode& node, Role* role) {
+  const LogState state = node.log().state();
+  const LogPosition position = node.log().position();
+  const LogPoint end = std::exchange(role->log_end, {position.lineage(), position.offset});
+  const bool has_same_begin = std::exchange(role->log_begin, state.begin) == state.begin;
+  if (state.is_installing || node.is_witness()) return;
+  if (end.offset != 0 && has_same_begin && !position.contains(end))
+    world_.reach(RareState::kTruncation);
+  if (role->lagged_at != 0 && state.begin <= role->lagged_at && role->lagged_at < state.end)
+    world_.reach(RareState::kCatchUpFromDisk);
+  SimNode* const primary =
+      node.membership().primary() ? world_.find(node.membership().primary()) : nullptr;
+  const bool lags =
+      primary != nullptr && primary->up() && state.end < primary->log().state().written_back;
+  role->lagged_at = lags ? state.end : 0;
 }
 
 void Simulation::note_promotion(SimNode& node, const Role& before) {
@@ -236,10 +250,6 @@ void Simulation::rest() {
   world_.run_for(kNoticeMs);
   // A job that applies the spools of all three keys may have just begun.
   const TimeMs job_ms = 3 * world_.mix().long_write_elements / 2 * world_.mix().spool_step_ms;
-  // The timer's job may wait behind others, and the node would seem to have no early expiries.
-  for (auto& node : world_.nodes()) {
-    if (node->running()) (void)expire_due(node->keyspace(), node->clock().wall_ms(), 1);
-  }
   if (!world_.run_until([this] { return unrest().empty(); }, kRestMs + job_ms)) {
     return world_.fail("the cluster doesn't come to rest: " + unrest());
   }
@@ -276,7 +286,7 @@ std::string Simulation::unrest() {
     if (!membership.primary() && !membership.custodian().is_settled()) {
       return node->name() + " changes its slots";
     }
-    if (node->keyspace().overrun_ms() != 0) return node->name() + " has early expiries to settle";
+    if (node->has_parts_to_sweep()) return node->name() + " has dead parts to sweep";
     if (node->keyspace().spools().pending_count() != 0) return node->name() + " has a spool";
     if (!membership.primary()) {
       if (std::string feeds = FeedClients::unrest(*node); !feeds.empty()) return feeds;
@@ -302,9 +312,8 @@ std::string Simulation::unrest() {
       return node->name() + " doesn't follow " + primary->name();
     }
     if (node->is_witness()) continue;
-    const LogPosition position = node->log().position();
-    if (position.owed) return node->name() + " owes rows";
-    if (position.offset != primary->log().offset()) return node->name() + " is behind";
+    if (node->is_installing()) return node->name() + " installs a snapshot";
+    if (!node->is_level_with(*primary)) return node->name() + " is behind";
     if (has_strays(*node, *primary)) return node->name() + " has rows of another shard";
   }
   const uint64_t hash = world_.nodes().front()->membership().hash();
@@ -359,13 +368,15 @@ void Simulation::check() {
 
 void Simulation::check_replica(SimNode& node) {
   if (node.is_witness()) {
-    if (!rows_of(node.engine()).empty()) world_.fail("the witness has rows");
+    const auto row = node.engine().iterate({}, kRowKeysEnd, nullptr);
+    row->seek({});
+    if (row->valid()) world_.fail("the witness has rows");
     return;
   }
   SimNode& primary = *world_.find(node.membership().primary());
   clients_.expiring_keys().compare(node, primary);
-  const auto mine = rows_of(node.engine());
-  const auto theirs = rows_of(primary.engine());
+  const auto mine = rows_of(node);
+  const auto theirs = rows_of(primary);
   if (mine != theirs) {
     world_.fail(node.name() + " has other rows than its primary, " + primary.name() + ": " +
                 std::to_string(mine.size()) + " and " + std::to_string(theirs.size()) +

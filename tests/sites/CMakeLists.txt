@@ -18,6 +18,6 @@ syntropy_executable(embedded_edge SOURCES embedded_edge.cc LINK syntropy_node sp
 
 syntropy_test(
   site_tests SOURCES document_sites_test.cc link_test.cc log_shipper_test.cc shipping_delay_test.cc site_link_test.cc site_model_test.cc site_simulation_test.cc
-                     site_store_test.cc stored_counters_test.cc
+                     site_purger_test.cc site_store_test.cc stored_counters_test.cc
   LINK site_simulation syntropy::jemalloc)
 target_compile_definitions(site_tests PRIVATE SYNTROPY_SOURCE_DIR="${PROJECT_SOURCE_DIR}")

@@ -52,7 +52,7 @@ struct Shipping {
     return shipper.next(log.offset(), bytes)->rows;
   }
 
-  ReplicationLog& log;
+  SiteLog& log;
   const LinkTerms terms;
   LogShipper shipper;
 };
@@ -168,24 +168,14 @@ TEST_F(LogShipperTest, DeltaKeepsAFieldThatWasIncrementedAfterADeletion) {
   EXPECT_EQ(eu_.names(RowKind::kHash), (std::set<std::string>{"long", "n"}));
 }
 
-TEST_F(LogShipperTest, NothingPassesAPatchFromBeforeTheGroup) {
+TEST_F(LogShipperTest, LogBeginsWithTheGroup) {
   LoneStore lone(clock_, 5);
-  std::string value(1000, 'v');
-  const auto change_string = [&] {
-    ++value[500];
-    lone.run([&](Tick& tick) { tick.put(0, "key", RowKind::kString, value, 0); });
-  };
-  change_string();
-  const uint64_t before_patch = lone.log().offset();
-  change_string();
-  ASSERT_TRUE(lone.log().has_patch_from(before_patch));
-  ASSERT_TRUE(lone.store->create(*found_group("site", "secret", {}, lone.random)).ok());
+  put(lone, "before");
+  EXPECT_EQ(lone.log().offset(), 0U);
+  lone.link();
   Shipping link(lone, 2, 2);
-  change_string();
-
-  LogShipper early(lone.log(), before_patch, lone.store->echoes(), link.terms, 0);
-  EXPECT_TRUE(early.next(lone.log().offset(), SIZE_MAX).status().is(StatusCode::kUnavailable));
-  EXPECT_EQ(link.next(), lone.rows());
+  put(lone, "after");
+  EXPECT_EQ(link.next().size(), 1U);
 }
 
 // Core sites that all write one hash, over links that lag by chance. Each site has a twin, which gets the

@@ -12,11 +12,11 @@
 
 #include "server/sites/group/invitation.h"
 #include "server/sites/site_store.h"
-#include "storage/merge/log_applier.h"
+#include "storage/merge/row_purger.h"
 #include "storage/merge/sites/site_rows.h"
 #include "storage/row/local_keys.h"
 #include "storage/types/collection_reader.h"
-#include "tests/support/memory_engine.h"
+#include "tests/support/logged_memory_engine.h"
 
 namespace syntropy::testing {
 
@@ -27,11 +27,10 @@ struct LoneStore {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = writer;
-    options.replicated = true;
+    options.is_site = true;
     options.part_limits.elements = max_row_elements;
     options.log.min_patch_saving = 1;
     keyspace = std::move(*Keyspace::open(engine, clock, purge, options));
-    EXPECT_TRUE(LogApplier(*keyspace).begin_lineage(LineageId::random(random)).ok());
     store.emplace(*keyspace, home, [this] { return is_disk_spent; });
   }
 
@@ -66,10 +65,10 @@ struct LoneStore {
     const HlcStamp now = hlc_stamp(clock.wall_ms(), 0);
     set_marks(now, now);
     run([](Tick& tick) { tick.drain_expired(100); });
-    for (int pass = 0; pass < 2; ++pass)
-      ASSERT_TRUE(LogApplier(*keyspace)
-                      .purge(now, scan_purgeable(*keyspace, 0, kSlotCount - 1, now, {}, 100)->rows)
-                      .ok());
+    for (int pass = 0; pass < 2; ++pass) {
+      const Result<PurgeScan> scan = scan_purgeable(*keyspace, 0, kSlotCount - 1, now, {}, 100);
+      ASSERT_TRUE(purge_rows(*keyspace, now, scan->rows).ok());
+    }
   }
   std::vector<SiteRow> rows() {
     std::vector<SiteRow> all;
@@ -87,21 +86,12 @@ struct LoneStore {
   Status merge(const std::vector<SiteRow>& sent, const Site& peer = {.id = 2, .databases = 1}) {
     return store->merge(terms_with(peer), sent, {}).status();
   }
-  ReplicationLog& log() const { return *keyspace->replication_log(); }
-  // The record of a primary's log that stores those marks.
-  std::string marks_record(HlcStamp stamp) {
-    std::string row;
-    const std::string marks = encode_site_marks({SlotStamps(stamp), SlotStamps(stamp)});
-    encode_row({RowKind::kString, {hlc_stamp(clock.wall_ms() + 1, 0), 7}, 0, marks}, &row);
-    LogRecordBuilder record;
-    record.add_row(site_marks_row_key(), row);
-    return *record.take();
-  }
+  SiteLog& log() const { return keyspace->site_log(); }
 
   Clock& clock;
   SeededRandom random;
   PurgePolicy purge{PurgePolicy::Mode::kNever};
-  MemoryEngine engine{&purge};
+  LoggedMemoryEngine engine{&purge};
   std::unique_ptr<Keyspace> keyspace;
   LoneHome home;
   bool is_disk_spent = false;

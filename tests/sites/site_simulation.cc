@@ -83,7 +83,7 @@ void SiteSimulation::set_up() {
 void SiteSimulation::create_feeds() {
   for (const auto& node : world_.nodes()) {
     SimNode& sim = node->sim();
-    if (!node->site().is_member() || !sim.log().writer()) continue;
+    if (!node->site().is_member() || !sim.is_writer()) continue;
     const Status created = sim.write(kSpoolGeneration, create_simulated_feeds);
     if (!created.ok()) world_.fail("the feeds can't be made: " + std::string(created.message()));
     // The trouble doesn't wait for this, so a failover may come before the commit.
@@ -101,7 +101,7 @@ void SiteSimulation::check_feeds() {
     std::vector<LinkedNode*> writers;
     std::vector<std::vector<FeedItem>> streams;
     for (LinkedNode* const node : site->nodes) {
-      if (!node->sim().up() || !node->sim().log().writer()) continue;
+      if (!node->sim().up() || !node->sim().is_writer()) continue;
       if (!node->sim().keyspace().feeds().has_feeds()) continue;
       writers.push_back(node);
       streams.push_back(read_feed(node->sim().keyspace(), 0, kWholeFeed));
@@ -174,7 +174,7 @@ std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
   if (node.site().hub != nullptr && node.site().own_scope() != node.site().scope)
     return node.name() + " has old prefixes";
   if (node.sim().keyspace().spools().pending_count() != 0) return node.name() + " has a spool";
-  if (node.sim().log().writer()) {
+  if (node.sim().is_writer()) {
     if (std::string listing = FeedClients::unrest(node.sim()); !listing.empty()) return listing;
   }
   // A member of a shard may have discarded rows since the report was made.

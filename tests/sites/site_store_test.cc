@@ -9,7 +9,6 @@
 
 #include "server/sites/group/invitation.h"
 #include "server/sites/lost_deletions.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/sites/history_conflicts.h"
 #include "storage/merge/sites/site_rows.h"
 #include "storage/row/local_keys.h"
@@ -349,27 +348,13 @@ TEST_F(SiteStoreTest, ALateMarkDoesNotBringBackADeletedStream) {
   EXPECT_TRUE(eu_.rows().empty());
 }
 
-TEST_F(SiteStoreTest, MarksThatAreHandedOverCountOnlyBehindAllRows) {
+TEST_F(SiteStoreTest, MarksThatAMoveHandsOverCount) {
   const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
-  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(eu_.marks_record(now), RowSender::kPeer).ok());
-  EXPECT_EQ(eu_.keyspace->purged_up_to(0), 0U);
   us_.set_marks(now, now);
-  LogRecordBuilder last;
-  add_site_rows(*us_.keyspace, SlotRanges::all(), &last);
-  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(*last.take(), RowSender::kPeer).ok());
-  EXPECT_EQ(eu_.keyspace->purged_up_to(0), now);
-}
-
-TEST_F(SiteStoreTest, AReplicaStoresMarksOnlyWhenItsCopyIsComplete) {
-  const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
-  LogApplier applier(*eu_.keyspace);
-  ASSERT_TRUE(applier.stop_writing().ok());
-  const std::string record = eu_.marks_record(now);
-  ASSERT_TRUE(applier.merge(record, {LineageId::random(eu_.random), 100}).ok());
-  EXPECT_EQ(eu_.keyspace->purged_up_to(0), 0U);
-  LogRecordBuilder deferred;
-  ASSERT_TRUE(LogApplier::add_purges(record, &deferred).ok());
-  ASSERT_TRUE(applier.purge_as_told(*deferred.take()).ok());
+  const RowRef marks = *us_.keyspace->committed_row(site_marks_row_key());
+  eu_.run([&](Tick& tick) {
+    EXPECT_TRUE(take_over_site_row(tick, marks->key(), marks->value()).ok());
+  });
   EXPECT_EQ(eu_.keyspace->purged_up_to(0), now);
 }
 

@@ -92,8 +92,8 @@ void LinkedNode::start_links(const SiteList& list) {
       [this] { world_.fail(name() + " wants to be woken again and again, at one moment"); }};
   transport_ = std::make_unique<FaultyTransport>(
       sim_.process(), sim_.host(), bus, [this] { return sim_.now(); }, kNoTrouble, random_, watch);
-  work_ = std::make_unique<VirtualWork>(sim_.process(), sim_.engine(), site_.settings.sync, false,
-                                        random_);
+  work_ =
+      std::make_unique<VirtualWork>(sim_.process(), sim_.engine(), site_.settings.sync, random_);
   SiteOptions options = world_.link_options();
   if (site_.hub == nullptr) options.address = address();
   options.purge_ms *=
@@ -176,6 +176,7 @@ SimSite& SiteWorld::add_site(const std::string& name, size_t shards, size_t copi
   site.shards = shards;
   SimSettings& settings = site.settings;
   settings.is_standalone = shards * copies == 1;
+  settings.is_site = true;
   settings.node_timeout = 500;
   // A member of a shard syncs each write.
   const bool syncs_later = settings.is_standalone && random_.one_in(2);

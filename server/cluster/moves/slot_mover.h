@@ -16,8 +16,8 @@
 // Invariants
 //   1. Nothing is granted before it is given durably, nor given before the target says that all of it is safe
 //      there.
-//   2. No slot is given while a node of either shard is away. One of the target's shard would take the old rows
-//      that it doesn't know for purged ones (storage/merge/row_purger.h).
+//   2. No slot is given while a node of either shard is away. So even an operator who forces a promotion finds
+//      the rows at each node of the target's shard, and no node of the source's that takes the slots for its own.
 //   3. Rows are committed and on disk here before the target gets them. Should this shard lose them and the move
 //      come to nothing, the target would keep rows that were never written.
 //   4. A shard confirms and grants only what its committed config says.

@@ -1,6 +1,5 @@
 #include "storage/keyspace/commit/row_logger.h"
 
-#include "storage/log/patch_base.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/sites/collection_delta.h"
 
@@ -12,14 +11,6 @@ constexpr size_t kItemOverhead = 48;  // bytes of an item beside its key and val
 void add_whole_row(const RowBlock& row, LogRecordBuilder& record) {
   if (!row.is_partial()) return record.add_row(row.key(), row.value());
   record.add_spliced_row(row.key(), row.spliced_block()->value(), row.splices());
-}
-
-void add_patch(const Overlay::Entry& entry, std::string_view patch, uint64_t whole_hash,
-               LogRecordBuilder& record) {
-  const RowBlock& base = *entry.base.get();
-  if (takes_element_patch(*entry.current.get()))
-    return record.add_element_patch(base.key(), patch, element_patch_base_of(base), whole_hash);
-  record.add_range_patch(base.key(), patch, range_patch_base_of(base));
 }
 
 // The writes that every other site has before a patch of this row arrives there. Empty: all writes.
@@ -43,11 +34,10 @@ void RowLogger::add_rows(const SortedRows& rows, LogRecordBuilder& record) {
   for (size_t i = 0; i < rows.size(); ++i) {
     const Overlay::Entry& entry = *rows[i].second;
     if (patch != patches_.end() && patch->row == i) {
-      add_patch(entry, patch_bytes.substr(0, patch->bytes), patch->whole_hash, record);
+      record.add_patch(entry.current->key(), patch_bytes.substr(0, patch->bytes),
+                       patch->whole_hash);
       patch_bytes.remove_prefix(patch++->bytes);
-    } else if (entry.removed()) {
-      record.add_purge(entry.removed_up_to, entry.current->key());
-    } else if (!entry.unchanged()) {
+    } else if (!entry.removed() && !entry.unchanged()) {
       add_whole_row(*entry.current.get(), record);
     }
   }
@@ -57,7 +47,7 @@ void RowLogger::add_rows(const SortedRows& rows, LogRecordBuilder& record) {
 // Returns about how many bytes the items of all rows will take.
 size_t RowLogger::write_patches(const SortedRows& rows) {
   patches_.clear();
-  min_saving_ = store_.shared().log.load()->min_patch_saving();
+  min_saving_ = store_.shared().site_log.min_patch_saving();
   size_t bytes = 0;
   for (size_t i = 0; i < rows.size(); ++i) {
     const Overlay::Entry& entry = *rows[i].second;
@@ -75,10 +65,9 @@ bool RowLogger::may_patch(const Overlay::Entry& entry) const {
   const RowBlock& row = *entry.current.get();
   if (row.value_bytes() <= min_saving_ || !entry.base || entry.removed() || entry.unchanged())
     return false;
-  // A replica that merges a head into a row of elements writes their parts itself. So it may have
+  // A site that merges a head into a row of elements writes their parts itself. So it may have
   // another base for an element.
-  const bool is_element =
-      has_subkey(row.key()) && peek_kind(row.leading_bytes()) != RowKind::kPiece;
+  const bool is_element = has_subkey(row.key());
   return !is_element && store_.may_log_patch_of(*entry.base.get(), entry.db);
 }
 
@@ -87,7 +76,6 @@ std::optional<size_t> RowLogger::write_patch_of(const Overlay::Entry& entry, uin
   const RowBlock& base = *entry.base.get();
   const RowBlock& row = *entry.current.get();
   const size_t max_bytes = row.value_bytes() - min_saving_;
-  if (!store_.shared().site.is_linked()) return patcher_.add(base, row, max_bytes);
   // Another site can't merge ranges of bytes.
   if (!takes_element_patch(row)) return std::nullopt;
   const RowRef made_whole = row.is_partial() ? row.make_whole() : RowRef();

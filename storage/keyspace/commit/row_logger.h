@@ -1,7 +1,6 @@
-// RowLogger: puts the rows of a commit into a record of the replication log. A row that has changed in
-// a few places becomes a patch (row_patcher.h), if the replicas have its base. An element that is a part is
-// always logged whole, so it needs no base. At a linked site, the patch of a collection also has what a link
-// needs to make a delta of it (storage/row/sites/collection_delta.h).
+// RowLogger: puts the rows of a commit into a record of the site's log. A collection in one row that has changed
+// in a few places becomes a patch (row_patcher.h), with what a link needs to make a delta of it
+// (storage/row/sites/collection_delta.h). An element that is a part is always logged whole, so it needs no base.
 //
 // Thread safety: as the commit.
 #pragma once
@@ -23,7 +22,7 @@ class RowLogger {
   /// `store` must outlive this.
   explicit RowLogger(TickStore& store) : store_(store) {}
 
-  /// Adds an item for each row that has changed or is removed. The store is replicated.
+  /// Adds an item for each row that has changed. A purged row gets none.
   void add_rows(const SortedRows& rows, LogRecordBuilder& record);
 
  private:

@@ -1,4 +1,4 @@
-// RowPatcher: writes what a commit has made of a row as a patch, for the replication log and the archive.
+// RowPatcher: writes what a commit has made of a row as a patch, for a site's log and the archive.
 //
 //   row            its patch has
 //   a collection   the changed elements (storage/row/changes/element_patch.h)

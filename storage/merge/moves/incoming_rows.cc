@@ -6,30 +6,14 @@
 #include <utility>
 
 #include "storage/keyspace/tick.h"
-#include "storage/merge/moves/background_commit.h"
+#include "storage/merge/background_commit.h"
 #include "storage/merge/moves/unreported_flushes.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/merge/sites/site_rows.h"
 #include "storage/row/library_row.h"
-#include "storage/row/merge.h"
 
 namespace syntropy {
-namespace {
-
-// Whether a replica that merges `incoming` into `stored` ends with the same rows as one that replaces it.
-// The rows are checked first, because merge() trusts them.
-bool merges_as_replaced(const RowKeyView& key, const RowView& stored, const RowView& incoming,
-                        std::string_view incoming_bytes) {
-  if (!check_row(key, stored).ok() || !check_row(key, incoming).ok()) return false;
-  // That merge would make parts of the stored elements.
-  if (stored.kind == incoming.kind && is_spread(incoming) && !is_spread(stored)) return false;
-  std::string merged;
-  merge(stored, incoming, &merged);
-  return merged == incoming_bytes;
-}
-
-}  // namespace
 
 IncomingRows::IncomingRows(Keyspace& keyspace, Terms terms)
     : keyspace_(keyspace), terms_(std::move(terms)), overrun_ms_(keyspace.overrun_ms()) {
@@ -113,31 +97,27 @@ Status IncomingRows::plan_row(const RowCoverage& coverage, std::string_view row_
   const HlcStamp flushed = coverage.flush_stamp(key->db);
   if (theirs->version.stamp <= flushed) {
     if (ours->version.stamp > flushed && !terms_.is_reunion)
-      plan->erasures.push_back({std::string(row_key), Successor::kNone});
+      plan->erasures.push_back({std::string(row_key)});
     return {};
   }
   // A clock that was ahead has expired the row here. If compaction has dropped it, the cache may still have it.
   const bool is_drained_early =
       key->subkey.empty() && coverage.drained_early(stored.empty() ? *theirs : *ours, row_key);
   if (stored.empty() && is_drained_early) {
-    plan->erasures.push_back({std::string(row_key), Successor::kRow});
+    plan->erasures.push_back({std::string(row_key)});
   } else if (!stored.empty()) {
     if (stored == incoming && !is_drained_early) return {};
-    const bool replicas_differ = keyspace_.replication_log() != nullptr &&
-                                 !merges_as_replaced(*key, *ours, *theirs, incoming);
     const bool keeps_head = kind_of_parts(stored) == kind_of_parts(incoming);
     const bool loses_parts = key->subkey.empty() && has_parts(*ours) && !keeps_head;
     // Where dead rows are kept, the new first row says by itself which parts have died.
-    if (is_drained_early || replicas_differ || (loses_parts && !coverage.dead_rows)) {
-      plan->erasures.push_back(
-          {std::string(row_key), keeps_head ? Successor::kHeadOfSameKind : Successor::kRow});
-    }
+    if (is_drained_early || (loses_parts && !coverage.dead_rows))
+      plan->erasures.push_back({std::string(row_key), keeps_head});
   }
   plan->writes.push_back({row_key, incoming});
   return {};
 }
 
-// Erasures have a commit of their own, because a commit names only the last change of a row.
+// Erasures have a commit of their own, so that a row which is written again counts as a new one.
 Status IncomingRows::carry_out(const Plan& plan) {
   Status done;
   // First, so that this store keeps the tombstones of a site.
@@ -159,7 +139,7 @@ Status IncomingRows::carry_out(const Plan& plan) {
   return commit_in_background(keyspace_, [&](Tick& tick) { return write(tick, plan); });
 }
 
-Status IncomingRows::erase(Tick& tick, const Erasure& erasure) const {
+Status IncomingRows::erase(Tick& tick, const Erasure& erasure) {
   TickStore& store = tick.store_to_write();
   const Result<RowPlace*> at = store.locate_given(erasure.row_key);
   if (!at.ok()) return at.status();
@@ -169,15 +149,9 @@ Status IncomingRows::erase(Tick& tick, const Erasure& erasure) const {
   const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
   if (!newest.ok()) return newest.status();
   // The summary must learn that the parts are dead, or a later value at the key would have them.
-  if (!has_subkey(erasure.row_key) && has_parts(*row) &&
-      erasure.successor != Successor::kHeadOfSameKind) {
+  if (!has_subkey(erasure.row_key) && has_parts(*row) && !erasure.keeps_parts)
     store.write_row(**at, {RowKind::kTombstone, row->version, 0, {}});
-  }
-  RowPurger purger(tick);
-  // A replica that catches up by comparison drops the rows that its primary lacks, up to the watermark.
-  if (erasure.successor == Successor::kNone && keyspace_.replication_log() != nullptr)
-    purger.follow_purge_watermark(std::min(*newest, keyspace_.clock_stamp()));
-  return purger.purge_row(erasure.row_key, *newest, RowPurger::LiveRow::kRemove).status();
+  return RowPurger(tick).purge_row(erasure.row_key, *newest, RowPurger::LiveRow::kRemove).status();
 }
 
 Status IncomingRows::write(Tick& tick, const Plan& plan) {
@@ -190,9 +164,14 @@ Status IncomingRows::write(Tick& tick, const Plan& plan) {
     const Result<bool> copied = merger.copy_row(row.key, row.value);
     if (!copied.ok()) return copied.status();
   }
+  if (plan.next.range != batch_.ranges.size()) return tick.error();
+  if (!keyspace_.covers_dead_rows()) {
+    // A watch that follows its slot can't learn here whether an absent key has come and gone there.
+    RowPurger(tick).raise_purge_watermark(batch_.header.clock);
+    keyspace_.shared().purge.dropped_keys().note_arrival(terms_.slots, batch_.header.clock);
+  }
   const std::string_view marks = batch_.header.site_marks;
-  if (marks.empty() || plan.next.range != batch_.ranges.size()) return tick.error();
-  return take_over_site_row(tick, site_marks_row_key(), marks);
+  return marks.empty() ? tick.error() : take_over_site_row(tick, site_marks_row_key(), marks);
 }
 
 Status IncomingRows::check_undisturbed(Tick& tick) {

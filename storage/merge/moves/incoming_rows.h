@@ -61,11 +61,9 @@ class IncomingRows {
     size_t row = 0;
     std::string from;  // the next key to look at in the range; empty: its first
   };
-  /// What is left of an erased row's place.
-  enum class Successor : uint8_t { kNone, kRow, kHeadOfSameKind };
   struct Erasure {
     std::string row_key;
-    Successor successor = Successor::kNone;
+    bool keeps_parts = false;  // a head of the same kind takes its place
   };
   struct Plan {
     std::vector<Erasure> erasures;
@@ -78,7 +76,7 @@ class IncomingRows {
   Status plan_row(const RowCoverage& coverage, std::string_view row_key, std::string_view stored,
                   std::string_view incoming, Plan* plan) const;
   Status carry_out(const Plan& plan);
-  Status erase(Tick& tick, const Erasure& erasure) const;
+  static Status erase(Tick& tick, const Erasure& erasure);
   Status write(Tick& tick, const Plan& plan);
   Status check_undisturbed(Tick& tick);
 

@@ -110,7 +110,7 @@ Status OutgoingRows::take_snapshot() {
   return {};
 }
 
-// Under the lock. The writer 0 tells take_over_site_row() that the marks come behind all their rows.
+// Under the lock, so the marks speak only of rows that the snapshot has.
 void OutgoingRows::note_site_rows() {
   site_list_.clear();
   site_marks_.clear();

@@ -4,7 +4,7 @@
 
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/spool/spool_table.h"
-#include "storage/merge/moves/background_commit.h"
+#include "storage/merge/background_commit.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/row/life.h"

@@ -58,13 +58,11 @@ Status take_over_list(Tick& tick, std::string_view payload) {
   return write_site_list(tick, *own);
 }
 
-// The sender's stored row may come ahead of the rows that it speaks of. Only the one of add_site_rows(),
-// which has no writer, is behind them all.
-Status take_over_marks(Tick& tick, const RowView& row) {
-  const Result<SiteMarks> theirs = decode_site_marks(row.payload);
+Status take_over_marks(Tick& tick, std::string_view payload) {
+  const Result<SiteMarks> theirs = decode_site_marks(payload);
   Result<SiteMarks> own = theirs.ok() ? read_site_marks(tick) : theirs.status();
   if (!own.ok()) return own.status();
-  if (row.version.writer == 0) own->raise(*theirs);
+  own->raise(*theirs);
   return write_site_marks(tick, *own).status();
 }
 
@@ -108,31 +106,15 @@ Result<HlcStamp> write_site_marks(Tick& tick, const SiteMarks& marks) {
   return tick.store().shared().spools->limit_to_pending(*clock);
 }
 
-// The row is written anew even if the join changes nothing. So its version wins at the sender, and the
-// clocks of this shard pass what the sender has promised to other sites.
+// The row is written anew even if the join changes nothing. So the clocks of this shard pass what the sender
+// has promised to other sites.
 Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view row_value) {
   const Result<RowView> row = decode_row(row_value);
   Status sound = row.ok() ? check_stamp(row->version.stamp, "row") : row.status();
   if (!sound.ok()) return sound;
-  if (row->kind == RowKind::kTombstone)
-    return RowMerger(tick).merge_row(row_key, row_value).status();
   RowMerger(tick).observe(row->version.stamp);
   return row_key == site_list_row_key() ? take_over_list(tick, row->payload)
-                                        : take_over_marks(tick, *row);
-}
-
-void add_site_rows(Keyspace& keyspace, const SlotRanges& slots, LogRecordBuilder* record) {
-  keyspace.between_commits([&] {
-    const std::shared_ptr<const SiteList> list = keyspace.site().list();
-    if (!list) return;
-    const auto add = [&](const std::string& row_key, const std::string& payload) {
-      std::string row;
-      encode_row({RowKind::kString, {keyspace.clock_stamp(), 0}, 0, payload}, &row);
-      record->add_row(row_key, row);
-    };
-    add(site_list_row_key(), encode_site_list(*list));
-    add(site_marks_row_key(), encode_site_marks(keyspace.site().marks()->only(slots)));
-  });
+                                        : take_over_marks(tick, row->payload);
 }
 
 }  // namespace syntropy

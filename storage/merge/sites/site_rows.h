@@ -34,12 +34,9 @@ Result<SiteMarks> read_site_marks(Tick& tick);
 /// this commit, and that no pending long write is below.
 Result<HlcStamp> write_site_marks(Tick& tick, const SiteMarks& marks);
 
-/// Joins a row for which is_site_row() holds with this shard's. It comes from a node of the same site.
+/// Joins a row for which is_site_row() holds with this shard's. It comes from another shard of the same site,
+/// with the rows of a slot move. The marks must come behind all rows that they speak of.
 Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view row_value);
-
-/// Adds this shard's two rows to a record that follows all rows of these slots, for the node that gets them.
-/// Nothing if it isn't linked.
-void add_site_rows(Keyspace& keyspace, const SlotRanges& slots, LogRecordBuilder* record);
 
 /// VersionClock::promise(), for the commit of that tick.
 void promise_clock(Tick& tick, HlcStamp stamp);

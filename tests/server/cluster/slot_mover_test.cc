@@ -305,15 +305,19 @@ TEST_F(SlotMoverTest, MoveEndsWithAllRowsThoughTheTargetIsFlushedMeanwhile) {
   EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size());
 }
 
-TEST_F(SlotMoverTest, TombstonesFromBeforeTheTargetsFlushDoNotHoldAMoveUp) {
+class SlotMoverWithTombstonesTest : public SlotMoverTest {
+ protected:
+  SlotMoverWithTombstonesTest() { settings_.is_site = true; }
+};
+
+TEST_F(SlotMoverWithTombstonesTest, TombstonesFromBeforeTheTargetsFlushDoNotHoldAMoveUp) {
   fill();
   ASSERT_TRUE(erase(node(0), keys_.front()).ok());
   run(5);
   ASSERT_TRUE(node(1).write(node(1).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
   move();
   ASSERT_TRUE(run_until([&] { return is_given(); }, 500));
-  ASSERT_TRUE(has_row(node(0), keys_.front()))
-      << "the tombstone was purged too early for this test";
+  ASSERT_TRUE(has_row(node(0), keys_.front()));
   ASSERT_TRUE(run_until([&] { return owns(1); }, kLongMs));
   EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size() - 1);
 }

@@ -1,4 +1,4 @@
-// Element patches against the rows that they stand for, and what they spare a replica.
+// Element patches against the rows that they stand for.
 #include "storage/row/changes/element_patch.h"
 
 #include <gtest/gtest.h>
@@ -12,8 +12,6 @@
 #include "storage/keyspace/commit/change_record.h"
 #include "storage/row/collection_edit.h"
 #include "storage/row/merge.h"
-#include "storage/types/hash.h"
-#include "tests/storage/merge/merging_node.h"
 #include "tests/support/soak.h"
 
 namespace syntropy {
@@ -54,7 +52,7 @@ std::vector<std::string> states_of_a_hash(Random& random) {
     EditTerms terms{.version = {stamp, writer + 1},
                     .cleared = {},
                     .now_ms = 1000,
-                    .has_log = true,
+                    .is_merged = true,
                     .keeps_dead = true};
     terms.settled = random.one_in(5) ? stamp - 4 : 0;
     if (random.one_in(40)) terms.cleared = all_up_to(stamp - 3);
@@ -191,62 +189,6 @@ TEST(MergeOfElements, JoinOfEqualElementsChangesNothing) {
         ASSERT_EQ(joined, element.value);
       }
     }
-  });
-}
-
-class ReplicatedHash : public ::testing::Test {
- protected:
-  // Gives so many fields a new value.
-  testing::Change write(int fields, size_t value_bytes = 100) {
-    const std::string value(value_bytes, ++letter_);
-    std::vector<std::string> words;
-    for (int i = 0; i < fields; ++i) words.insert(words.end(), {std::to_string(i), value});
-    return primary_.run([&](Tick& tick) {
-      set_fields(tick, 0, "hash", std::vector<std::string_view>(words.begin(), words.end()));
-    });
-  }
-
-  testing::MergingNode primary_{1};
-  testing::MergingNode replica_{2};
-  char letter_ = 'a';
-};
-
-TEST_F(ReplicatedHash, ReplicaSplicesItsRow) {
-  replica_.merge(write(25));
-  ReplicationLog& log = *primary_.keyspace().replication_log();
-  const uint64_t before = log.offset();
-  write(1);
-  const std::string record = *log.read(before, SIZE_MAX);
-  EXPECT_LT(record.size(), 200U);
-  LogItem item;
-  ASSERT_TRUE(*LogRecordReader(record).next(&item));
-  ASSERT_EQ(item.kind, LogItem::Kind::kElementPatch);
-  replica_.run([&](Tick& tick) {
-    EXPECT_TRUE(RowMerger(tick).apply_element_patch(item.row_key, item.row_value, item.base).ok());
-    EXPECT_LT(tick.store().rows().overlay().bytes(), 500U) << "the tick has a copy of the row";
-  });
-  EXPECT_EQ(replica_.rows(), primary_.rows());
-}
-
-TEST_F(ReplicatedHash, WholeRowThatTheLogWillHaveCountsAsPending) {
-  const size_t row_bytes = write(25).rows.begin()->second.size();
-  const WholeRows whole(*primary_.keyspace().replication_log());
-  primary_.run([&](Tick& tick) {
-    const std::string value(100, 'z');
-    const std::string_view pair[] = {"0", value};
-    set_fields(tick, 0, "hash", pair);
-    EXPECT_GT(tick.pending_bytes(), row_bytes);
-  });
-}
-
-TEST_F(ReplicatedHash, ChangeThatIsRolledBackLeavesNoPendingBytes) {
-  write(25);
-  const WholeRows whole(*primary_.keyspace().replication_log());
-  primary_.run([](Tick& tick) {
-    const std::string_view pair[] = {"0", "value"};
-    set_fields(tick, 0, "hash", pair);
-    tick.rollback_command();
-    EXPECT_EQ(tick.pending_bytes(), 0U);
   });
 }
 

@@ -416,7 +416,7 @@ TEST_F(MergeRow, FlushAndWritesOfOneTickAddUp) {
   node_.check_derived();
 }
 
-TEST(WriterIdOfAReplicatedStore, IsNewAfterACrashAndKeptAfterACleanShutdown) {
+TEST(WriterIdOfASite, IsNewAfterACrashAndKeptAfterACleanShutdown) {
   Node node(100);
   EXPECT_EQ(node.keyspace().stats().writer_id, 100u);
   node.open();

@@ -10,7 +10,6 @@
 #include "storage/base/random.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
 #include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
@@ -49,8 +48,8 @@ inline std::string row(RowKind kind, Version version, std::string_view payload,
 
 class MergingNode {
  public:
-  explicit MergingNode(WriterId writer, PartLimits limits = {}, bool replicated = true)
-      : next_writer_(writer), limits_(limits), replicated_(replicated) {
+  explicit MergingNode(WriterId writer, PartLimits limits = {}, bool is_site = true)
+      : next_writer_(writer), limits_(limits), is_site_(is_site) {
     open();
   }
 
@@ -62,20 +61,18 @@ class MergingNode {
     KeyspaceOptions options;
     options.databases = kDatabases;
     options.new_writer_id = next_writer_++;
-    options.replicated = replicated_;
+    options.is_site = is_site_;
     options.part_limits = limits_;
-    purge_ = std::make_unique<PurgePolicy>(replicated_ ? PurgePolicy::Mode::kNever
-                                                       : PurgePolicy::Mode::kImmediate);
+    purge_ = std::make_unique<PurgePolicy>(is_site_ ? PurgePolicy::Mode::kNever
+                                                    : PurgePolicy::Mode::kImmediate);
     keyspace_ = std::move(*Keyspace::open(engine_, clock_, *purge_, options));
-    if (!replicated_) return;
-    SeededRandom random(next_writer_);
-    ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
+    purge_->set_mode(keyspace_->purge_mode());
   }
 
-  /// A standalone store gets copies, and keeps its rows.
+  /// A standalone store becomes a site, and keeps its rows.
   void join_cluster() {
     keyspace_.reset();
-    replicated_ = true;
+    is_site_ = true;
     open();
   }
 
@@ -157,7 +154,7 @@ class MergingNode {
  private:
   WriterId next_writer_;
   PartLimits limits_;
-  bool replicated_;
+  bool is_site_;
   ManualClock clock_;
   MemoryEngine engine_;
   std::unique_ptr<PurgePolicy> purge_;

@@ -3,7 +3,6 @@
 
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
-#include "storage/upkeep/discard.h"
 #include "storage/types/watched_rows.h"
 #include "tests/storage/merge/purge_store.h"
 
@@ -131,8 +130,6 @@ TEST_F(PurgeRows, RollbackUndoesIt) {
   EXPECT_EQ(writer_.keyspace().purged_up_to(), 0u);
   EXPECT_EQ(writer_.keyspace().key_count(0), 2u);
   writer_.check();
-  follower_.pull(writer_);
-  EXPECT_EQ(follower_.rows(), writer_.rows());
 }
 
 TEST_F(PurgeRows, RolledBackToARemovalItIsStillRemoved) {
@@ -153,7 +150,6 @@ TEST_F(PurgeRows, WhatTheTickWritesOverItStays) {
   const HlcStamp death = kill("k");
   const HlcStamp other = kill("n");
   const HlcStamp stamp = std::max(death, other);
-  follower_.pull(writer_);
   ASSERT_TRUE(writer_
                   .run([&](Tick& tick) {
                     EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), stamp));
@@ -165,14 +161,9 @@ TEST_F(PurgeRows, WhatTheTickWritesOverItStays) {
                   .ok());
   EXPECT_EQ(writer_.get("k"), "new");
   writer_.check();
-  // The log has the rows alone, which must win over those that it doesn't say are gone.
-  follower_.pull(writer_);
-  EXPECT_EQ(follower_.rows(), writer_.rows());
-  follower_.check();
 }
 
 TEST_F(PurgeRows, WhatTheTickWroteGoes) {
-  follower_.pull(writer_);
   ASSERT_TRUE(
       writer_
           .run([&](Tick& tick) {
@@ -189,8 +180,6 @@ TEST_F(PurgeRows, WhatTheTickWroteGoes) {
           .ok());
   EXPECT_TRUE(writer_.rows().empty());
   writer_.check();
-  follower_.pull(writer_);
-  EXPECT_TRUE(follower_.rows().empty());
 }
 
 TEST_F(PurgeRows, ScanOfTheTickPassesOverThem) {
@@ -259,8 +248,7 @@ TEST_F(PurgeRows, CompactionTakesFlushedRowsOnceTheStampIsDurable) {
   EXPECT_EQ(writer_.rows().size(), 1u);
   // Nobody can bring them back, also after the loss of power.
   writer_.lose_power();
-  writer_.lead('b');
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kPeer).ok());
+  ASSERT_TRUE(writer_.take_over("k", old).ok());
   EXPECT_EQ(writer_.row("k"), std::nullopt);
   writer_.check();
 }
@@ -311,22 +299,6 @@ TEST_F(PurgeRows, FlushOfOneLargeValuePaysForACompaction) {
   ASSERT_TRUE(writer_.run(fill).ok());
   ASSERT_TRUE(writer_.run([](Tick& tick) { tick.flush_db(1); }).ok());
   EXPECT_TRUE(*writer_.keyspace().settle_purge());
-}
-
-TEST_F(PurgeRows, StoreThatForgetsItsRowsLetsCompactionTakeNoneOfTheNextOnes) {
-  writer_.put("k", "v");
-  const std::string old = *writer_.row("k");
-  for (const bool settled : {true, false}) {
-    ASSERT_TRUE(writer_.run([](Tick& tick) { tick.flush_db(0); }).ok());
-    if (settled) {
-      ASSERT_TRUE(*writer_.keyspace().settle_purge());
-    }
-    ASSERT_TRUE(discard_rows(writer_.keyspace()).ok());
-    EXPECT_FALSE(*writer_.keyspace().settle_purge());
-    ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), RowSender::kPeer).ok());
-    ASSERT_TRUE(writer_.engine().compact({}, {}).ok());
-    EXPECT_EQ(writer_.get("k"), "v");
-  }
 }
 
 }  // namespace

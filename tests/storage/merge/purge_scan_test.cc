@@ -21,8 +21,6 @@ constexpr uint16_t kLastSlot = kSlotCount - 1;
 
 class PurgeScanTest : public ::testing::Test {
  protected:
-  void SetUp() override { store_.lead(); }
-
   std::vector<PurgedRow> found(HlcStamp watermark, uint64_t max_rows = 1000) {
     std::vector<PurgedRow> rows;
     std::string from;

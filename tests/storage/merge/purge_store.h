@@ -1,4 +1,4 @@
-// A replicated store for tests of purging, with a listener that keeps the covered rows as it is
+// A site's store for tests of purging, with a listener that keeps the covered rows as it is
 // told of them.
 #pragma once
 
@@ -12,7 +12,6 @@
 
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/row/local_keys.h"
@@ -22,10 +21,6 @@
 #include "tests/support/memory_engine.h"
 
 namespace syntropy::testing {
-
-inline LineageId lineage(char letter) {
-  return *LineageId::from_bytes(std::string(LineageId::kBytes, letter));
-}
 
 inline std::string row_key_of(std::string_view key, uint16_t db = 0) {
   std::string out;
@@ -90,14 +85,12 @@ class PurgeStore {
   explicit PurgeStore(WriterId writer) : next_writer_(writer) { open(); }
 
   void open() {
-    applier_.reset();
     keyspace_.reset();
     KeyspaceOptions options;
     options.databases = 2;
     options.new_writer_id = next_writer_++;
-    options.replicated = true;
+    options.is_site = true;
     keyspace_ = std::move(*Keyspace::open(engine_, clock, purge_, options));
-    applier_ = std::make_unique<LogApplier>(*keyspace_);
     covered.rows.clear();
     for (auto& [key, value] : rows()) covered.rows[key] = value;
     covered.prune(flush_stamps(engine_));
@@ -105,24 +98,9 @@ class PurgeStore {
   }
 
   void lose_power() {
-    applier_.reset();
     keyspace_.reset();
     engine_.lose_unsynced();
     open();
-  }
-
-  void lead(char letter = 'a') { ASSERT_TRUE(applier().begin_lineage(lineage(letter)).ok()); }
-  void follow(PurgeStore& primary) {
-    ASSERT_TRUE(applier().follow(primary.log().position().history, log().offset(), {}).ok());
-  }
-  /// Takes all that the other's log has beyond this one's.
-  void pull(PurgeStore& from) {
-    const uint64_t offset = log().offset();
-    const Result<std::string> records = from.log().read(offset, SIZE_MAX);
-    ASSERT_TRUE(records.ok());
-    if (records->empty()) return;
-    const Status appended = applier().append(offset, *records);
-    ASSERT_TRUE(appended.ok()) << appended.message();
   }
 
   /// One tick of one command.
@@ -147,6 +125,12 @@ class PurgeStore {
     EXPECT_TRUE(
         run([&](Tick& tick) { purged = RowPurger(tick).purge_row(row_key_of(key), stamp); }).ok());
     return **purged;
+  }
+  /// The row comes from a node that may have missed a purge.
+  Status take_over(std::string_view key, std::string_view row) {
+    return run([&](Tick& tick) {
+      EXPECT_TRUE(RowMerger(tick).merge_unless_purged(row_key_of(key), row).ok());
+    });
   }
   std::optional<std::string> get(std::string_view key) {
     Tick tick(*keyspace_);
@@ -176,8 +160,6 @@ class PurgeStore {
     EXPECT_EQ(Pairs(covered.rows.begin(), covered.rows.end()), standing);
   }
 
-  ReplicationLog& log() { return *keyspace_->replication_log(); }
-  LogApplier& applier() { return *applier_; }
   Keyspace& keyspace() { return *keyspace_; }
   MemoryEngine& engine() { return engine_; }
 
@@ -189,16 +171,10 @@ class PurgeStore {
   PurgePolicy purge_{PurgePolicy::Mode::kNever};
   MemoryEngine engine_{&purge_};
   std::unique_ptr<Keyspace> keyspace_;
-  std::unique_ptr<LogApplier> applier_;
 };
 
-/// A writer and a follower that has nothing yet.
 class PurgeTest : public ::testing::Test {
  protected:
-  void SetUp() override {
-    writer_.lead();
-    follower_.follow(writer_);
-  }
   // A tombstone; returns its stamp.
   HlcStamp kill(std::string_view key) {
     writer_.put(key, "v");
@@ -206,16 +182,10 @@ class PurgeTest : public ::testing::Test {
     return stamp_of(*writer_.row(key));
   }
   Status purge(HlcStamp watermark, std::vector<PurgedRow> rows) {
-    return writer_.applier().purge(watermark, rows);
-  }
-  static std::string record_of(std::string_view key, std::string_view row) {
-    LogRecordBuilder builder;
-    builder.add_row(row_key_of(key), row);
-    return *builder.take();
+    return purge_rows(writer_.keyspace(), watermark, rows);
   }
 
   PurgeStore writer_{100};
-  PurgeStore follower_{200};
 };
 
 }  // namespace syntropy::testing

@@ -272,12 +272,12 @@ TEST(StreamInOneRow, AnEntryThatComesAheadOfItsHeadIsLateThoughAClientWritesFirs
 }
 
 TEST(StreamInOneRow, WaitingClientsLearnThatItIsGone) {
-  for (const bool has_log : {false, true}) {
+  for (const bool is_linked : {false, true}) {
     for (const bool expires : {false, true}) {
       StreamSide side(1, /*is_linked=*/false);
       side.add(1, "entry");
       side.with_tick([&](Tick& tick) { tick.set_expiry(0, "s", side.clock().wall_ms() + 100); });
-      if (has_log) side.link();
+      if (is_linked) side.link();
       ASSERT_TRUE(side.is_one_row());
       side.keyspace().shared().interest.in_fills = 1;
       if (expires) side.clock().advance_ms(60'000);

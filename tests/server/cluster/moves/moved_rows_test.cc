@@ -9,7 +9,6 @@
 
 #include "storage/base/random.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/moves/incoming_rows.h"
 #include "storage/merge/moves/outgoing_rows.h"
 #include "storage/merge/moves/restamp.h"
@@ -53,19 +52,13 @@ class MoveStore {
     KeyspaceOptions options;
     options.databases = kMovedDatabases;
     options.new_writer_id = writer;
-    options.replicated = keeps_tombstones;
+    options.is_site = keeps_tombstones;
     options.part_limits = {.elements = 3,
                            .collection_bytes = 1000,
                            .wide_elements = 0,
                            .changed_string_bytes = 100,
                            .string_bytes = 200};
     keyspace = std::move(*Keyspace::open(engine, clock, purge_, options));
-  }
-
-  void lead() {
-    SeededRandom random(1);
-    if (keyspace->replication_log() == nullptr) return;
-    EXPECT_TRUE(LogApplier(*keyspace).begin_lineage(LineageId::random(random)).ok());
   }
 
   void write(const std::function<void(Tick&)>& body) {
@@ -112,17 +105,6 @@ class MoveStore {
     return values;
   }
 
-  /// Those that no flush has killed.
-  Values rows() {
-    Values rows;
-    const RowCoverage coverage = keyspace->coverage();
-    for (const auto& [key, value] : testing::scan(engine, {}, kRowKeysEnd)) {
-      if (decode_row(value)->version.stamp > coverage.flush_stamp(database_of_row(key)))
-        rows[key] = value;
-    }
-    return rows;
-  }
-
  private:
   static std::string describe(Tick& tick, uint16_t db, const std::string& key) {
     const RowView row = *tick.get(db, key);
@@ -150,8 +132,6 @@ class RowMove {
  public:
   explicit RowMove(bool keeps_tombstones)
       : source(1, keeps_tombstones), target(2, keeps_tombstones) {
-    source.lead();
-    target.lead();
     target.keyspace->feeds().set_claim(SlotRanges::all().difference(moved_slots()), 1);
   }
 
@@ -308,26 +288,6 @@ TEST_P(MovedRows, EndAsTheSourceHasThemWhateverHappensMeanwhile) {
       for (int i = 0; i < 40; ++i) store->write([&](Tick& tick) { write_at_random(tick, same); });
     }
     move.expect_equal();
-  }
-}
-
-TEST(MovedRowsInALog, ReachAReplicaThatMergesThem) {
-  for (uint64_t seed = 1; seed <= 30 && !::testing::Test::HasFailure(); ++seed) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    SeededRandom random(seed);
-    RowMove move(/*keeps_tombstones=*/true);
-    ASSERT_NO_FATAL_FAILURE(run_random_move(move, random));
-    MoveStore replica(3, /*keeps_tombstones=*/true);
-    ReplicationLog& log = *move.target.keyspace->replication_log();
-    LogApplier applier(*replica.keyspace);
-    ASSERT_TRUE(applier.follow(log.position().history, 0, std::nullopt).ok());
-    for (uint64_t offset = 0; offset < log.offset();) {
-      std::string record = *log.read(offset, SIZE_MAX);
-      record.resize(*log_record_size(record));
-      ASSERT_TRUE(applier.append(offset, record).ok());
-      offset += record.size();
-    }
-    EXPECT_TRUE(replica.rows() == move.target.rows());
   }
 }
 

@@ -1,4 +1,4 @@
-// The tick in which a slot move changes rows.
+// The tick in which a slot move or a purge changes rows.
 //
 // Thread safety: any thread that may wait for the disk.
 #pragma once
