@@ -21,13 +21,11 @@ syntropy_library(
           health_log.cc
           known_hosts.cc
           opening/lone_store.cc
+          opening/migrate/old_member.cc
+          opening/open_store.cc
           make_routing.cc
           membership_log.cc
           own_address.cc
-          replication/purger.cc
-          replication/replication_codec.cc
-          replication/replication_driver.cc
-          replication/replication_status.cc
           moves/leftovers.cc
           moves/slot_arrivals.cc
           moves/slot_mover.cc
@@ -43,15 +41,19 @@ syntropy_library(
           sets/relay_links.cc
           sets/seeding.cc
           sets/succession.cc
+          sets/write_pause.cc
           settings/settings_driver.cc
           shard_peers.cc
           machines/front_agent.cc
           machines/node_agent.cc
-  LINK syntropy_membership
+  LINK syntropy_feed
+       syntropy_membership
        syntropy_moves
        syntropy_routing
        syntropy_rpc
        syntropy_settings
+       syntropy_shipping
+       syntropy_snapshot
        syntropy_keyspace
        syntropy_trees
        spdlog::spdlog

@@ -1,15 +1,15 @@
 // Cluster: a node's part in a cluster, running. Drives the cores (membership/membership.h, the
-// replication sessions of server/cluster/replication) with a transport (rpc/transport.h) and a store, on
+// log shipping of server/cluster/shipping) with a transport (rpc/transport.h) and a store, on
 // the transport's thread, "the loop".
 //
 //   clients' threads              the loop                                 the bus
 //   ----------------              --------                                 -------
 //   gate(): may I serve, and      Membership <- messages, alarms <-------- other nodes
 //   whose slot is it              | ready: store, then send ------------->
-//   commits -> ReplicationLog --> PrimarySession per replica ---stream--->
-//   await(): enough copies? <---- AckTracker <----------------- acks
-//                                 ReplicaSession <------------- stream --- primary
-//                                 |  rows are applied by a thread of its own, not by the loop
+//   commits -> CommitLog -------> shipping::Primary ----------- streams --> replicas
+//   await(): enough copies? <---- its commit point <----------- acks
+//   readability(), await_read()   shipping::Replica <---------- stream --- primary
+//                                 |  a thread of its own appends, syncs and replays, not the loop
 //
 // The same class runs in the server (sockets, RocksDB) and in tests/simulation (a network and an
 // engine in memory, virtual time).
@@ -33,6 +33,7 @@
 #include "rpc/resolver.h"
 #include "rpc/transport.h"
 #include "server/cluster/moves/slot_moves.h"
+#include "server/cluster/replication/readability.h"
 #include "server/cluster/replication/replication_status.h"
 #include "server/cluster/routing.h"
 #include "server/cluster/sets/succession.h"
@@ -83,14 +84,19 @@ class Cluster {
                      std::function<void(const Status&)> done) = 0;
   /// Any thread. Up to where await() must wait for what was read.
   virtual const SlotOffsets& slot_offsets() const = 0;
-  /// Any thread. WAIT: calls `done` with the number of replicas that hold what is in the log up to
-  /// now, when it is `replicas` or more, or when `timeout_ms` has passed (0: never).
+  /// Any thread. WAIT and WAITAOF: calls `done` with the number of replicas that have synced what is in the log up
+  /// to now, when it is `replicas` or more, or when `timeout_ms` has passed (0: never).
   virtual void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) = 0;
-  /// Any thread. WAITAOF: as wait(), for replicas that have synced the log. They are asked to.
-  virtual void wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
-                              std::function<void(uint64_t)> done) = 0;
+  /// Any thread. What a read would see now. It is kCurrent on a node whose store doesn't follow.
+  virtual Readability readability() const { return Readability::kCurrent; }
+  /// Any thread. For a read that has found another readability than kCurrent. Calls `done` once, on the loop, when the
+  /// replica has replayed what it had acknowledged, or when there is no hope of that within a second.
+  virtual void await_read(std::function<void(Readability)> done) { done(Readability::kCurrent); }
+  /// Any thread. This node's files have damage that the mender can't undo. A replica installs a snapshot, for which
+  /// it reads all its rows. A primary hands its place over, if a replica can take it, and the caller asks again later.
+  virtual void replace_damaged_store() {}
   /// Any thread. Calls `done` on the loop when all other nodes of the shard have synced the log up to its
-  /// present end, and hold no rows that this primary lacks. kUnavailable: that is not so in time.
+  /// present end. kUnavailable: that is not so in time.
   virtual void await_shard_synced(uint64_t /*timeout_ms*/, std::function<void(const Status&)> done) {
     done(Status::unavailable("this node has no shard"));
   }

@@ -6,6 +6,7 @@
 #include "membership/lost_data.h"
 #include "rpc/codec.h"
 #include "server/cluster/holds_keys.h"
+#include "server/cluster/joining.h"
 #include "server/cluster/make_routing.h"
 #include "server/cluster/membership_log.h"
 #include "server/cluster/node_name.h"
@@ -22,17 +23,6 @@ Status no_guarantee(std::string_view why) {
   return Status::unavailable(
       std::string(why) +
       ": what the request wrote or read is on this node, and may or may not be on its replicas");
-}
-
-// Who was a primary, and had been told before its end that its last slots are another shard's, is that one's
-// replica as soon as it has read its records. Its rows and what it has purged aren't of that shard.
-StateStore::Keep joining_after_load(const StateStore::Stored& stored, const Membership& now) {
-  if (stored.joining != StateStore::Keep::kLog || !now.primary() || !stored.membership.own) {
-    return stored.joining;
-  }
-  const auto was = decode_fact<RoleFact>(stored.membership.own->value(EntryKey::kRole));
-  const bool moved = was.ok() && was->shard && was->shard != now.shard();
-  return moved ? StateStore::Keep::kRows : stored.joining;
 }
 
 }  // namespace
@@ -58,16 +48,13 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
       states_(parts.keyspace.engine()),
       membership_(std::make_unique<Membership>(options.membership, stored.membership, random_,
                                                transport_.now())),
-      replication_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.random,
+      store_(parts.keyspace, parts.member, &parts.trees),
+      snapshots_(parts.keyspace, parts.member, parts.trees),
+      replication_({store_, snapshots_, parts.transport, parts.work, parts.random},
                    options.replication,
                    {.locate = [this](const NodeId& node) { return locate(node); },
                     .name = [this](const NodeId& node) { return node_name(*membership_, node); },
-                    .others_of_shard =
-                        [this] {
-                          const bool is_known = !membership_->group().counts_departed();
-                          return is_known ? others_of_shard(*membership_, now()) : std::nullopt;
-                        },
-                    .leaving = [this] { return mover_.leaving(); },
+                    .note = [](const std::string& note) { logger().info("replication: {}", note); },
                     .settled = [this] { on_settled(); },
                     .pumped = [this] { obey_membership(); },
                     .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); },
@@ -96,6 +83,14 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
               .secure = [this](auto done) { secure(std::move(done)); },
               .commit = [this](auto done) { await_commit(std::move(done)); },
               .pumped = [this] { obey_membership(); }}),
+      pause_(parts.keyspace, replication_, parts.work, parts.transport,
+             {.stopped =
+                  [this](const LogPoint& end) {
+                    membership_->writes_paused(end.lineage, end.offset, now());
+                    obey_membership();
+                  },
+              .resumed = [this] { if (options_.resume_clients) options_.resume_clients(); },
+              .waiting = [this] { rearm(); }}),
       joining_(joining_after_load(stored, *membership_)),
       shard_(membership_->shard()) {
   seeding_.begin(*membership_, options.formation);
@@ -119,7 +114,11 @@ Status ClusterNode::start() {
   nobody->owner.fill(Routing::kNobody);
   gate().publish(std::move(nobody));
   keyspace_.feeds().set_claim({}, 0);
-  if (membership_->primary()) replication_.follow(membership_->primary(), joining_);
+  if (membership_->primary()) {
+    follow(membership_->primary());
+  } else if (joining_ == StateStore::Keep::kNothing) {
+    empty_store();
+  }
   const Status begun = transport_.start(*this);
   if (!begun.ok()) return begun;
   transport_.post([this, before] {
@@ -211,7 +210,8 @@ std::optional<Promise> ClusterNode::promise_as_witness(const NodeId& shard) cons
 }
 
 OwnReplication ClusterNode::own_replication() const {
-  const OwnReplication own = replication_.own();
+  OwnReplication own = replication_.own();
+  own.clock = keyspace_.latest_stamp();
   if (!is_witness()) return own;
   const OwnReplication marked = witness_marks_.as_replication(membership_->shard(), own.clock);
   return marked.complete || membership_->primary() ? marked : own;
@@ -259,27 +259,16 @@ void ClusterNode::on_stranger(const PeerAddress& address, const Status& why) {
                 why.message());
 }
 
-// Nobody copies from a node that has lost its data. Who is no member, or not yet, doesn't follow:
-// what is acknowledged or purged would depend on a node that doesn't count.
-std::string ClusterNode::refusal_of(const NodeId& replica) const {
-  if (membership_->has_lost_data()) return "the primary has lost its data";
-  if (membership_->members().find(replica) != nullptr) return {};
-  if (membership_->has_forgotten(replica)) {
-    return "CLUSTER FORGET has removed it from the cluster; use CLUSTER MEET to add it again";
-  }
-  return "the primary doesn't know it as a member of the cluster: use CLUSTER MEET to add it";
-}
-
 void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) {
   // Nor is the wrong process copied from.
   bool taken = !membership_->yields_to_twin();
-  std::string refusal = remote.outbound ? std::string() : refusal_of(remote.id);
+  std::string refusal = remote.outbound ? std::string() : refusal_of(*membership_, remote.id);
   if (taken && refusal.empty()) {
     taken = relay_.on_open(stream, remote, purpose) ||
             replication_.on_open(stream, remote, purpose) ||
             mover_.on_open(stream, remote, purpose);
   } else if (taken) {
-    taken = replication_.refuse(stream, remote, purpose, std::move(refusal));
+    taken = replication_.on_open(stream, remote, purpose, std::move(refusal));
   }
   if (!taken) transport_.close_stream(stream);
   obey_membership();
@@ -333,16 +322,13 @@ void ClusterNode::on_alarm(TimeMs now) {
   duplicates_.tick(now);
   set_aside_.look();
   disk_watch_.tick(*membership_, work_.disk_activity(), keyspace_.engine().health(),
-                   {paused_, relay_.has_links()}, node_timeout_ms(), now);
-  if (now >= pause_log_at_) stop_log();
+                   {pause_.is_paused(), relay_.has_links()}, node_timeout_ms(), now);
+  pause_.tick(now);
   if (quorum_.tick(now)) routing_due_ = true;
-  if (fence_.take_due(now)) {
-    const uint64_t generation = fence_.generation();
-    replication_.hold(generation, [this, generation] { fence_.hold_fenced(generation); });
-  }
+  if (fence_.take_due(now)) fence_held_slots();
   if (unstored_) membership_->note_mute(now);
   if (membership_->next_deadline() <= now) membership_->tick(now);
-  if (replication_.next_deadline() <= now) replication_.tick(now);
+  if (replication_.next_deadline() <= now) replication_.tick();
   if (mover_.next_deadline() <= now) mover_.tick(now);
   if (standing_.is_due(now) &&
       standing_.review(*membership_, own_replication(), relay_.can_relay(), node_timeout_ms(), now)) {
@@ -354,7 +340,7 @@ void ClusterNode::on_alarm(TimeMs now) {
 
 void ClusterNode::rearm() {
   TimeMs at = std::min(membership_->next_deadline(), replication_.next_deadline());
-  at = std::min({at, pause_log_at_, fence_.next_deadline(), mover_.next_deadline(),
+  at = std::min({at, pause_.next_deadline(), fence_.next_deadline(), mover_.next_deadline(),
                  duplicates_.next_deadline(), quorum_.next_deadline(), settings_.next_deadline()});
   at = std::min({at, seeding_.formation().next_deadline(), disk_watch_.next_deadline()});
   if (unstored_) at = std::min(at, store_retry_at_);
@@ -403,7 +389,6 @@ void ClusterNode::obey_membership() {
   if (settings_.review(*membership_, options_.formation.shape.is_set(), node_timeout_ms()))
     routing_due_ = true;
   succession_.review(*membership_, replication_.progress());
-  replication_.note_leader_commit(membership_->group().leader_commit(), at);
   const bool has_lease = !unstored_ && settings_.is_current();
   gate().set_lease_until(lease_end(has_lease ? membership_->group().lease_until() : 0));
   publish();
@@ -412,10 +397,15 @@ void ClusterNode::obey_membership() {
   rearm();
 }
 
+Term ClusterNode::lineage_term() const {
+  const shipping::Primary* const primary = replication_.primary();
+  return primary != nullptr ? primary->mandate().term : 0;
+}
+
 // Each term that this node wins begins a lineage, once the term is stored.
 void ClusterNode::lead_if_due() {
   const std::optional<Term> term = membership_->group().lineage_term();
-  if (!term || membership_->primary() || unstored_ || *term == replication_.lineage_term()) return;
+  if (!term || membership_->primary() || unstored_ || *term == lineage_term()) return;
   if (!duplicates_.pending() && !membership_->yields_to_twin()) change_role(NodeId());
 }
 
@@ -431,14 +421,14 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   for (const SlotMove& move : ready.moves) {
     if (move.from == membership_->self()) fence_.note_lost(move.range, *gate().routing());
   }
-  if (ready.follow) joining_ = what_to_keep(ready);
+  if (ready.follow) joining_ = what_to_keep(*membership_, ready, shard_, joining_, keyspace_.set_aside().entries != 0);
   // A node with an empty disk founds a shard, and may then learn that it was the primary of another one.
   // No member of that one may follow its log, or count the log's term.
   const bool has_foreign_log = shard_ != membership_->shard() && !membership_->primary() &&
                                !ready.follow && !holds_keys(keyspace_);
   if (has_foreign_log) {
     joining_ = StateStore::Keep::kNothing;
-    replication_.empty_store();
+    empty_store();
     refresh(at);
   }
   if (ready.store || has_foreign_log || (unstored_ && at >= store_retry_at_)) {
@@ -459,7 +449,7 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   if (ready.follow) change_role(*ready.follow);
   shard_ = membership_->shard();  // a new replica may learn the id of its shard later
   if (ready.pause_writes_until != 0) pause_writes(ready.pause_writes_until, at);
-  if (ready.resume_writes) resume_writes();
+  if (ready.resume_writes) pause_.end();
   for (const NodeId& node : ready.removed) {
     replication_.drop(node);
     mover_.drop(node);
@@ -478,7 +468,7 @@ void ClusterNode::wake_mover() {
 // Only with what is stored. Returns whether the log commits by another rule now.
 bool ClusterNode::obey_group(TimeMs at) {
   const Leadership& decided = membership_->group().leadership();
-  replication_.set_shard(membership_->self(), membership_->promise(), decided);
+  replication_.set_shard( membership_->promise(), decided);
   // A primary names the members that are missing before it has begun its log.
   const bool is_shown = replication_.leading() || decided.config.empty();
   if (!is_shown || !quorum_.set(decided, at + options_.write_acks_timeout_ms)) return false;
@@ -494,18 +484,6 @@ Status ClusterNode::store() {
 
 // --- roles ---------------------------------------------------------------------------------------
 
-// A node of the same shard has the same log, up to some point. A primary whose last slots have moved to
-// another shard has only copies, but for its set-aside entries. A node that an operator makes a replica had
-// to be empty.
-StateStore::Keep ClusterNode::what_to_keep(const MembershipReady& ready) const {
-  if (!*ready.follow) return StateStore::Keep::kLog;
-  const std::optional<MemberView> primary = membership_->member(*ready.follow);
-  if (primary && primary->role.shard && primary->role.shard == shard_) return joining_;
-  const bool has_lost_slots = std::ranges::contains(ready.moves, membership_->self(), &SlotMove::from);
-  const bool has_set_aside = has_lost_slots && keyspace_.set_aside().entries != 0;
-  return has_set_aside ? StateStore::Keep::kRows : StateStore::Keep::kNothing;
-}
-
 void ClusterNode::change_role(const NodeId& primary) {
   mover_.leave_role();
   shard_ = membership_->shard();
@@ -514,8 +492,8 @@ void ClusterNode::change_role(const NodeId& primary) {
     // What was judged before is executed no more, though a failing disk may keep the log open.
     fence_.depose();
     publish();  // before the log stops: clients go to the new primary instead of failing here
-    log().fence(fence_.generation());  // at once: the store's thread may be busy
-    replication_.follow(primary, joining_);
+    keyspace_.writer_role().fence(fence_.generation());  // at once: the store's thread may be busy
+    follow(primary);
   } else if (const std::optional<Term> term = membership_->group().lineage_term()) {
     // The old primary may have followed another node's clock since its last write came here. A
     // clock starts ahead of the date after a restart, and slots bring that lead with them.
@@ -523,15 +501,34 @@ void ClusterNode::change_role(const NodeId& primary) {
     const HlcStamp limit = hlc_stamp(std::min(clock_.wall_ms() + kMaxLeadMs, kHlcMaxMs), 0);
     const HlcStamp published =
         highest_published_clock(membership_->members(), membership_->progress().clocks(), limit);
-    replication_.lead(std::max(membership_->lost_clock(), published), *term,
-                      membership_->group().is_reset());
+    replication_.lead({membership_->self(), *term, membership_->group().is_reset()},
+                      std::max(membership_->lost_clock(), published));
   } else {
     replication_.stop();  // until the members have elected it
   }
   quorum_.begin(now() + options_.write_acks_timeout_ms);
   // Not before: what is under way would be executed where the log was to stand still.
   release_slots();
-  resume_writes();
+  pause_.end();
+}
+
+// A set's witness gets marks instead of the log, so its store follows nobody.
+void ClusterNode::follow(const NodeId& primary) {
+  if (joining_ != StateStore::Keep::kLog) forget_log(joining_);
+  replication_.follow(is_witness() ? NodeId() : primary);
+}
+
+// The store loses its log and its rows before the next role begins.
+void ClusterNode::empty_store() {
+  forget_log(StateStore::Keep::kNothing);
+  replication_.follow(NodeId());
+}
+
+// Through the lane, so that it holds for the next change of roles and not for one that is under way.
+void ClusterNode::forget_log(StateStore::Keep keep) {
+  std::optional<LineageId> lineage_of_rows;
+  if (keep == StateStore::Keep::kRows) lineage_of_rows = LineageId::random(random_);
+  work_.change([this, lineage_of_rows] { store_.forget_log(lineage_of_rows); });
 }
 
 void ClusterNode::on_settled() {
@@ -549,14 +546,10 @@ void ClusterNode::on_settled() {
 
 void ClusterNode::publish() {
   standing_.note_shard(membership_->shard());  // before the routing names the new primary
-  // Who has given all its slots away is still the writer for a moment.
-  keyspace_.set_gives_slots(!membership_->epochs().given.empty() ||
-                            membership_->epochs().slots.empty());
   const OwnershipState& own = membership_->epochs();
   keyspace_.feeds().set_claim(own.slots.difference(own.given), own.config_epoch);
   if (!routing_due_) return;
   routing_due_ = false;
-  replication_.set_foreign(SlotRanges::all().difference(membership_->epochs().slots));
   const bool fences = fence_.next_routing(gate().routing(), membership_->custodian().withheld());
   ShardPlaces places = shard_places(*membership_);
   replication_.set_places(places.witnesses, std::move(places.in_other_zones));
@@ -570,9 +563,10 @@ void ClusterNode::publish() {
   routing->serial = gate().routing()->serial + 1;
   gate().publish(routing);
   if (fences) {
-    log().fence(fence_.generation());  // at once; only the job waits for a commit that is under way
+    // At once; only the job waits for a commit that is under way.
+    keyspace_.writer_role().fence(fence_.generation());
     work_.change([this, generation = fence_.generation()] {
-      LogApplier(keyspace_).fence(generation);
+      keyspace_.fence(generation);
       post([this, generation] {
         fence_.fenced(generation);
         mover_.tick(now());
@@ -615,57 +609,63 @@ void ClusterNode::await(const Copies& copies, uint64_t timeout_ms,
       if (work_.disk_activity().waiting_ms >= DiskWatch::kSlowMs)
         return done(no_guarantee("the disk of this primary has not synced in time"));
       done(no_guarantee("too few replicas have acknowledged in time (missing: " +
-                        node_names(*membership_, replication_.lacking(offset)) + ")"));
+                        node_names(*membership_, replication_.primary()->lacking(offset)) + ")"));
     });
     rearm();
   });
 }
 
 void ClusterNode::wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) {
-  post([this, replicas, timeout_ms, offset = log().offset(), done = std::move(done)] {
+  post([this, replicas, timeout_ms, offset = log().state().end, done = std::move(done)] {
     const TimeMs deadline = timeout_ms == 0 ? UINT64_MAX : now() + timeout_ms;
     replication_.wait(offset, replicas, deadline, [done](bool, uint64_t have) { done(have); });
     rearm();
   });
 }
 
-void ClusterNode::wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
-                                 std::function<void(uint64_t)> done) {
-  post([this, replicas, timeout_ms, offset = log().offset(), done = std::move(done)] {
-    const TimeMs deadline = timeout_ms == 0 ? UINT64_MAX : now() + timeout_ms;
-    replication_.wait_for_syncs(offset, replicas, deadline,
-                                [done](bool, uint64_t have) { done(have); });
+Readability ClusterNode::readability() const {
+  return keyspace_.is_follower() ? replication_.readability() : Readability::kCurrent;
+}
+
+void ClusterNode::await_read(std::function<void(Readability)> done) {
+  post([this, done = std::move(done)] {
+    replication_.await_read([this, done](Readability outcome) {
+      done(keyspace_.is_follower() ? outcome : Readability::kCurrent);
+    });
     rearm();
+  });
+}
+
+void ClusterNode::replace_damaged_store() {
+  post([this] {
+    if (membership_->primary()) {
+      snapshots_.suspect_damage();
+      replication_.distrust_store();
+    } else if (hand_over({}).ok()) {
+      logger().warn("cluster: this primary's files are damaged, so a replica takes its place");
+    }
+    obey_membership();
   });
 }
 
 void ClusterNode::await_shard_synced(uint64_t timeout_ms, std::function<void(const Status&)> done) {
   post([this, timeout_ms, done = std::move(done)] {
-    replication_.await_all_synced(now() + timeout_ms, done);
+    // The members could still elect a node that was forgotten.
+    if (membership_->group().counts_departed())
+      return done(Status::unavailable("the members of this shard are changing"));
+    await_shard(std::max<TimeMs>(timeout_ms, 1), done);
     rearm();
   });
 }
 
 uint64_t ClusterNode::good_replicas(uint64_t max_lag_ms) const {
-  return replication_.good_replicas(now(), max_lag_ms);
+  return replication_.board().good_replicas(now(), max_lag_ms);
 }
 
 ReplicationStatus ClusterNode::replication() const {
-  ReplicationStatus status = replication_.status(now());
-  const std::shared_ptr<const Routing> routing = gate().routing();
-  if (routing == nullptr) return status;
-  for (const Routing::Node& node : routing->nodes) {
-    if (node.id == routing->primary) {
-      status.primary.host = node.host;
-      status.primary.port = node.port;
-    }
-    for (ReplicationStatus::Replica& replica : status.replicas) {
-      if (replica.id != node.id) continue;
-      replica.host = node.host;
-      replica.port = node.port;
-    }
-  }
-  status.failing_over = paused_.load() || succession_.is_under_way();
+  ReplicationStatus status = replication_.board().status(now());
+  if (const std::shared_ptr<const Routing> routing = gate().routing()) add_addresses(*routing, &status);
+  status.failing_over = pause_.is_paused() || succession_.is_under_way();
   return status;
 }
 
@@ -690,7 +690,7 @@ Status ClusterNode::reset(bool hard) {
   routing_due_ = true;
   mover_.leave_role();
   // The node leads again when its new shard has elected it.
-  was_replica ? replication_.empty_store() : replication_.stop();
+  was_replica ? empty_store() : replication_.stop();
   // A shard that is formed anew may have the same id, and begins with the first term.
   const Status cleared = witness_marks_.clear();
   obey_membership();
@@ -700,46 +700,47 @@ Status ClusterNode::reset(bool hard) {
 // --- writes that wait: all for a manual failover, or those to slots that move --------------------
 
 void ClusterNode::pause_writes(TimeMs until, TimeMs at) {
-  paused_ = true;
+  pause_.begin(at);
   mover_.interrupted();
   release_slots();
   if (options_.pause_clients && until > at) options_.pause_clients(until - at);
-  pause_log_at_ = at + WriteFence::kGraceMs;
-}
-
-void ClusterNode::stop_log() {
-  pause_log_at_ = Transport::kNoAlarm;
-  replication_.pause_writes([this](const LogPoint& point) {
-    if (!paused_) return;
-    membership_->writes_paused(point.lineage, point.offset, now());
-    obey_membership();
-  });
 }
 
 // Writes to them wait, and all else goes on.
 void ClusterNode::hold_slots(const SlotRanges& slots, std::function<void(const Status&)> held) {
-  if (paused_) return held(Status::unavailable("writes are paused for a failover"));
+  if (pause_.is_paused()) return held(Status::unavailable("writes are paused for a failover"));
   fence_.hold(slots, std::move(held), now());
   routing_due_ = true;
   publish();
   rearm();
 }
 
+void ClusterNode::fence_held_slots() {
+  work_.change([this, generation = fence_.generation(), term = lineage_term()] {
+    if (!keyspace_.hold_writes(generation).ok()) return;
+    post([this, generation, term] {
+      // A change of roles has ended the hold.
+      if (term == lineage_term()) fence_.hold_fenced(generation);
+    });
+  });
+}
+
 void ClusterNode::release_slots() {
   if (!fence_.release()) return;
   routing_due_ = true;
-  publish();  // first: the keyspace must know of given slots before it writes again
-  replication_.release();
+  publish();  // first: no write may be admitted for slots that were given
+  work_.change([this] { keyspace_.release_writes(); });
 }
 
 void ClusterNode::await_shard(TimeMs most_ms, std::function<void(const Status&)> done) {
   const Status away = Status::unavailable(
       "a node of this shard is away: wait for it, or remove it with CLUSTER FORGET");
   const std::optional<std::vector<NodeId>> others = others_of_shard(*membership_, now());
-  if (!others || !replication_.followed_by(*others)) return done(away);
+  const auto follows = [this](const NodeId& node) { return replication_.primary()->is_followed_by(node); };
+  if (!others || !replication_.leading() || !std::ranges::all_of(*others, follows)) return done(away);
   if (most_ms == 0) return done(Status());
   const auto finish = [done, away](bool met, uint64_t) { done(met ? Status() : away); };
-  replication_.wait_for_syncs(log().offset(), others->size(), now() + most_ms, finish);
+  replication_.wait(log().state().end, others->size(), now() + most_ms, finish);
 }
 
 // True when what was given is stored, told to those who serve clients, and all that they have
@@ -761,18 +762,10 @@ void ClusterNode::secure(std::function<void(const Status&)> done) {
 }
 
 void ClusterNode::await_commit(std::function<void(const Status&)> done) {
-  await({WriteAcks::kMajority, replication_.lineage_term(), log().offset()},
+  await({WriteAcks::kMajority, lineage_term(), log().state().end},
         options_.write_acks_timeout_ms, [this, done = std::move(done)](const Status& committed) {
           post([done, committed] { done(committed); });
         });
-}
-
-void ClusterNode::resume_writes() {
-  if (!paused_.exchange(false)) return;
-  pause_log_at_ = Transport::kNoAlarm;
-  replication_.resume_writes([this] {
-    if (!paused_ && options_.resume_clients) options_.resume_clients();
-  });
 }
 
 // --- messages that it carries for others: Pub/Sub and sites --------------------------------------

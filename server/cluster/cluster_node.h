@@ -4,7 +4,7 @@
 //                    messages, alarms                     streams
 //   Transport ----------------------> Membership             |
 //        ^                               | MembershipReady   v
-//        |      stored, then sent        v          ReplicationDriver ---> log, rows
+//        |      stored, then sent        v          shipping::Driver ---> the log
 //        +------------------------- obey() -----------> lead(), follow()
 //                                        |
 //                                        +--> ClusterGate: Routing, serve_until
@@ -12,7 +12,7 @@
 //                                        +--> WriteFence: no write by an outdated Routing
 //                                        +--> DuplicateNodeCheck: one process per node
 //                                        +--> SlotMover: slots that come and go
-//                                        +--> Seeding, Succession, DiskWatch, RelayLinks (sets/)
+//                                        +--> Seeding, Succession, WritePause, DiskWatch, RelayLinks (sets/)
 //                                        +--> SettingsDriver: users and options
 //                                        +--> WitnessMarks: of the witnesses for other shards
 //
@@ -26,7 +26,6 @@
 // Thread safety: as Cluster says; open(), start() and stop() by the thread that owns the node.
 #pragma once
 
-#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -45,15 +44,18 @@
 #include "server/cluster/known_hosts.h"
 #include "server/cluster/moves/slot_mover.h"
 #include "server/cluster/quorum_watch.h"
-#include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/replication/set_aside_watch.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/witness_marks.h"
 #include "server/cluster/sets/disk_watch.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/cluster/sets/seeding.h"
+#include "server/cluster/sets/write_pause.h"
 #include "server/cluster/settings/settings_driver.h"
 #include "server/cluster/shard_peers.h"
+#include "server/cluster/shipping/driver.h"
+#include "server/cluster/shipping/keyspace_store.h"
+#include "server/cluster/snapshot/store_snapshots.h"
 #include "server/cluster/standing.h"
 #include "server/cluster/state_store.h"
 #include "server/cluster/write_fence.h"
@@ -65,7 +67,7 @@ namespace syntropy {
 
 struct ClusterNodeOptions {
   MembershipOptions membership;
-  ReplicationDriver::Options replication;
+  shipping::Options replication;
   SlotMover::Options mover;
   TimeMs write_acks_timeout_ms = 10'000;  // cluster-write-acks-timeout
   /// What others are told. An empty host: what they see.
@@ -90,6 +92,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   struct Parts {
     Transport& transport;
     Keyspace& keyspace;
+    MemberKeyspace& member;  // it runs `keyspace`, and was opened after `trees`
     RowTrees& trees;
     StoreWork& work;
     Clock& clock;
@@ -100,7 +103,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   /// node. The transport must be made for this id.
   static Result<StateStore::Stored> identity(Engine& engine, Random& random);
 
-  /// `stored` as identity() gave it. The keyspace must be replicated.
+  /// `stored` as identity() gave it. The engine has a log, which is a follower, or alone and about to found a shard.
   ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
               const StateStore::Stored& stored);
   ~ClusterNode() override;
@@ -116,10 +119,11 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void post(std::function<void()> job) override;
   void await(const Copies& copies, uint64_t timeout_ms,
              std::function<void(const Status&)> done) override;
-  const SlotOffsets& slot_offsets() const override { return log().slot_offsets(); }
+  const SlotOffsets& slot_offsets() const override { return keyspace_.writer_role().slot_offsets(); }
   void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) override;
-  void wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
-                      std::function<void(uint64_t)> done) override;
+  Readability readability() const override;
+  void await_read(std::function<void(Readability)> done) override;
+  void replace_damaged_store() override;
   void await_shard_synced(uint64_t timeout_ms, std::function<void(const Status&)> done) override;
   void tell_sites(std::string message, std::optional<uint64_t> turn) override;
   uint64_t good_replicas(uint64_t max_lag_ms) const override;
@@ -160,14 +164,14 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void on_twin(const PeerAddress& address, bool later) override;
   void on_stranger(const PeerAddress& address, const Status& why) override;
   void on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) override;
-  /// Why that node isn't replicated to; empty: it is.
-  std::string refusal_of(const NodeId& replica) const;
   Status on_stream_frame(StreamId stream, uint8_t type, std::string_view payload) override;
   void on_stream_writable(StreamId stream) override;
   void on_stream_closed(StreamId stream, const Status& why) override;
   void on_alarm(TimeMs now) override;
 
-  ReplicationLog& log() const { return *keyspace_.replication_log(); }
+  CommitLog& log() const { return store_.log(); }
+  /// Of the last lead(). 0: this node has another role, or none.
+  Term lineage_term() const;
   /// A hosted witness is found at its host.
   Peer locate(const NodeId& node) const;
   Status take_witness_message(const NodeId& from, uint8_t type, std::string_view payload);
@@ -182,18 +186,19 @@ class ClusterNode final : public Cluster, private TransportHandler {
   bool obey_group(TimeMs at);
   void lead_if_due();
   void wake_mover();
-  StateStore::Keep what_to_keep(const MembershipReady& ready) const;
   void change_role(const NodeId& primary);
+  void follow(const NodeId& primary);
+  void empty_store();
+  void forget_log(StateStore::Keep keep);
   void on_settled();
   void pause_writes(TimeMs until, TimeMs at);
-  void stop_log();
   void hold_slots(const SlotRanges& slots, std::function<void(const Status&)> held);
+  void fence_held_slots();
   void release_slots();
   void await_shard(TimeMs most_ms, std::function<void(const Status&)> done);
   bool persist_for_move();
   void secure(std::function<void(const Status&)> done);
   void await_commit(std::function<void(const Status&)> done);
-  void resume_writes();
   void publish();
   void publish_lease(TimeMs at);
   LeaseEnd lease_end(TimeMs until) const;
@@ -208,9 +213,12 @@ class ClusterNode final : public Cluster, private TransportHandler {
   ClusterNodeOptions options_;
   StateStore states_;
   std::unique_ptr<Membership> membership_;
-  ReplicationDriver replication_;
+  shipping::KeyspaceStore store_;
+  StoreSnapshots snapshots_;
+  shipping::Driver replication_;
   WitnessMarks witness_marks_;
   SlotMover mover_;
+  WritePause pause_;
   WriteFence fence_;
   QuorumWatch quorum_;
   StandingWatch standing_;
@@ -231,10 +239,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   TimeMs store_retry_at_ = 0;
   bool routing_due_ = true;
   bool has_settled_slots_ = true;  // when membership was obeyed last
-  std::atomic<bool> paused_{false};
   HealthLog health_log_;
   ClockWatch clock_watch_;
-  TimeMs pause_log_at_ = Transport::kNoAlarm;
   bool has_copy_ = false;  // Routing::has_copy
   std::optional<TimeMs> stranger_logged_at_;
   MeetLog meet_log_;

@@ -133,4 +133,18 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
   return routing;
 }
 
+void add_addresses(const Routing& routing, ReplicationStatus* status) {
+  for (const Routing::Node& node : routing.nodes) {
+    if (node.id == routing.primary) {
+      status->primary.host = node.host;
+      status->primary.port = node.port;
+    }
+    for (ReplicationStatus::Replica& replica : status->replicas) {
+      if (replica.id != node.id) continue;
+      replica.host = node.host;
+      replica.port = node.port;
+    }
+  }
+}
+
 }  // namespace syntropy

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "membership/membership.h"
+#include "server/cluster/replication/replication_status.h"
 #include "server/cluster/routing.h"
 
 namespace syntropy {
@@ -19,6 +20,9 @@ struct RoutingOptions {
 /// `held`, `generation`, `quorum`: Routing's.
 std::shared_ptr<Routing> make_routing(const Membership& membership, const RoutingOptions& options,
                                       const SlotRanges& held, uint64_t generation, Quorum quorum);
+
+/// Fills in how clients reach the primary and the replicas.
+void add_addresses(const Routing& routing, ReplicationStatus* status);
 
 /// The other nodes of this node's shard, by their places. Without zones, each host is one.
 struct ShardPlaces {

@@ -18,4 +18,15 @@ std::optional<std::vector<NodeId>> others_of_shard(const Membership& membership,
   return others;
 }
 
+// Nobody copies from a node that has lost its data. A node that is no member of the cluster doesn't follow, because what
+// is acknowledged would depend on a node that doesn't count.
+std::string refusal_of(const Membership& membership, const NodeId& replica) {
+  if (membership.has_lost_data()) return "the primary has lost its data";
+  if (membership.members().find(replica) != nullptr) return {};
+  if (membership.has_forgotten(replica)) {
+    return "CLUSTER FORGET has removed it from the cluster; use CLUSTER MEET to add it again";
+  }
+  return "the primary doesn't know it as a member of the cluster: use CLUSTER MEET to add it";
+}
+
 }  // namespace syntropy

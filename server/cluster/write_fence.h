@@ -4,7 +4,7 @@
 // The threads that serve clients admit a request by a Routing (routing.h) and execute it a little
 // later, in a tick that carries the Routing's generation. When this node holds slots for a move,
 // gives slots away, loses slots or is deposed, the generation grows. The log is then *fenced*: it refuses ticks
-// of older generations (ReplicationLog::fence()). This class says when to fence, and knows how far
+// of older generations (WriterRole::fence()). This class says when to fence, and knows how far
 // the log is fenced. ClusterNode publishes the Routing and fences the log.
 //
 // Holding slots disturbs no write that is under way, if that ends soon:

@@ -39,6 +39,7 @@ class BareStore final : public MemberStore, public SnapshotStore {
     return std::unique_ptr<Tail>();
   }
   Status set_aside(std::string_view) override { return {}; }
+  Fingerprint fingerprint() override { return {state().applied, 0}; }
 
   Result<std::unique_ptr<SnapshotSource>> freeze() override { return Status::unavailable("none"); }
   std::unique_ptr<SnapshotInstaller> install(const LogPosition&) override {
@@ -78,7 +79,7 @@ void check_replica(const std::vector<Message>& messages) {
   BareStore store;
   FollowerJobs jobs(store, store);
   SeededRandom random(1);
-  const Options options;
+  const Options options{.check_interval_ms = 100};
   Replica replica(store, options, random, {kTerm, false});
   TimeMs now = 0;
   // A hostile commit point may lie within a commit, which no replay reaches. So the steps are counted.
@@ -120,6 +121,7 @@ void check_primary(const std::vector<Message>& messages) {
   for (const Message& message : messages) {
     primary.step(link, message, now);
     for (Primary::LinkReady& ready : primary.take_ready(now += 600).links) {
+      if (ready.work.fingerprint) primary.fingerprinted(link, store.fingerprint());
       if (!ready.work.job) continue;
       if (const auto* const answer = std::get_if<AnswerJob>(&*ready.work.job)) {
         primary.finished(link, answer->request, now);

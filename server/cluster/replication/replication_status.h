@@ -1,4 +1,4 @@
-// ReplicationStatus: what ROLE and INFO replication tell of the sessions.
+// ReplicationStatus: what ROLE and INFO replication tell of the links between the members.
 //
 // Thread safety: a value.
 #pragma once
@@ -20,13 +20,12 @@ struct ReplicationStatus {
     std::string host;  // how clients reach it
     uint16_t port = 0;
     State state = State::kWaiting;
-    uint64_t offset = 0;  // acknowledged
+    uint64_t offset = 0;  // acknowledged, and so synced
     uint64_t lag_ms = 0;  // since its last acknowledgement
     /// Since it was last found to hold the same rows; UINT64_MAX: not yet, since it connected.
     uint64_t equal_ms = UINT64_MAX;
     /// It is online, and has acknowledged all that the log had when it connected.
     bool caught_up = false;
-    uint64_t synced = 0;  // as far as a WAITAOF has found out
   };
   /// A replica's side of the stream from its primary.
   struct Link {
@@ -48,14 +47,11 @@ struct ReplicationStatus {
   // Of a primary.
   uint64_t committed = 0;  // a majority of its shard has the log up to here
   // Since the start.
-  uint64_t full_syncs = 0;      // as primary
-  uint64_t purged_rows = 0;     // dead ones, removed for good
-  uint64_t held_bytes = 0;      // Purger::held_bytes()
-  uint64_t mended_rows = 0;     // in which replicas differed that follow by the log alone
-  uint64_t missed_patches = 0;  // as replica: it lacked their bases
-  uint64_t partial_syncs = 0;
-  uint64_t partial_refusals = 0;  // asked to go on where the backlog doesn't reach
-  uint64_t input_bytes = 0;       // of replication streams
+  uint64_t full_syncs = 0;     // as primary: replicas that have installed a snapshot
+  uint64_t partial_syncs = 0;  // as primary: replicas that have gone on with the log
+  /// As replica: checks that have found its rows to differ from its primary's. A snapshot follows each.
+  uint64_t failed_checks = 0;
+  uint64_t input_bytes = 0;  // of replication streams
   uint64_t output_bytes = 0;
 };
 

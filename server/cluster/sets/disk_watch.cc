@@ -102,9 +102,10 @@ bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& di
   const bool is_due = is_slow(disk) && disk.waiting_ms != 0;
   if (probe_ || !is_due || !can_be_replaced(membership)) return false;
   probe_ = Probe{now};
-  const size_t replicas = replicas_to_probe(membership, replication_.status(now), node_timeout_ms);
-  replication_.wait_for_syncs(replication_.progress().offset, replicas, now + node_timeout_ms,
-                              [this](bool is_met, uint64_t) { probe_->is_met = is_met; });
+  const size_t replicas =
+      replicas_to_probe(membership, replication_.board().status(now), node_timeout_ms);
+  replication_.wait(replication_.progress().offset, replicas, now + node_timeout_ms,
+                    [this](bool is_met, uint64_t) { probe_->is_met = is_met; });
   return false;
 }
 

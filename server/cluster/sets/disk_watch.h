@@ -9,7 +9,7 @@
 //   has not answered one call for two node timeouts            it may be the reason why no replica follows
 //   has been failing for three seconds                         the engine's own recovery has had its time
 //
-// To compare, the primary asks its replicas for a sync again and again, while it waits for a slow disk.
+// To compare, the primary times how long its replicas take to sync the end of its log, while it waits for a slow disk.
 //
 // A primary whose disk has been down to its reserve for a node timeout can still take part in a manual
 // failover. So it hands over in that way, if its successor could take writes that add data.
@@ -27,9 +27,9 @@
 #include <optional>
 
 #include "membership/membership.h"
-#include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/sets/quorum_check.h"
 #include "server/cluster/sets/succession.h"
+#include "server/cluster/shipping/driver.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 
@@ -42,7 +42,7 @@ class DiskWatch {
   static constexpr TimeMs kQuickerFactor = 4;
 
   /// `replication` is stopped before this goes. `succession` outlives this.
-  DiskWatch(ReplicationDriver& replication, Succession& succession)
+  DiskWatch(shipping::Driver& replication, Succession& succession)
       : replication_(replication), succession_(succession), quorum_check_(replication) {}
 
   struct Duties {
@@ -57,7 +57,7 @@ class DiskWatch {
   TimeMs next_deadline() const { return look_at_; }
 
  private:
-  /// A request that the replicas sync the log.
+  /// A wait until the replicas have synced the log.
   struct Probe {
     TimeMs sent_at = 0;
     std::optional<bool> is_met = {};  // unset: it is under way
@@ -68,7 +68,7 @@ class DiskWatch {
                    TimeMs now);
   void hand_over_if_full(const Membership& membership, TimeMs node_timeout_ms, TimeMs now);
 
-  ReplicationDriver& replication_;
+  shipping::Driver& replication_;
   Succession& succession_;
   QuorumCheck quorum_check_;
   TimeMs look_at_ = UINT64_MAX;

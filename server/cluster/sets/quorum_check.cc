@@ -89,7 +89,7 @@ bool QuorumCheck::lacks_majority(const Membership& membership, bool hands_over,
   const bool has_lease = !lacks_shard && !is_unobserved;
   const TimeMs limit_ms = 2 * node_timeout_ms;
   if (wants_lease && !has_lease &&
-      !waits_for_copiers(membership, replication_.status(now), limit_ms)) {
+      !waits_for_copiers(membership, replication_.board().status(now), limit_ms)) {
     leaseless_since_ = leaseless_since_.value_or(now);
     return now >= *leaseless_since_ + limit_ms;
   }

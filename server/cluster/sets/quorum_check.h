@@ -18,7 +18,7 @@
 #include <optional>
 
 #include "membership/membership.h"
-#include "server/cluster/replication/replication_driver.h"
+#include "server/cluster/shipping/driver.h"
 
 namespace syntropy {
 
@@ -33,7 +33,7 @@ inline bool is_held_down(std::optional<TimeMs> since, TimeMs node_timeout_ms, Ti
 class QuorumCheck {
  public:
   /// `replication` outlives each call.
-  explicit QuorumCheck(ReplicationDriver& replication) : replication_(replication) {}
+  explicit QuorumCheck(shipping::Driver& replication) : replication_(replication) {}
 
   /// At each alarm of the loop. Returns whether the time is up. `hands_over`: the primary has given up
   /// its lease for a manual failover.
@@ -49,7 +49,7 @@ class QuorumCheck {
   void note_commits(TimeMs now);
   void pay_back_leaseless_time(TimeMs limit_ms, TimeMs now);
 
-  ReplicationDriver& replication_;
+  shipping::Driver& replication_;
   TimeMs ticked_at_ = 0;
   uint64_t committed_ = 0;    // LogProgress::committed at the last tick
   TimeMs progressed_at_ = 0;  // when that offset rose last, or no write waited

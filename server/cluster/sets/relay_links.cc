@@ -87,9 +87,9 @@ bool RelayLinks::review(const Membership& membership, TimeMs node_timeout_ms) {
   return std::exchange(upstream_, usable) != usable;
 }
 
-void RelayLinks::send_marks(const ReplicationLog& log, const ClusterGate& gate, bool is_shipping) {
+void RelayLinks::send_marks(const CommitLog& log, const ClusterGate& gate, bool is_shipping) {
   constexpr std::chrono::milliseconds kMaxReceiptWait{20};
-  if (!events_.received || !log.writer()) return;
+  if (!events_.received || log.state().role != LogRole::kLeader) return;
   const LogPosition position = log.position();
   if (position.history.empty()) return;
   if (is_shipping) {

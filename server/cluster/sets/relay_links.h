@@ -23,7 +23,7 @@
 #include "rpc/transport.h"
 #include "server/cluster/sets/direct_link.h"
 #include "server/cluster/sets/leader_mark.h"
-#include "storage/log/replication_log.h"
+#include "storage/engine/commit_log.h"
 
 namespace syntropy {
 
@@ -60,7 +60,7 @@ class RelayLinks {
   void note_message(const NodeId& from);
   /// Sends this node's LeaderMark to the members whose last one doesn't cover what replicas may have.
   /// `is_shipping`: the log is about to go to a replica, so this waits up to 20 ms for receipts.
-  void send_marks(const ReplicationLog& log, const ClusterGate& gate, bool is_shipping);
+  void send_marks(const CommitLog& log, const ClusterGate& gate, bool is_shipping);
   Marker& marker() { return marker_; }
 
   /// After the loop has ended, from any thread: ends the links that the transport has released.

@@ -14,5 +14,5 @@ syntropy_library(
           replica_link.cc
           row_tail.cc
           status_board.cc
-  LINK syntropy_replication syntropy_rpc fmt::fmt)
+  LINK syntropy_replication syntropy_rpc syntropy_trees syntropy_upkeep fmt::fmt syntropy::xxhash)
 syntropy_lump(syntropy_shipping 16)

@@ -84,7 +84,7 @@ void Driver::lead(const Mandate& mandate, HlcStamp known_clock) {
 
 void Driver::follow(const NodeId& primary) {
   leave_role();
-  replica_.emplace(store_, options_, random_, promise_);
+  replica_.emplace(store_, options_, random_, promise_, /*has_primary=*/static_cast<bool>(primary));
   upstream_node_ = primary;
   pump();
 }
@@ -112,7 +112,8 @@ void Driver::leave_role() {
     // A callback has ended the role, and these waits had their outcomes behind its own.
     for (const auto& [token, done] : std::exchange(waits_, {})) done(false, 0);
   }
-  assert(!primary_ && !replica_);
+  // A callback has begun a role, which the caller of this function overrules.
+  if (primary_ || replica_) leave_role();
 }
 
 bool Driver::settled() const {
@@ -196,6 +197,12 @@ void Driver::drop(const NodeId& node) {
   pump();
 }
 
+void Driver::distrust_store() {
+  if (!replica_) return;
+  replica_->distrust_store(transport_.now());
+  pump();
+}
+
 void Driver::close(StreamId stream) {
   auto closing = downstreams_.extract(stream);
   if (!closing) return;
@@ -259,6 +266,7 @@ void Driver::carry_out(Primary::Ready ready, TimeMs now) {
     is_shipping = is_shipping || !link.work.send.empty();
     if (!link.uses_snapshot) release_snapshot(replica);
     if (link.work.job) run(link.link, replica, std::move(*link.work.job));
+    if (link.work.fingerprint) take_fingerprint(link.link);
     for (const std::string& note : link.work.notes) {
       if (std::exchange(last_notes_[link.node], note) != note)
         events_.note(fmt::format("replica {} {}", events_.name(link.node), note));
@@ -289,6 +297,7 @@ void Driver::carry_out(Replica::Ready ready, TimeMs now) {
   } else if (replica_->state() == Replica::State::kFollowing) {
     awaits_commit_of_snapshot_ = false;
   }
+  if (ready.has_failed_check) ++totals_.failed_checks;
   if (ready.disconnect) upstream_.close();
   if (ready.connect) {
     upstream_.open(events_.locate(upstream_node_), kLogStream);
@@ -350,6 +359,13 @@ void Driver::run(StreamId stream, Downstream& replica, LinkJob job) {
       done(kept.ok() ? LinkJobOutcome(Parcel{Topic::kTail}) : LinkJobOutcome(kept));
     });
   }
+}
+
+void Driver::take_fingerprint(StreamId stream) {
+  const auto done = to_loop<Fingerprint>([this, stream](const Fingerprint& fingerprint, TimeMs) {
+    primary_->fingerprinted(stream, fingerprint);
+  });
+  work_.read([this, done] { done(store_.fingerprint()); });
 }
 
 // To drop the frozen records may take long, so a lane does it.
@@ -448,7 +464,9 @@ OwnReplication Driver::own() const {
   own.complete = !position.history.empty();
   if (own.complete) own.next_lineage = position.history.back().id;
   own.term = term_of(position);
-  own.owes = store_.state().is_installing;
+  // A salvage, or a move to another shard, leaves rows with an empty log that names no term.
+  const bool has_rows_without_log = own.complete && own.term == 0 && own.offset == 0;
+  own.owes = store_.state().is_installing || has_rows_without_log;
   return own;
 }
 

@@ -15,7 +15,7 @@
 //   2. Each callback of a wait is called once, unless the driver is destroyed first.
 //
 // Thread safety: the loop's, but for what says otherwise. Events and callbacks come on the loop, and may call the
-// driver. But while a change of roles calls them, they must not begin another role.
+// driver.
 #pragma once
 
 #include <atomic>
@@ -88,6 +88,7 @@ class Driver final : private LogListener {
 
   /// `known_clock`: MemberStore::lead(). A store with a part of a snapshot leads only in a reset.
   void lead(const Mandate& mandate, HlcStamp known_clock);
+  /// With no node, the store only becomes a follower: a witness ships no log and gets none.
   void follow(const NodeId& primary);
   /// The node ships nothing and follows nobody. Its store keeps its role.
   void stop();
@@ -109,8 +110,13 @@ class Driver final : private LogListener {
   void on_closed(StreamId stream);
   /// A message of kWitnessAckType. kCorruption: it is ill-formed.
   Status on_witness_ack(const NodeId& from, std::string_view payload);
+  /// This node is its set's witness, and has acknowledged a mark. That stands for its link in the status.
+  void note_witness_mark() { board_.note_witness_mark(transport_.now()); }
   /// Ends the stream with that node.
   void drop(const NodeId& node);
+
+  /// Replica::distrust_store(). Nothing happens in another role.
+  void distrust_store();
 
   /// Does what is due. To be called at next_deadline().
   void tick() { pump(); }
@@ -163,6 +169,7 @@ class Driver final : private LogListener {
   void promote(const LineageId& lineage);
   void run(StreamId stream, Downstream& replica, LinkJob job);
   void run(ReplicaJob job);
+  void take_fingerprint(StreamId stream);
   void release_snapshot(Downstream& replica);
   void close(StreamId stream);
   void tell(const std::vector<AckTracker::Outcome>& outcomes);

@@ -26,7 +26,7 @@ namespace syntropy::shipping {
 
 enum class SnapshotReason : uint8_t {
   kInstalling,       // an earlier snapshot has replaced a part of the replica's records
-  kUnusableLog,      // a commit was refused, or one of the two logs could not be read
+  kUnusableLog,      // a commit was refused, a log could not be read, or the records are wrong
   kNoSharedLineage,  // so it is with an empty replica
   kLogIsGone,        // the primary's log begins behind the common point
   kTailInTables,     // the common point is below LogState::min_truncation

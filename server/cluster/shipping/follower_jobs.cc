@@ -65,6 +65,10 @@ Result<JobOutcome> FollowerJobs::perform(const ResumeJob& job) {
 
 Result<JobOutcome> FollowerJobs::perform(const AbandonJob&) { return JobOutcome{.is_done = true}; }
 
+Result<JobOutcome> FollowerJobs::perform(const FingerprintJob&) {
+  return JobOutcome{.fingerprint = store_.fingerprint()};
+}
+
 Result<JobOutcome> FollowerJobs::compared(Result<SnapshotInstaller::Step> step) {
   if (!step.ok()) return step.status();
   if (step->is_done && tail_) {

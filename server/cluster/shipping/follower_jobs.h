@@ -30,6 +30,7 @@ class FollowerJobs {
   Result<JobOutcome> perform(const InstallJob& job);
   Result<JobOutcome> perform(const ResumeJob& job);
   Result<JobOutcome> perform(const AbandonJob& job);
+  Result<JobOutcome> perform(const FingerprintJob& job);
 
   Result<JobOutcome> compared(Result<SnapshotInstaller::Step> step);
   Result<JobOutcome> send_batch();

@@ -1,12 +1,20 @@
 #include "server/cluster/shipping/keyspace_store.h"
 
+#include <xxhash.h>
+
+#include <algorithm>
+#include <array>
+#include <vector>
+
 #include "server/cluster/replication/tail/tail_keeper.h"
 #include "server/cluster/replication/tail/tail_verdict.h"
 #include "server/cluster/shipping/changed_keys.h"
 #include "server/cluster/shipping/row_tail.h"
+#include "storage/base/coding.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/upkeep/derived_records.h"
 
 namespace syntropy::shipping {
 namespace {
@@ -29,7 +37,84 @@ bool is_lost_log(const Status& status) {
   return status.is(StatusCode::kNotFound) || status.is(StatusCode::kCorruption);
 }
 
+// The engine's own records, what says which version has opened the store, and the bound that keeps its clock from
+// going back.
+bool outlasts_rows(std::string_view key) {
+  static const std::array kKept{clock_record_key(), format_level_record_key(), home_record_key()};
+  return is_engine_record(key) || std::ranges::contains(kKept, key);
+}
+
+// The store is installing.
+Status erase_records(MemberKeyspace& member, Engine& engine) {
+  constexpr size_t kKeysPerWrite = 1000;
+  std::vector<std::string> keys;
+  const auto write = [&] {
+    std::vector<TableRecord> erasures;
+    erasures.reserve(keys.size());
+    for (const std::string& key : keys) erasures.push_back({key, std::nullopt});
+    const Status written = erasures.empty() ? Status() : member.write_to_tables(erasures);
+    keys.clear();
+    return written;
+  };
+  const Status walked = walk_records(engine, {}, {}, [&](std::string_view key, std::string_view) {
+    if (!outlasts_rows(key)) keys.emplace_back(key);
+    return keys.size() < kKeysPerWrite ? Status() : write();
+  });
+  return walked.ok() ? write() : walked;
+}
+
 }  // namespace
+
+Status KeyspaceStore::lead(const LineageId& id, HlcStamp known_clock) {
+  if (Status forgotten = forget_log_if_due(); !forgotten.ok()) return forgotten;
+  if (!state().is_installing) return member_.lead(id, known_clock);
+  // The counts and indexes are partly those of a snapshot, and partly older.
+  return member_.lead(id, known_clock, [this] {
+    const uint64_t wall_ms = keyspace_.clock().wall_ms();
+    return make_derived_records(engine(), wall_ms, HlcOptions().max_drift_ms, {}).status();
+  });
+}
+
+Status KeyspaceStore::follow() {
+  const Status follows = member_.follow();
+  return follows.ok() ? forget_log_if_due() : follows;
+}
+
+void KeyspaceStore::forget_log(std::optional<LineageId> lineage_of_rows) {
+  // Rows that were to go are still nobody's.
+  const bool drops_rows = forgetting_ && !forgetting_->lineage_of_rows;
+  forgetting_ = Forgetting{drops_rows ? std::nullopt : lineage_of_rows};
+}
+
+// It is the install of a snapshot that has no log. After a crash within it, the node asks for it again.
+Status KeyspaceStore::forget_log_if_due() {
+  if (!forgetting_) return {};
+  const std::optional<LineageId>& lineage = forgetting_->lineage_of_rows;
+  Status done = member_.follow();
+  if (done.ok() && lineage && !state().is_installing) done = member_.apply_uncommitted();
+  if (done.ok()) done = member_.begin_install();
+  if (!done.ok()) return done;
+  if (trees_ != nullptr) trees_->begin_install();
+  if (!lineage) done = erase_records(member_, engine());
+  if (done.ok()) done = member_.finish_install(lineage ? History{{*lineage, 0}} : History(), 0);
+  if (done.ok()) forgetting_.reset();
+  return done;
+}
+
+Fingerprint KeyspaceStore::fingerprint() {
+  Fingerprint fingerprint;
+  if (trees_ == nullptr) return fingerprint;
+  const Result<RowTrees::Frozen> frozen =
+      trees_->freeze(SlotRanges::all(), [&] { fingerprint.offset = log().state().applied; });
+  if (!frozen.ok()) return fingerprint;
+  const Summary root = frozen->tree->root(SlotRanges::all());
+  std::string sums;
+  put_fixed64_le(&sums, root.rows);
+  put_fixed64_le(&sums, root.check);
+  for (const uint64_t sum : frozen->index_sums) put_fixed64_le(&sums, sum);
+  fingerprint.sum = XXH3_64bits(sums.data(), sums.size());
+  return fingerprint;
+}
 
 Result<std::unique_ptr<Tail>> KeyspaceStore::open_tail(const History& primary,
                                                        std::optional<uint64_t> common) {
@@ -38,24 +123,22 @@ Result<std::unique_ptr<Tail>> KeyspaceStore::open_tail(const History& primary,
   if (own.is_installing) return std::unique_ptr<Tail>();
   const Result<LineageId> early = stored_early_reply_lineage(engine());
   if (!early.ok()) return early.status();
-  const bool is_salvaged = is_salvaged_();
-  const std::optional<TailVerdict> verdict = judge_tail(
+  const std::optional<TailFilter> verdict = judge_tail(
       {.position = log().position(), .committed = own.committed, .early_reply_lineage = *early},
       primary, common);
 
   // Without a shared lineage or a verdict, the primary has had all that was committed.
   Result<ChangedKeys> changed = keys_changed_from(log(), common.value_or(own.committed));
   if (!changed.ok() && !is_lost_log(changed.status())) return changed.status();
-  if (!changed.ok() || (!common && (verdict || is_salvaged))) {
+  if (!changed.ok() || (!common && verdict)) {
     if (Status shown = member_.apply_uncommitted(); !shown.ok() && !is_lost_log(shown))
       return shown;
     if (!common && !may_have_rows(engine())) return std::unique_ptr<Tail>();
     return std::unique_ptr<Tail>(
-        std::make_unique<RowTail>(keyspace_, verdict.value_or(TailVerdict()).filter));
+        std::make_unique<RowTail>(keyspace_, verdict.value_or(TailFilter())));
   }
 
-  const bool may_be_acknowledged =
-      verdict || is_salvaged || changed->contains(early_reply_record_key());
+  const bool may_be_acknowledged = verdict || changed->contains(early_reply_record_key());
   if (!may_be_acknowledged) {
     // The node that has sent such an entry was told that it is stored, and has dropped its rows.
     std::erase_if(*changed, [](const auto& change) {
@@ -64,7 +147,7 @@ Result<std::unique_ptr<Tail>> KeyspaceStore::open_tail(const History& primary,
   }
   if (changed->empty()) return std::unique_ptr<Tail>();
   if (Status shown = member_.apply_uncommitted(); !shown.ok()) return shown;
-  const bool is_rollback = verdict && verdict->filter.is_rollback;
+  const bool is_rollback = verdict && verdict->is_rollback;
   return std::unique_ptr<Tail>(
       std::make_unique<RowTail>(keyspace_, is_rollback, *std::move(changed)));
 }
@@ -72,9 +155,7 @@ Result<std::unique_ptr<Tail>> KeyspaceStore::open_tail(const History& primary,
 Status KeyspaceStore::set_aside(std::string_view batch) {
   // A follower has other rows than its primary, so it can't tell what the shard lacks.
   if (keyspace_.is_follower()) return Status::unavailable("this node is not a primary");
-  if (!is_tail_request(batch)) return Status::corruption("the bytes are no rows to set aside");
-  const Result<bool> written = write_tail_batch(keyspace_, batch);
-  if (!written.ok()) return written.status();
+  if (Status written = write_tail_batch(keyspace_, batch); !written.ok()) return written;
   // Also without new entries: the replica may send a batch again whose reply it has missed.
   return engine().sync();
 }

@@ -3,10 +3,10 @@
 // Thread safety: as MemberStore.
 #pragma once
 
-#include <functional>
-#include <utility>
+#include <optional>
 
 #include "server/cluster/shipping/member_store.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/keyspace/follow/member_keyspace.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -14,31 +14,43 @@ namespace syntropy::shipping {
 
 class KeyspaceStore final : public MemberStore {
  public:
-  /// `member` runs `keyspace`, and both outlive this. `is_salvaged` says whether the store may have forgotten how far
-  /// its log was committed. It is called on the lane of changes.
-  KeyspaceStore(Keyspace& keyspace, MemberKeyspace& member, std::function<bool()> is_salvaged)
-      : keyspace_(keyspace), member_(member), is_salvaged_(std::move(is_salvaged)) {}
+  /// `member` runs `keyspace`, `trees` are its, and all outlive this. A store without trees has no fingerprint.
+  KeyspaceStore(Keyspace& keyspace, MemberKeyspace& member, RowTrees* trees)
+      : keyspace_(keyspace), member_(member), trees_(trees) {}
+
+  /// The node has left its shard, so no other log may be compared with this one. The next lead() or follow() first gives
+  /// the log up, durably, and fails if it can't. With a lineage, which names no term, the rows stay until a primary
+  /// has set aside what it lacks of them. Without one they go.
+  void forget_log(std::optional<LineageId> lineage_of_rows);
 
   Engine& engine() const override { return keyspace_.engine(); }
   LogState state() const override { return member_.state(); }
-  Status lead(const LineageId& id, HlcStamp known_clock) override {
-    return member_.lead(id, known_clock);
-  }
-  Status follow() override { return member_.follow(); }
+  Status lead(const LineageId& id, HlcStamp known_clock) override;
+  Status follow() override;
   Result<CommitLog::Applied> apply(uint64_t max_bytes) override { return member_.apply(max_bytes); }
   Status truncate(uint64_t offset) override { return member_.truncate(offset); }
 
-  /// A client may rely on the tail if judge_tail() says so (server/cluster/replication/tail/tail_verdict.h), if the
-  /// store is salvaged, or if the tail has the first early reply of a lineage. Of any other tail, only the entries are
-  /// passed on that this store has set aside for another node.
+  /// Of the root of the trees, and of the sums over the indexes.
+  Fingerprint fingerprint() override;
+
+  /// A client may rely on the tail if judge_tail() says so (server/cluster/replication/tail/tail_verdict.h), or if the
+  /// tail has the first early reply of a lineage. Of any other tail, only the entries are passed on that this store has
+  /// set aside for another node.
   Result<std::unique_ptr<Tail>> open_tail(const History& primary,
                                           std::optional<uint64_t> common) override;
   Status set_aside(std::string_view batch) override;
 
  private:
+  struct Forgetting {
+    std::optional<LineageId> lineage_of_rows;
+  };
+
+  Status forget_log_if_due();
+
   Keyspace& keyspace_;
   MemberKeyspace& member_;
-  const std::function<bool()> is_salvaged_;
+  RowTrees* const trees_;
+  std::optional<Forgetting> forgetting_;  // from forget_log() until that is done
 };
 
 }  // namespace syntropy::shipping

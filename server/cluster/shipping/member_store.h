@@ -1,7 +1,7 @@
 // MemberStore: the store of a shard's member, as log shipping sees it. A node has a KeyspaceStore
 // (keyspace_store.h). The simulation has one on a bare engine.
 //
-// Thread safety: engine(), log() and state() from any thread; they wait for no disk. All else belongs to
+// Thread safety: engine(), log() and state() from any thread; they wait for no disk. fingerprint() from any lane. All else belongs to
 // the lane of changes (server/cluster/replication/store_work.h).
 #pragma once
 
@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "server/cluster/shipping/message.h"
 #include "storage/base/hlc.h"
 #include "storage/base/status.h"
 #include "storage/engine/commit_log.h"
@@ -48,6 +49,9 @@ class MemberStore {
   virtual Status follow() = 0;
   virtual Result<CommitLog::Applied> apply(uint64_t max_bytes) = 0;
   virtual Status truncate(uint64_t offset) = 0;
+
+  /// Of the records that readers see now. Two sound members have the same one at the same offset.
+  virtual Fingerprint fingerprint() = 0;
 
   /// On a follower whose log leaves that of the primary with this history at `common`. nullopt: they share no
   /// lineage. Returns null if no client can rely on the tail. Otherwise the store may show the tail to its readers

@@ -68,6 +68,15 @@ void put_fields(const Refused& refused, std::string* out) {
   out->append(refused.detail);
 }
 
+void put_fields(const CheckRequest&, std::string*) {}
+
+void put_fields(const Fingerprint& fingerprint, std::string* out) {
+  put_varint64(out, fingerprint.offset);
+  if (fingerprint.sum) put_fixed64_le(out, *fingerprint.sum);
+}
+
+void put_fields(const CheckPassed&, std::string*) {}
+
 bool read_offset(ByteReader& reader, uint64_t* offset) {
   return reader.read_varint64(offset) && *offset <= kMaxOffset;
 }
@@ -146,6 +155,16 @@ bool read_fields(ByteReader& reader, Refused* refused) {
   refused->detail = reader.rest();
   return true;
 }
+
+bool read_fields(ByteReader& reader, CheckRequest*) { return reader.at_end(); }
+
+bool read_fields(ByteReader& reader, Fingerprint* fingerprint) {
+  if (!read_offset(reader, &fingerprint->offset)) return false;
+  return reader.at_end() ||
+         (reader.read_fixed64_le(&fingerprint->sum.emplace()) && reader.at_end());
+}
+
+bool read_fields(ByteReader& reader, CheckPassed*) { return reader.at_end(); }
 
 template <class Kind>
 std::optional<Message> read_message(std::string_view payload) {

@@ -9,6 +9,9 @@
 //   FollowRequest ------------------------->                  its log is now a synced prefix of the primary's
 //           <-------------------------------  Append ...
 //   AppendAck ... ------------------------->
+//   CheckRequest -------------------------->                  now and then: are the rows equal? (root_check.h)
+//           <-------------------------------  Fingerprint
+//   CheckPassed --------------------------->
 //
 // A stream loses nothing and keeps its order, so nothing is sent twice. After any fault the replica opens a new
 // stream, and both begin again from what their stores hold. A side that has been quiet sends a Heartbeat. The
@@ -25,6 +28,9 @@
 //   AppendAck       := taken:varint synced:varint promise
 //   Heartbeat       := (nothing)
 //   Refused         := reason:u8 detail:rest
+//   CheckRequest    := (nothing)
+//   Fingerprint     := offset:varint sum:u64?
+//   CheckPassed     := (nothing)
 //   position        := offset:varint history                  (storage/engine/lineage.h)
 //   promise         := term:varint recovering:u8
 //
@@ -34,6 +40,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -130,8 +137,26 @@ struct Refused {
   bool operator==(const Refused&) const = default;
 };
 
+struct CheckRequest {
+  bool operator==(const CheckRequest&) const = default;
+};
+
+/// Stands for the records of a store whose log is applied up to `offset`.
+struct Fingerprint {
+  uint64_t offset = 0;
+  std::optional<uint64_t> sum =
+      {};  // unset: the store can't tell now, as while its trees are rebuilt
+
+  bool operator==(const Fingerprint&) const = default;
+};
+
+/// The replica has had the primary's last Fingerprint at its offset.
+struct CheckPassed {
+  bool operator==(const CheckPassed&) const = default;
+};
+
 using Message = std::variant<LogOffer, SnapshotRequest, SnapshotOffer, Piece, FollowRequest, Append,
-                             AppendAck, Heartbeat, Refused>;
+                             AppendAck, Heartbeat, Refused, CheckRequest, Fingerprint, CheckPassed>;
 
 ReplicationFrame encode_frame(const Message& message);
 /// kCorruption: the type is unknown, the bytes are ill-formed, or the offsets contradict each other.

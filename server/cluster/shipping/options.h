@@ -41,6 +41,8 @@ struct Options {
   TimeMs snapshot_commit_timeout_ms = 1000;
   TimeMs heartbeat_ms = 1000;  // repl-ping-replica-period
   TimeMs timeout_ms = 60'000;  // repl-timeout: the silence that ends a conversation
+  /// anti-entropy-interval: how often a replica checks that it has its primary's rows. 0: never.
+  TimeMs check_interval_ms = 0;
   /// After a failed change of roles, sync or replay.
   TimeMs retry_ms = 500;
   /// Before a replica connects again. The pause doubles, and each one is drawn from its upper half.

@@ -97,11 +97,15 @@ void Primary::finished(LinkId link, LinkJobOutcome outcome, TimeMs now) {
     at->second.finished(std::move(outcome), now);
 }
 
+void Primary::fingerprinted(LinkId link, const Fingerprint& fingerprint) {
+  if (const auto at = links_.find(link); at != links_.end()) at->second.fingerprinted(fingerprint);
+}
+
 void Primary::serve_links(const LogState& log, TimeMs now) {
   std::vector<LinkId> ended;
   for (auto& [id, link] : links_) {
     ReplicaLink::Ready work = link.take_ready(log, now);
-    if (!work.send.empty() || work.job || !work.notes.empty())
+    if (!work.send.empty() || work.job || work.fingerprint || !work.notes.empty())
       ready_.links.push_back({id, link.node(), std::move(work), link.uses_snapshot()});
     if (link.state() == ReplicaLink::State::kRefused) acks_.remove(id);
     if (link.has_ended(now)) ended.push_back(id);

@@ -77,10 +77,11 @@ class Primary {
 
   /// A replica has opened a stream, which replaces its earlier one. `refusal`: why it isn't served; empty: it is.
   void connected(LinkId link, const NodeId& node, std::string refusal, TimeMs now);
-  // These three ignore a link that they don't know.
+  // These four ignore a link that they don't know.
   void disconnected(LinkId link);
   void step(LinkId link, const Message& message, TimeMs now);
   void finished(LinkId link, LinkJobOutcome outcome, TimeMs now);
+  void fingerprinted(LinkId link, const Fingerprint& fingerprint);
   /// Ends the link with that node, if there is one.
   void drop(const NodeId& node);
 

@@ -14,17 +14,11 @@
 #include <deque>
 #include <vector>
 
+#include "server/cluster/replication/readability.h"
 #include "server/cluster/shipping/options.h"
 #include "storage/engine/commit_log.h"
 
 namespace syntropy::shipping {
-
-/// What a read at a replica would see.
-enum class Readability : uint8_t {
-  kCurrent,      // only committed writes, and all that the replica had acknowledged
-  kBehind,       // only committed writes, but not all of those
-  kUncommitted,  // writes that may be taken back, or a part of a snapshot
-};
 
 /// Of a read that needs the log up to `offset`.
 Readability readability_of(const LogState& state, uint64_t offset);

@@ -219,6 +219,43 @@ void Replica::acknowledge() {
   ready_.send.emplace_back(ack);
 }
 
+// --- equal rows ----------------------------------------------------------------------------------
+
+void Replica::ask_for_check(TimeMs now) {
+  talk_.check.tick(now);
+  if (options_.check_interval_ms == 0 || !talk_.has_caught_up || !talk_.check.is_due(now)) return;
+  // A fingerprint holds this replica's appends up, so the replicas of a shard should not make theirs together.
+  const TimeMs interval_ms = options_.check_interval_ms;
+  talk_.check.ask(now + options_.read_timeout_ms,
+                  now + interval_ms - random_.below(interval_ms / 4 + 1));
+  ready_.send.emplace_back(CheckRequest{});
+}
+
+void Replica::on(const Fingerprint& theirs, TimeMs now) {
+  if (state_ != State::kFollowing || !talk_.check.take(theirs)) fail(kPrimaryOutOfPlace, now);
+}
+
+void Replica::checked(const Fingerprint& own, TimeMs now) {
+  switch (talk_.check.finish(own)) {
+    case RootCheck::Verdict::kUnknown:
+      return;
+    case RootCheck::Verdict::kEqual:
+      ready_.send.emplace_back(CheckPassed{});
+      return;
+    case RootCheck::Verdict::kDifferent:
+      ready_.has_failed_check = has_unusable_log_ = true;
+      return fail(
+          fmt::format("this replica's rows differ from the primary's at offset {}", own.offset),
+          now);
+  }
+}
+
+void Replica::distrust_store(TimeMs now) {
+  has_unusable_log_ = true;
+  if (is_connected() && talk_.plan.action != FollowPlan::Action::kInstall)
+    fail("this replica's files are damaged", now);
+}
+
 // --- jobs ----------------------------------------------------------------------------------------
 
 void Replica::finished(const JobOutcome& outcome, TimeMs now) {
@@ -230,7 +267,7 @@ void Replica::finished(const JobOutcome& outcome, TimeMs now) {
   if (!outcome.status.ok()) return job_failed(kind, outcome.status, now);
   switch (kind) {
     case JobKind::kDemote:
-      state_ = State::kBackingOff;
+      state_ = has_primary_ ? State::kBackingOff : State::kStandingBy;
       ready_.is_demoted = true;
       return;
     case JobKind::kAppend:
@@ -241,6 +278,8 @@ void Replica::finished(const JobOutcome& outcome, TimeMs now) {
       return enter(State::kSyncing, AppendJob{});
     case JobKind::kExchange:
       return exchanged(outcome);
+    case JobKind::kFingerprint:
+      return checked(outcome.fingerprint, now);
     case JobKind::kAbandon:
       return;
     case JobKind::kNone:
@@ -281,6 +320,7 @@ std::optional<ReplicaJob> Replica::next_job(TimeMs now) {
     case State::kDemoting:
       if (now < retry_at_) return std::nullopt;
       return begin(JobKind::kDemote, DemoteJob{});
+    case State::kStandingBy:
     case State::kAwaitingSnapshot:
       return std::nullopt;
     case State::kSettingAside:
@@ -303,9 +343,12 @@ std::optional<ReplicaJob> Replica::next_job(TimeMs now) {
   if (std::exchange(has_exchange_, false)) return begin(JobKind::kAbandon, AbandonJob{});
   const LogState log = store_.state();
   const bool has_append = talk_.commits.has_commit();
-  if (replay_.is_due(log, has_append, now))
-    return begin(JobKind::kReplay, ReplayJob{options_.replay_bytes});
-  if (!has_append || replay_.delays_append(log)) return std::nullopt;
+  if (talk_.check.has_reached(log.applied)) return begin(JobKind::kFingerprint, FingerprintJob{});
+  // While a check holds the replay, no append waits for the replay.
+  const uint64_t batch_bytes = talk_.check.limit(log.applied, options_.replay_bytes);
+  if (batch_bytes != 0 && replay_.is_due(log, has_append, now))
+    return begin(JobKind::kReplay, ReplayJob{batch_bytes});
+  if (!has_append || (batch_bytes != 0 && replay_.delays_append(log))) return std::nullopt;
   return begin(JobKind::kAppend, AppendJob{talk_.commits.take_commits()});
 }
 
@@ -318,6 +361,7 @@ Replica::Ready Replica::take_ready(TimeMs now) {
     state_ = State::kConnecting;
     ready_.connect = true;
   }
+  if (state_ == State::kFollowing) ask_for_check(now);
   if (job_ == JobKind::kNone) {
     if (state_ == State::kAwaitingOffer && talk_.offer && !has_exchange_) make_plan(now);
     ready_.job = next_job(now);
@@ -344,7 +388,10 @@ TimeMs Replica::next_deadline() const {
   const bool is_idle = job_ == JobKind::kNone;
   if (state_ == State::kBackingOff || (state_ == State::kDemoting && is_idle))
     deadline = std::min(deadline, retry_at_);
-  if (is_idle && may_replay()) deadline = std::min(deadline, replay_.next_batch_at());
+  if (is_idle && may_replay() && !talk_.check.holds_replay())
+    deadline = std::min(deadline, replay_.next_batch_at());
+  if (options_.check_interval_ms != 0 && talk_.has_caught_up)
+    deadline = std::min(deadline, talk_.check.next_deadline());
   if (!is_connected()) return deadline;
   return std::min(
       {deadline, heard_at_ + options_.timeout_ms, talk_.sent_at + options_.heartbeat_ms});
@@ -355,6 +402,7 @@ ReplicationStatus::Link Replica::link_status(TimeMs now) const {
   ReplicationStatus::Link link;
   switch (state_) {
     case State::kDemoting:
+    case State::kStandingBy:
     case State::kBackingOff:
       link.state = Shown::kConnect;
       break;

@@ -34,6 +34,7 @@
 #include "server/cluster/shipping/options.h"
 #include "server/cluster/shipping/pieces.h"
 #include "server/cluster/shipping/replay_schedule.h"
+#include "server/cluster/shipping/root_check.h"
 #include "storage/base/random.h"
 
 namespace syntropy::shipping {
@@ -66,13 +67,16 @@ struct ResumeJob {
 };
 /// Gives the exchange up.
 struct AbandonJob {};
+/// MemberStore::fingerprint().
+struct FingerprintJob {};
 
 using ReplicaJob = std::variant<DemoteJob, AppendJob, ReplayJob, TruncateJob, SetAsideJob,
-                                InstallJob, ResumeJob, AbandonJob>;
+                                InstallJob, ResumeJob, AbandonJob, FingerprintJob>;
 
 struct JobOutcome {
   Status status = {};
-  bool has_no_room = false;  // of a ReplayJob: CommitLog::Applied::kNoRoom
+  bool has_no_room = false;      // of a ReplayJob: CommitLog::Applied::kNoRoom
+  Fingerprint fingerprint = {};  // of a FingerprintJob
   // Of the steps of an exchange, as SnapshotInstaller::Step.
   std::vector<Parcel> requests = {};
   bool is_busy = false;
@@ -85,6 +89,7 @@ class Replica {
   /// The picture above says what moves it on.
   enum class State : uint8_t {
     kDemoting,
+    kStandingBy,  // it has no primary, for good
     kBackingOff,
     kConnecting,
     kAwaitingOffer,
@@ -104,12 +109,20 @@ class Replica {
     std::vector<Message> send = {};
     std::optional<ReplicaJob> job = {};   // finished() follows
     std::vector<Readability> reads = {};  // one for each await_read(), in the order of those calls
+    bool has_failed_check = false;        // its rows differ from the primary's
     std::vector<std::string> notes = {};  // for the log of the node
   };
 
-  /// The references outlive this. `options` may change between calls. `promise` is stored.
-  Replica(MemberStore& store, const Options& options, Random& random, const Promise& promise)
-      : store_(store), options_(options), random_(random), promise_(promise), replay_(options) {}
+  /// The references outlive this. `options` may change between calls. `promise` is stored. Without a primary it only
+  /// demotes the store.
+  Replica(MemberStore& store, const Options& options, Random& random, const Promise& promise,
+          bool has_primary = true)
+      : store_(store),
+        options_(options),
+        random_(random),
+        has_primary_(has_primary),
+        promise_(promise),
+        replay_(options) {}
 
   // take_ready() must follow each of these.
 
@@ -120,6 +133,9 @@ class Replica {
   void finished(const JobOutcome& outcome, TimeMs now);
   /// What the acknowledgements say from here on. It is stored.
   void set_promise(const Promise& promise) { promise_ = promise; }
+  /// The store's records can't be trusted, so the next conversation installs a snapshot. This one ends, unless it is at
+  /// that already.
+  void distrust_store(TimeMs now);
   /// A read waits for the replay of all that this replica has acknowledged, while there is hope of that.
   void await_read(TimeMs now) { replay_.add_read(store_.state(), now); }
 
@@ -135,7 +151,16 @@ class Replica {
 
  private:
   /// Of the job that is under way.
-  enum class JobKind : uint8_t { kNone, kDemote, kAppend, kReplay, kTruncate, kExchange, kAbandon };
+  enum class JobKind : uint8_t {
+    kNone,
+    kDemote,
+    kAppend,
+    kReplay,
+    kTruncate,
+    kExchange,
+    kAbandon,
+    kFingerprint
+  };
 
   /// What belongs to one stream.
   struct Conversation {
@@ -152,6 +177,7 @@ class Replica {
     AppendAck ack = {};  // without the promise: what there is to acknowledge
     AppendAck sent_ack = {};
     TimeMs sent_at = 0;
+    RootCheck check = {};
   };
 
   void on(const LogOffer& offer, TimeMs now);
@@ -159,6 +185,7 @@ class Replica {
   void on(const Piece& piece, TimeMs now);
   void on(const Append& append, TimeMs now);
   void on(const Refused& refused, TimeMs now);
+  void on(const Fingerprint& theirs, TimeMs now);
 
   void make_plan(TimeMs now);
   void set_tail_aside();
@@ -172,6 +199,8 @@ class Replica {
   void exchanged(const JobOutcome& outcome);
   std::optional<ReplicaJob> next_job(TimeMs now);
   void acknowledge();
+  void ask_for_check(TimeMs now);
+  void checked(const Fingerprint& own, TimeMs now);
 
   void fail(std::string reason, TimeMs now);
   void note(std::string text);
@@ -181,6 +210,7 @@ class Replica {
   MemberStore& store_;
   const Options& options_;
   Random& random_;
+  const bool has_primary_;
   Promise promise_;
   ReplaySchedule replay_;
   Ready ready_;

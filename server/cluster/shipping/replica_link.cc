@@ -210,6 +210,25 @@ void ReplicaLink::send_commit_point(const LogState& log, TimeMs now) {
   ready_.send.emplace_back(Append{sent_, log.end, log.committed});
 }
 
+// --- equal rows ----------------------------------------------------------------------------------
+
+// The fingerprint is no job of the link, because the log must go on meanwhile.
+void ReplicaLink::on(const CheckRequest&, TimeMs now) {
+  if (state_ != State::kStreaming || is_fingerprinting_) return refuse_out_of_place(now);
+  ready_.fingerprint = is_fingerprinting_ = true;
+}
+
+void ReplicaLink::fingerprinted(const Fingerprint& fingerprint) {
+  assert(is_fingerprinting_);
+  is_fingerprinting_ = false;
+  if (state_ == State::kStreaming) ready_.send.emplace_back(fingerprint);
+}
+
+void ReplicaLink::on(const CheckPassed&, TimeMs now) {
+  if (state_ != State::kStreaming) return refuse_out_of_place(now);
+  equal_at_ = now;
+}
+
 // --- results -------------------------------------------------------------------------------------
 
 ReplicaLink::Ready ReplicaLink::take_ready(const LogState& log, TimeMs now) {
@@ -249,7 +268,8 @@ ReplicationStatus::Replica ReplicaLink::status(TimeMs now) const {
   replica.id = node_;
   if (uses_snapshot()) replica.state = Shown::kSyncing;
   if (state_ == State::kStreaming) replica.state = Shown::kOnline;
-  replica.offset = replica.synced = ack_.synced;
+  replica.offset = ack_.synced;
+  if (equal_at_) replica.equal_ms = now - std::min(now, *equal_at_);
   replica.lag_ms = now - std::min(now, heard_at_);
   replica.caught_up = has_caught_up();
   return replica;

@@ -9,7 +9,7 @@
 // Invariants
 //   1. synced <= taken <= sent <= taken + window, and none of them falls.
 //   2. It offers a snapshot only after the primary has synced its log beyond that offset.
-//   3. At most one of its jobs is under way.
+//   3. At most one of its jobs is under way, and one fingerprint.
 //
 // Thread safety: one thread. No socket, thread, disk or clock inside.
 #pragma once
@@ -58,7 +58,8 @@ class ReplicaLink {
 
   struct Ready {
     std::vector<Message> send = {};
-    std::optional<LinkJob> job = {};      // finished() follows
+    std::optional<LinkJob> job = {};  // finished() follows
+    bool fingerprint = false;  // MemberStore::fingerprint() is wanted; fingerprinted() follows
     std::vector<std::string> notes = {};  // for the log of the node
   };
 
@@ -71,6 +72,7 @@ class ReplicaLink {
   void refuse(Refusal reason, std::string detail, TimeMs now);
   void step(const Message& message, TimeMs now);
   void finished(LinkJobOutcome outcome, TimeMs now);
+  void fingerprinted(const Fingerprint& fingerprint);
   /// `log` is the present state of the primary's log.
   Ready take_ready(const LogState& log, TimeMs now);
   TimeMs next_deadline() const;
@@ -103,6 +105,8 @@ class ReplicaLink {
   void on(const Piece& piece, TimeMs now);
   void on(const FollowRequest& request, TimeMs now);
   void on(const AppendAck& ack, TimeMs now);
+  void on(const CheckRequest& request, TimeMs now);
+  void on(const CheckPassed& passed, TimeMs now);
   void refuse_out_of_place(TimeMs now);
   void job_failed(const Status& status, TimeMs now);
   void answered(const Parcel& reply, TimeMs now);
@@ -139,6 +143,8 @@ class ReplicaLink {
   std::optional<uint64_t> sent_committed_;  // unset: no Append has been sent
   AppendAck ack_;                           // the latest
   TimeMs progress_until_ = 0;
+  bool is_fingerprinting_ = false;
+  std::optional<TimeMs> equal_at_;  // when the replica has passed a check last
 };
 
 }  // namespace syntropy::shipping

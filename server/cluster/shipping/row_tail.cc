@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "server/cluster/replication/row_steps.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part.h"
@@ -41,7 +40,7 @@ std::string tombstone_of(Version version) {
 
 RowTail::RowTail(Keyspace& keyspace, bool is_rollback, ChangedKeys changed)
     : keyspace_(keyspace),
-      filter_{.is_rollback = is_rollback, .floor = 0},
+      filter_{.is_rollback = is_rollback, .takes_only_news = false},
       is_in_log_(true),
       changed_(std::move(changed)) {}
 
@@ -53,10 +52,10 @@ void RowTail::add_difference(std::string_view row_key, bool is_here) {
 
 Result<std::optional<std::string>> RowTail::next_batch() {
   TailBatch batch{.filter = filter_};
-  if (!std::exchange(has_sent_flushes_, true) && filter_.past != SharedPast::kNothing) {
-    Result<std::string> flushes = flushes_of(keyspace_.coverage());
-    if (!flushes.ok()) return flushes.status();
-    batch.flushes = *std::move(flushes);
+  if (!std::exchange(has_sent_flushes_, true) && filter_.is_of_shard) {
+    std::vector<HlcStamp> stamps = keyspace_.coverage().flush_stamps;
+    while (!stamps.empty() && stamps.back() == 0) stamps.pop_back();
+    batch.flush_stamps = std::move(stamps);
   }
   // The keys of rows come before all others.
   const auto has_row = [this] { return !changed_.empty() && is_row_key(changed_.begin()->first); };
@@ -69,9 +68,9 @@ Result<std::optional<std::string>> RowTail::next_batch() {
     if (is_row) changed_.erase(changed_.begin());
     bytes += *added;
   }
-  if (batch.rows.empty() && batch.removals.empty() && batch.flushes.empty())
+  if (batch.rows.empty() && batch.removals.empty() && batch.flush_stamps.empty())
     return std::optional<std::string>();
-  return std::optional(encode_tail_request(batch));
+  return std::optional(encode_tail_batch(batch));
 }
 
 Result<size_t> RowTail::add_row(const std::string& row_key, uint64_t changed_ms,
@@ -83,7 +82,7 @@ Result<size_t> RowTail::add_row(const std::string& row_key, uint64_t changed_ms,
   if (!key.ok()) return size_t{0};
   if (!key->subkey.empty()) return add_removal(row_key, batch);
   if (!is_in_log_) return size_t{0};
-  // An erased row has no version. This one is above the filter's floor, and the same on each attempt.
+  // An erased row has no version. This one is the same on each attempt, so the entry is too.
   const Version erased = all_up_to(hlc_stamp(std::min(changed_ms, kHlcMaxMs), UINT16_MAX));
   return add_if_sound(row_key, tombstone_of(erased), &batch->rows);
 }
@@ -98,7 +97,7 @@ Result<size_t> RowTail::add_removal(const std::string& part_key, TailBatch* batc
   const std::optional<RowView> head =
       bytes->has_value() ? sound_row(head_key, **bytes) : std::nullopt;
   const bool is_of_tail =
-      head && head->kind == owner.kind && is_spread(*head) && head->version.stamp > filter_.floor;
+      head && head->kind == owner.kind && is_spread(*head) && !filter_.takes_only_news;
   return is_of_tail ? add_if_sound(part_key, tombstone_of(head->version), &batch->removals) : 0;
 }
 

@@ -15,6 +15,7 @@ void StatusBoard::publish(const Primary* primary, const Replica* replica, Term p
   status_.primary = replica != nullptr ? replica->link_status(now) : ReplicationStatus::Link();
   status_.full_syncs = totals.full_syncs;
   status_.partial_syncs = totals.partial_syncs;
+  status_.failed_checks = totals.failed_checks;
   status_.input_bytes = totals.input_bytes;
   status_.output_bytes = totals.output_bytes;
   if (primary == nullptr) return;
@@ -25,14 +26,28 @@ void StatusBoard::publish(const Primary* primary, const Replica* replica, Term p
   }
 }
 
+void StatusBoard::note_witness_mark(TimeMs now) {
+  const std::lock_guard lock(mutex_);
+  marked_at_ = now;
+}
+
 ReplicationStatus StatusBoard::status(TimeMs now) const {
   const std::lock_guard lock(mutex_);
   const uint64_t age_ms = now - std::min(now, published_at_);
   ReplicationStatus status = status_;
-  for (ReplicationStatus::Replica& replica : status.replicas) replica.lag_ms += age_ms;
+  for (ReplicationStatus::Replica& replica : status.replicas) {
+    replica.lag_ms += age_ms;
+    if (replica.equal_ms != UINT64_MAX) replica.equal_ms += age_ms;
+  }
   status.primary.idle_ms += age_ms;
   if (status.primary.state != ReplicationStatus::Link::State::kConnected)
     status.primary.down_ms += age_ms;
+  if (marked_at_) {
+    ReplicationStatus::Link& link = status.primary;
+    link.idle_ms = link.down_ms = now - std::min(now, *marked_at_);
+    if (link.idle_ms < WitnessFeed::kSilenceMs)
+      link.state = ReplicationStatus::Link::State::kConnected;
+  }
   return status;
 }
 

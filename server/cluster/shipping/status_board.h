@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "server/cluster/replication/replication_status.h"
@@ -20,6 +21,7 @@ class StatusBoard {
   struct Totals {
     uint64_t full_syncs = 0;
     uint64_t partial_syncs = 0;
+    uint64_t failed_checks = 0;
     uint64_t input_bytes = 0;
     uint64_t output_bytes = 0;
   };
@@ -27,6 +29,9 @@ class StatusBoard {
   /// Each core is null unless the node has that role. `promised` is the term that the node has promised.
   void publish(const Primary* primary, const Replica* replica, Term promised, const Totals& totals,
                TimeMs now);
+
+  /// A set's witness has no stream. It counts as connected while its primary's marks come.
+  void note_witness_mark(TimeMs now);
 
   /// Addresses and failing_over are the caller's to fill in.
   ReplicationStatus status(TimeMs now) const;
@@ -37,6 +42,7 @@ class StatusBoard {
   mutable std::mutex mutex_;  // guards all below
   ReplicationStatus status_;
   TimeMs published_at_ = 0;
+  std::optional<TimeMs> marked_at_;
   std::vector<uint64_t> good_lags_ms_;  // of the replicas that follow and don't lag
 };
 

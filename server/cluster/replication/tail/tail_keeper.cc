@@ -4,8 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "server/cluster/replication/row_steps.h"
-#include "server/cluster/replication/tail/known_commit.h"
 #include "storage/base/coding.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/tick.h"
@@ -19,21 +17,25 @@
 namespace syntropy {
 namespace {
 
-constexpr char kTailMessage = '\x84';
+bool read_tail_flag(ByteReader* reader, bool* flag) {
+  uint8_t byte = 0;
+  const bool is_read = reader->read_u8(&byte);
+  *flag = byte == 1;
+  return is_read && byte <= 1;
+}
 
-Result<TailBatch> decode_tail_request(std::string_view request) {
-  ByteReader reader(request.substr(1));
+Result<TailBatch> decode_tail_batch(std::string_view bytes) {
+  ByteReader reader(bytes);
   TailBatch batch;
-  uint8_t is_rollback = 0;
-  uint8_t past = 0;
-  if (!reader.read_u8(&is_rollback) || !reader.read_u8(&past) ||
-      past > std::to_underlying(SharedPast::kLog) || !reader.read_fixed64_le(&batch.filter.floor) ||
-      !decode_rows(&reader, &batch.rows) || !decode_rows(&reader, &batch.removals)) {
+  TailFilter& filter = batch.filter;
+  bool is_sound = read_tail_flag(&reader, &filter.is_rollback) &&
+                  read_tail_flag(&reader, &filter.takes_only_news) &&
+                  read_tail_flag(&reader, &filter.is_of_shard) &&
+                  decode_rows(&reader, &batch.rows) && decode_rows(&reader, &batch.removals);
+  while (is_sound && !reader.at_end())
+    is_sound = reader.read_fixed64_le(&batch.flush_stamps.emplace_back());
+  if (!is_sound)
     return Status::corruption("the rows that a replica has sent to be set aside are ill-formed");
-  }
-  batch.filter.is_rollback = is_rollback != 0;
-  batch.filter.past = static_cast<SharedPast>(past);
-  batch.flushes = reader.rest();
   return batch;
 }
 
@@ -58,7 +60,7 @@ class TailRowJudge {
     if (!own.ok()) return own.status();
     if (*own == sent.second) return false;
     // An entry that an operator has dropped here stays dropped.
-    const bool is_of_tail = *newest_stamp_of(row) > filter_.floor && !is_set_aside_row(sent.first);
+    const bool is_of_tail = !filter_.takes_only_news && !is_set_aside_row(sent.first);
     return is_of_tail ? true : is_news(sent.first, row, *own);
   }
 
@@ -79,7 +81,7 @@ class TailRowJudge {
     const RowKeyView key = *decode_row_key(row_key);
     const bool is_flushed =
         key.db < flush_stamps_.size() && row.version.stamp <= flush_stamps_[key.db];
-    if (is_flushed && filter_.past != SharedPast::kNothing) return false;
+    if (is_flushed && filter_.is_of_shard) return false;
     if (own.empty()) return is_missed(key, row);
     const Result<RowView> own_view = decode_row(own);
     if (!own_view.ok()) return own_view.status();
@@ -88,13 +90,10 @@ class TailRowJudge {
     return merged != own;
   }
 
-  // For a row that this node lacks: whether it lacks it without having deleted it.
+  // For a row that this node lacks: whether it may lack it without having deleted it. A deleted key leaves no trace.
   Result<bool> is_missed(const RowKeyView& key, const RowView& row) const {
     if (row.kind == RowKind::kTombstone) return false;
-    const bool is_part = !key.subkey.empty();
-    const HlcStamp purged = is_part ? keyspace_.purged_up_to() : keyspace_.purged_keys_up_to();
-    if (filter_.past == SharedPast::kLog && *newest_stamp_of(row) <= purged) return false;
-    if (!is_part) return true;
+    if (key.subkey.empty()) return true;
     const PartOwner owner = owner_of(key);
     const Result<std::string> first = own_row(owner.head_key());
     if (!first.ok()) return first.status();
@@ -133,7 +132,7 @@ Result<std::vector<EncodedRow>> take_lost_rows(Keyspace& keyspace, TailBatch& ba
 }
 
 // An entry that the replica has stays an entry of its own, so that an operator can read its rows.
-Status write_tail_entries(Keyspace& keyspace, std::vector<EncodedRow> rows, bool has_lost_flush,
+Status write_tail_entries(Keyspace& keyspace, std::vector<EncodedRow> rows, bool lacks_flush,
                           SetAsideKind kind) {
   Tick tick(keyspace);
   tick.begin_command(0, ReadTier::kDisk);
@@ -147,62 +146,40 @@ Status write_tail_entries(Keyspace& keyspace, std::vector<EncodedRow> rows, bool
     }
   }
   Status written = writes.empty() ? Status() : write_set_aside(tick, writes, kind);
-  if (written.ok() && has_lost_flush) written = write_set_aside(tick, {}, kind);
+  if (written.ok() && lacks_flush) written = write_set_aside(tick, {}, kind);
   return written.ok() ? tick.commit() : written;
 }
 
-Status set_tail_aside(Keyspace& keyspace, std::string_view request) {
-  if (Status writes = keyspace.replication_log()->check_writer(); !writes.ok()) return writes;
-  const Result<bool> has_written = write_tail_batch(keyspace, request);
-  Status done = has_written.status();
-  // The replica may send a batch again whose reply it has missed.
-  if (done.ok() && !*has_written) return keyspace.engine().sync();
-  // The replica removes its rows next, and the entries may not be on a majority yet. So if this node is
-  // replaced, it must pass them on.
-  if (done.ok()) done = store_entries_end(keyspace);
-  return done.ok() ? keyspace.engine().sync() : done;
+bool has_lost_flush(const std::vector<HlcStamp>& sent, const RowCoverage& own) {
+  for (size_t db = 0; db < std::min<size_t>(sent.size(), UINT16_MAX); ++db) {
+    if (sent[db] > own.flush_stamp(static_cast<uint16_t>(db))) return true;
+  }
+  return false;
 }
 
 }  // namespace
 
-Result<bool> write_tail_batch(Keyspace& keyspace, std::string_view request) {
-  Result<TailBatch> batch = decode_tail_request(request);
+Status write_tail_batch(Keyspace& keyspace, std::string_view bytes) {
+  Result<TailBatch> batch = decode_tail_batch(bytes);
   if (!batch.ok()) return batch.status();
   Result<std::vector<EncodedRow>> lost = take_lost_rows(keyspace, *batch);
   if (!lost.ok()) return lost.status();
-  const Result<std::string> own_flushes = flushes_of(keyspace.coverage());
-  if (!own_flushes.ok()) return own_flushes.status();
-  const Result<bool> has_lost_flush = has_later_flush(batch->flushes, *own_flushes);
-  if (!has_lost_flush.ok()) return has_lost_flush.status();
-  if (lost->empty() && !*has_lost_flush) return false;
+  const bool lacks_flush = has_lost_flush(batch->flush_stamps, keyspace.coverage());
+  if (lost->empty() && !lacks_flush) return {};
   const bool is_rollback = batch->filter.is_rollback;
-  const Status written =
-      write_tail_entries(keyspace, *std::move(lost), *has_lost_flush,
-                         is_rollback ? SetAsideKind::kRollback : SetAsideKind::kUnconfirmed);
-  if (!written.ok()) return written;
-  return true;
+  return write_tail_entries(keyspace, *std::move(lost), lacks_flush,
+                            is_rollback ? SetAsideKind::kRollback : SetAsideKind::kUnconfirmed);
 }
 
-std::string encode_tail_request(const TailBatch& batch) {
-  std::string request(1, kTailMessage);
-  request.push_back(batch.filter.is_rollback ? 1 : 0);
-  request.push_back(static_cast<char>(batch.filter.past));
-  put_fixed64_le(&request, batch.filter.floor);
-  encode_rows(batch.rows, &request);
-  encode_rows(batch.removals, &request);
-  return request.append(batch.flushes);
-}
-
-bool is_tail_request(std::string_view request) { return request.starts_with(kTailMessage); }
-
-std::string keep_tail(Keyspace& keyspace, std::string_view request) {
-  return kTailMessage + std::string(set_tail_aside(keyspace, request).message());
-}
-
-Status read_tail_reply(std::string_view reply) {
-  if (!reply.starts_with(kTailMessage))
-    return Status::corruption("the primary has not understood the rows that it should set aside");
-  return reply.size() == 1 ? Status() : Status::unavailable(std::string(reply.substr(1)));
+std::string encode_tail_batch(const TailBatch& batch) {
+  const TailFilter& filter = batch.filter;
+  std::string bytes;
+  for (const bool flag : {filter.is_rollback, filter.takes_only_news, filter.is_of_shard})
+    bytes.push_back(flag ? 1 : 0);
+  encode_rows(batch.rows, &bytes);
+  encode_rows(batch.removals, &bytes);
+  for (const HlcStamp stamp : batch.flush_stamps) put_fixed64_le(&bytes, stamp);
+  return bytes;
 }
 
 }  // namespace syntropy

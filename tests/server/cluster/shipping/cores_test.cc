@@ -248,6 +248,30 @@ TEST_F(ReplicaCore, ACommitThatReachesBeyondThePrimarysLogIsRefused) {
   expect_refused(append);
 }
 
+TEST_F(ReplicaCore, ACheckHoldsTheReplayAndComparesAtThePrimarysOffset) {
+  options_.check_interval_ms = 60'000;
+  const Fingerprint theirs = EngineStore(disk_.engine()).fingerprint();
+  write();
+  Append append = next_append();
+  append.committed = end();
+  tell(append);
+  now_ += options_.replay_delay_ms;
+  run();
+  EXPECT_EQ(store_.state().applied, 0U);
+
+  tell(Fingerprint{theirs.offset, *theirs.sum + 1});
+  now_ += options_.replay_delay_ms;
+  replica_.finished(jobs_.run(*replica_.take_ready(now_).job), now_);
+  EXPECT_EQ(store_.state().applied, theirs.offset);
+  const JobOutcome own = jobs_.run(*replica_.take_ready(now_).job);
+  EXPECT_EQ(own.fingerprint, theirs);
+  replica_.finished(own, now_);
+  EXPECT_TRUE(replica_.take_ready(now_).has_failed_check);
+  EXPECT_EQ(replica_.state(), Replica::State::kBackingOff);
+}
+
+TEST_F(ReplicaCore, AFingerprintWithoutARequestIsRefused) { expect_refused(Fingerprint{}); }
+
 TEST_F(ReplicaCore, AReplyWithoutARequestIsRefused) { expect_refused(Piece{}); }
 
 TEST_F(ReplicaCore, ASecondOfferIsRefused) { expect_refused(LogOffer{log().position(), 0}); }

@@ -142,6 +142,16 @@ Result<std::unique_ptr<Tail>> EngineStore::open_tail(const History& /*primary*/,
   return std::unique_ptr<Tail>(std::make_unique<KeyTail>(changed.ok(), std::move(keys)));
 }
 
+Fingerprint EngineStore::fingerprint() {
+  if (state().is_installing) return {};
+  std::string all;
+  for (const auto& [key, value] : records_of(engine_)) {
+    put_text(&all, key);
+    put_text(&all, value);
+  }
+  return {state().applied, std::hash<std::string>()(all)};
+}
+
 Status EngineStore::set_aside(std::string_view batch) {
   Status kept = engine_.health();
   ByteReader reader(batch);

@@ -30,6 +30,7 @@ class EngineStore final : public MemberStore {
   Status follow() override { return log().follow(); }
   Result<CommitLog::Applied> apply(uint64_t max_bytes) override { return log().apply(max_bytes); }
   Status truncate(uint64_t offset) override { return log().truncate(offset); }
+  Fingerprint fingerprint() override;
   /// The batches name the keys that the tail has put.
   Result<std::unique_ptr<Tail>> open_tail(const History& primary,
                                           std::optional<uint64_t> common) override;

@@ -27,8 +27,8 @@ class KeyspaceStoreTest : public ::testing::Test {
  protected:
   KeyspaceStoreTest() { lead(former_, 1); }
 
-  KeyspaceStore store_of(MemberNode& node) {
-    return {node.keyspace(), node.member(), [this] { return is_salvaged_; }};
+  static KeyspaceStore store_of(MemberNode& node) {
+    return {node.keyspace(), node.member(), nullptr};
   }
   void lead(MemberNode& node, Term term, bool is_reset = false) {
     ASSERT_TRUE(
@@ -98,7 +98,6 @@ class KeyspaceStoreTest : public ::testing::Test {
   SeededRandom random_{1};
   MemberNode former_{1};
   MemberNode successor_{2};
-  bool is_salvaged_ = false;
 };
 
 TEST_F(KeyspaceStoreTest, ATailOfWhichNoClientWasToldIsNotSetAside) {
@@ -157,12 +156,28 @@ TEST_F(KeyspaceStoreTest, ATailThatWasCommittedIsARollback) {
   EXPECT_THAT(entries_of(successor_).at(0).id, StartsWith("rollback-"));
 }
 
-TEST_F(KeyspaceStoreTest, ASalvagedStoreSetsEachTailAside) {
-  replicate({"SET", "a", "one"});
-  former_.ask({"SET", "a", "two"});
-  fail_over();
-  is_salvaged_ = true;
-  EXPECT_TRUE(hand_over());
+TEST_F(KeyspaceStoreTest, AStoreThatLeavesItsShardWithItsRowsHasItsNewsSetAside) {
+  lead(successor_, 1);
+  former_.ask({"SET", "only here", "kept"});
+  KeyspaceStore store = store_of(former_);
+  store.forget_log(LineageId::random(random_));
+  ASSERT_TRUE(store.follow().ok());
+  former_.restart(/*loses_power=*/true);
+  EXPECT_EQ(former_.state().end, 0U);
+  EXPECT_EQ(former_.ask({"GET", "only here"}), "$4\r\nkept\r\n");
+  const std::unique_ptr<Tail> tail = open_tail(former_, successor_);
+  ASSERT_NE(tail, nullptr);
+  EXPECT_FALSE(tail->is_in_log());
+}
+
+TEST_F(KeyspaceStoreTest, AStoreThatIsEmptiedLeadsWithNothingOfItsPast) {
+  former_.ask({"SET", "a", "one"});
+  KeyspaceStore store = store_of(former_);
+  store.forget_log(std::nullopt);
+  store.forget_log(LineageId::random(random_));
+  ASSERT_TRUE(store.lead(make_lineage({}, 1, false), 0).ok());
+  EXPECT_EQ(former_.ask({"DBSIZE"}), ":0\r\n");
+  EXPECT_EQ(former_.log().position().history, (History{{make_lineage({}, 1, false), 0}}));
 }
 
 TEST_F(KeyspaceStoreTest, ARemovedElementIsSetAsideAndItsNeighborsAreNot) {
@@ -229,8 +244,8 @@ TEST_F(KeyspaceStoreTest, WithoutASharedLineageAComparisonNamesTheRows) {
 }
 
 TEST_F(KeyspaceStoreTest, OnlyAPrimarySetsAsideAndOnlyABatch) {
-  EXPECT_TRUE(store_of(successor_).set_aside("\x84").is(StatusCode::kUnavailable));
-  for (const char* bytes : {"", "rows", "\x84"})
+  EXPECT_TRUE(store_of(successor_).set_aside("rows").is(StatusCode::kUnavailable));
+  for (const char* bytes : {"", "rows", "\x01\x01\x01"})
     EXPECT_TRUE(store_of(former_).set_aside(bytes).is(StatusCode::kCorruption));
 }
 

@@ -39,7 +39,10 @@ TEST(ShippingMessage, EachKindSurvivesEncoding) {
                                          Append{900, 1000, 800, "bytes"},
                                          AppendAck{1000, 900, {5, false}},
                                          Heartbeat{},
-                                         Refused{Refusal::kTimedOut, "why"}};
+                                         Refused{Refusal::kTimedOut, "why"},
+                                         CheckRequest{},
+                                         Fingerprint{1000, 7},
+                                         CheckPassed{}};
   ASSERT_EQ(messages.size(), std::variant_size_v<Message>);
   for (const Message& message : messages) {
     const ReplicationFrame frame = encode_frame(message);
@@ -63,7 +66,7 @@ TEST(ShippingMessage, OffsetsThatContradictEachOtherAreRefused) {
   for (const Message& message : messages)
     EXPECT_TRUE(decoding_of(message).is(StatusCode::kCorruption)) << message.index();
   EXPECT_FALSE(decode_message(15, "").ok());
-  EXPECT_FALSE(decode_message(25, "").ok());
+  EXPECT_FALSE(decode_message(28, "").ok());
 }
 
 TEST(ShippingMessage, ParcelsOfAnySizeArriveWholeAndInOrder) {

@@ -407,6 +407,29 @@ TEST_F(ShippingScene, AManualFailoverWaitsForTheWritesUnderWay) {
   EXPECT_EQ(shard.notes_with("truncates"), 0U);
 }
 
+TEST_F(ShippingScene, ChecksPassWhileWritesGoOn) {
+  ShardSetting setting;
+  setting.options.check_interval_ms = 40;
+  SimShard& shard = begin(setting);
+  for (int ms = 0; ms < 300; ++ms) {
+    write(0);
+    shard.run(1);
+  }
+  const ReplicationStatus status = shard[0].driver().board().status(shard.network().now());
+  for (const ReplicationStatus::Replica& replica : status.replicas)
+    EXPECT_LE(replica.equal_ms, 60U);
+  level();
+  EXPECT_EQ(installs(), 0U);
+}
+
+TEST_F(ShippingScene, AReplicaWhoseStoreIsDistrustedInstallsASnapshot) {
+  SimShard& shard = begin();
+  shard[1].process->drive([](Driver& driver) { driver.distrust_store(); });
+  commit(0);
+  level();
+  EXPECT_EQ(installs(), 1U);
+}
+
 TEST_F(ShippingScene, TheStatusFollowsTheLinks) {
   SimShard& shard = begin();
   const auto status_of = [&](size_t index) {

@@ -24,6 +24,7 @@ ShardSetting draw_setting(uint64_t seed) {
   options.message_bytes = size_t{100} << random.below(6);
   options.replay_bytes = uint64_t{128} << random.below(6);
   options.max_replay_lag_bytes = uint64_t{256} << random.below(8);
+  options.check_interval_ms = 100 * random.below(4);
   if (random.one_in(4)) options.hold_bytes = 8192;
   if (random.one_in(4)) options.snapshot_bytes_per_second = 200'000;
   return setting;
@@ -170,6 +171,7 @@ TEST(ShippingSimulation, NoFaultLosesOrShowsAWriteWrongly) {
     ASSERT_EQ(shard.violation(), "") << "seed " << seed;
     ASSERT_TRUE(run.recovers()) << "seed " << seed << " " << shard.violation();
     shard.check_end();
+    ASSERT_EQ(shard.notes_with("rows differ"), 0U) << "seed " << seed;
     ASSERT_EQ(shard.violation(), "") << "seed " << seed;
     acknowledged += shard.acknowledged();
     truncations += shard.notes_with("truncates its log");

@@ -21,7 +21,7 @@ class WholeStore : public ::testing::Test {
     const NodeId id;
     const std::string host;
     testing::SnapshotMember data;
-    KeyspaceStore store{data.keyspace(), data.member(), [] { return false; }};
+    KeyspaceStore store{data.keyspace(), data.member(), &data.trees()};
     std::optional<SimProcess> process;
   };
 
@@ -33,13 +33,14 @@ class WholeStore : public ::testing::Test {
     events.note = [this](const std::string& note) { notes_ += note + "\n"; };
     node.process.emplace(
         network_, node.data.engine(), pace_,
-        SimProcess::Setup{.id = node.id,
-                          .host = node.host,
-                          .options = {.window_bytes = 16384, .message_bytes = 4096},
-                          .events = std::move(events),
-                          .after_job = [] {},
-                          .store = &node.store,
-                          .snapshots = &node.data.snapshots()});
+        SimProcess::Setup{
+            .id = node.id,
+            .host = node.host,
+            .options = {.window_bytes = 16384, .message_bytes = 4096, .check_interval_ms = 20},
+            .events = std::move(events),
+            .after_job = [] {},
+            .store = &node.store,
+            .snapshots = &node.data.snapshots()});
   }
   void lead(Node& node, Term term) {
     if (!node.process) start(node);
@@ -62,6 +63,14 @@ class WholeStore : public ::testing::Test {
       return primary.process->driver().primary()->is_followed_by(replica.id) &&
              replica.store.state().applied == primary.store.state().end;
     })) << notes_;
+    const auto status_of = [this](Node& node) {
+      return node.process->driver().board().status(network_.now());
+    };
+    EXPECT_TRUE(run_until([&] {
+      const ReplicationStatus status = status_of(primary);
+      return !status.replicas.empty() && status.replicas.front().equal_ms == 0;
+    })) << notes_;
+    EXPECT_EQ(status_of(replica).failed_checks, 0U);
     expect_same_store(primary.data, replica.data);
   }
   static uint64_t rows_aside(Node& node) {
