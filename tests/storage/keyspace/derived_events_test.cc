@@ -39,7 +39,7 @@ class EventListener : public CommitListener {
 // a copy, and spreads the value. The store and its copy must both derive `expected`.
 void expect_events(const std::function<void(Tick&)>& make, const std::function<void(Tick&)>& change,
                    const EventNames& expected) {
-  MergingNode node(100, {}, /*replicated=*/false);
+  MergingNode node(100, {}, /*is_site=*/false);
   MergingNode copy(200);
   node.run(make);
   node.join_cluster();
@@ -81,7 +81,7 @@ TEST(SpreadingEvents, OfAHash) {
 }
 
 TEST(PartEvents, PartThatLeavesNoTombstoneIsRemovedToo) {
-  MergingNode node(100, {.elements = 4, .wide_elements = 0}, /*replicated=*/false);
+  MergingNode node(100, {.elements = 4, .wide_elements = 0}, /*is_site=*/false);
   const auto change = [&](const std::string& name, ElementChange::What what) {
     node.run([&](Tick& tick) {
       ElementChange element{.name = name, .what = what, .value = "value"};

@@ -459,7 +459,7 @@ TEST_F(PartsOfTwo, ALostPartIsNamedAndTheRecordsCanBeMadeAnew) {
 }
 
 TEST(Parts, ARepairBringsBackWhatAStoreWithoutPeersHasDeleted) {
-  MergingNode node(1000, kTiny, /*replicated=*/false);
+  MergingNode node(1000, kTiny, /*is_site=*/false);
   const Change all = node.run([](Tick& tick) { put_fields(tick, 0, 50); });
   node.run([](Tick& tick) { tick.erase(0, "k"); });
   node.run([&](Tick& tick) {

@@ -1,11 +1,11 @@
-// A writer that purges what it finds dead at random moments, and followers that apply its log late
-// or lose power: no live key is lost, and all end with the same rows, byte for byte. A failure
-// prints its seed.
+// A site that purges what it finds dead at random moments, and restarts: no live key is lost, and counts and
+// index agree with the rows. A failure prints its seed.
 #include <gtest/gtest.h>
 
 #include "storage/base/random.h"
 #include "storage/base/slot.h"
 #include "storage/merge/purge_scan.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/counter.h"
 #include "tests/storage/merge/purge_store.h"
 
@@ -16,32 +16,20 @@ using testing::PurgeStore;
 
 class PurgeRun {
  public:
-  explicit PurgeRun(uint64_t seed) : random_(seed) {
-    writer_.lead();
-    follower_.follow(writer_);
-  }
+  explicit PurgeRun(uint64_t seed) : random_(seed) {}
 
   void step() {
     const uint64_t ms = random_.below(40);
     writer_.clock.advance_ms(ms);
-    follower_.clock.advance_ms(ms);
-    switch (random_.below(12)) {
+    switch (random_.below(9)) {
       case 0:
-        return follower_.pull(writer_);
-      case 1:
         return scan_some();
-      case 2:
+      case 1:
         return purge_found();
+      case 2:
+        return writer_.open();
       case 3:
-        ASSERT_TRUE(follower_.engine().sync().ok());
-        return;
-      case 4:
-        follower_.lose_power();
-        return follower_.follow(writer_);
-      case 5:
         return writer_.check();
-      case 6:
-        return follower_.check();
       default:
         ASSERT_TRUE(writer_
                         .run([this](Tick& tick) {
@@ -54,18 +42,14 @@ class PurgeRun {
   void finish() {
     scan_some();
     purge_found();
-    follower_.pull(writer_);
-    EXPECT_EQ(follower_.keyspace().purged_up_to(), writer_.keyspace().purged_up_to());
-    EXPECT_EQ(follower_.rows(), writer_.rows());
     writer_.check();
-    follower_.check();
     for (int i = 0; i < kKeys; ++i) {
       const std::string key = std::to_string(i);
       const auto at = model_.find(key);
       const bool alive = at != model_.end() && (at->second.expires_at_ms == 0 ||
                                                 at->second.expires_at_ms > writer_.clock.wall_ms());
-      Tick tick(follower_.keyspace());
-      tick.begin_command(follower_.clock.wall_ms(), ReadTier::kDisk);
+      Tick tick(writer_.keyspace());
+      tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
       const std::optional<RowView> row = tick.get(0, key);
       ASSERT_EQ(row.has_value(), alive) << key;
       if (row) {
@@ -125,7 +109,7 @@ class PurgeRun {
   }
 
   void purge_found() {
-    ASSERT_TRUE(writer_.applier().purge(watermark_, found_).ok());
+    ASSERT_TRUE(purge_rows(writer_.keyspace(), watermark_, found_).ok());
     for (const PurgedRow& row : found_) {
       const std::optional<std::string> left = testing::get(writer_.engine(), row.row_key);
       if (left) {
@@ -136,13 +120,12 @@ class PurgeRun {
 
   SeededRandom random_;
   PurgeStore writer_{100};
-  PurgeStore follower_{200};
   std::map<std::string, Value> model_;
   HlcStamp watermark_ = 0;
   std::vector<PurgedRow> found_;
 };
 
-TEST(PurgeModel, LosesNoLiveKeyAndAllReplicasStayEqual) {
+TEST(PurgeModel, LosesNoLiveKey) {
   const uint64_t seeds = std::getenv("SYNTROPY_SOAK") != nullptr ? 5000 : 150;
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));

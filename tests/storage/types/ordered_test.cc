@@ -171,7 +171,7 @@ TEST(List, PlacesStayShortWhereverElementsAreInserted) {
 }
 
 TEST(List, ACommandThatMissesRowsIsRolledBackWhole) {
-  MergingNode node(1, {.elements = 32}, /*replicated=*/false);
+  MergingNode node(1, {.elements = 32}, /*is_site=*/false);
   node.engine().set_cold(true);
   SeededRandom random(1);
   Texts model;

@@ -47,8 +47,8 @@ TEST(StreamTrims, AtOnceLeavesWhatAnAddAndATrimLeave) {
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     SCOPED_TRACE(seed);
     SeededRandom random(seed);
-    MergingNode at_once(1, {}, /*replicated=*/seed % 2 == 0);
-    MergingNode in_turn(1, {}, /*replicated=*/seed % 2 == 0);
+    MergingNode at_once(1, {}, /*is_site=*/seed % 2 == 0);
+    MergingNode in_turn(1, {}, /*is_site=*/seed % 2 == 0);
     for (uint64_t last_ms = 0; last_ms < 3000;) {
       std::vector<Stream::NewEntry> entries(1 + random.below(random.one_in(8) ? 200 : 3));
       for (Stream::NewEntry& entry : entries) entry = {{++last_ms, 0}, fields};
