@@ -75,6 +75,7 @@ void Simulation::look() {
   for (auto& node : world_.nodes()) {
     world_.observer().look(*node);
     look_at_comparisons(*node);
+    look_at_readers(*node);
     note_set_aside(*node);
     note_moves(*node);
     if (world_.options().trace) world_.trace_change(*node);
@@ -89,6 +90,29 @@ void Simulation::look_at_comparisons(SimNode& node) {
   if (replication.failed_checks > 0) world_.fail(node.name() + " had other rows than its primary");
   for (const auto& replica : replication.replicas)
     world_.figures().compared += replica.equal_ms < kLookMs;
+}
+
+// What a replica lets its clients read is committed, so no primary has the replica cut it off.
+void Simulation::look_at_readers(SimNode& node) {
+  if (!node.up() || node.is_witness()) return;
+  Role& role = roles_[node.index()];
+  const LogState state = node.log().state();
+  const LogPosition position = node.log().position();
+  // A snapshot replaces the log, and so does the way into another shard.
+  const NodeId shard = node.membership().shard();
+  const bool is_same_log = std::exchange(role.shard, shard) == shard && !state.is_installing &&
+                           state.begin == role.log_begin && state.begin < role.readable.offset;
+  const SlotRanges& slots = node.membership().group().slots().served;
+  if (is_same_log && !position.contains(role.readable) && !slots.empty()) {
+    world_.fail_unless_rolled_back({slots.ranges().front().first, 0, world_.now()},
+                                   node.name() + " has cut off writes that its clients could read");
+  }
+  role.readable = {};
+  if (state.role != LogRole::kFollower || node.cluster().readability() == Readability::kUncommitted)
+    return;
+  LogPosition shown = position;
+  shown.offset = state.applied;
+  role.readable = {shown.lineage(), shown.offset};
 }
 
 // A later loss of disks may take the entries too.

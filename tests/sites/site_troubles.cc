@@ -366,7 +366,7 @@ void SiteTroubles::restore_copy(LinkedNode& node,
   sim.kill();
   sim.replace_disk(std::move(*disk));
   // As forget_writer_of_copy() does.
-  if (!sim.engine().put_own(kWriterRecord, std::nullopt).ok())
+  if (!sim.disk().open().ok() || !sim.engine().put_own(kWriterRecord, std::nullopt).ok())
     return world_.fail("the copy can't be written");
   clients_.forget_since(node, write_number);
   restored_ = &node;
