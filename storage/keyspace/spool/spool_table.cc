@@ -205,6 +205,12 @@ std::vector<SpoolId> SpoolTable::ids() const {
   return ids;
 }
 
+bool SpoolTable::has_pending(Version version) const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(pending_,
+                             [&](const Pending& one) { return one.header.version == version; });
+}
+
 bool SpoolTable::is_in_use(SpoolId id) const {
   const std::lock_guard lock(mutex_);
   return has_spool(id);

@@ -98,6 +98,8 @@ class SpoolTable {
   uint64_t earlier_step() const;
   /// Of the open and the pending spools. An id may come twice.
   std::vector<SpoolId> ids() const;
+  /// Whether a pending spool writes rows of that version.
+  bool has_pending(Version version) const;
   /// Whether the id is that of an open or a pending spool.
   bool is_in_use(SpoolId id) const;
   bool may_have_garbage() const { return may_have_garbage_.load(); }
