@@ -2,8 +2,6 @@
 
 #include <xxhash.h>
 
-#include <algorithm>
-#include <array>
 #include <vector>
 
 #include "server/cluster/replication/tail/tail_keeper.h"
@@ -37,11 +35,9 @@ bool is_lost_log(const Status& status) {
   return status.is(StatusCode::kNotFound) || status.is(StatusCode::kCorruption);
 }
 
-// The engine's own records, what says which version has opened the store, and the bound that keeps its clock from
-// going back.
+// The bound keeps the store's clock from going back.
 bool outlasts_rows(std::string_view key) {
-  static const std::array kKept{clock_record_key(), format_level_record_key(), home_record_key()};
-  return is_engine_record(key) || std::ranges::contains(kKept, key);
+  return is_engine_record(key) || key == clock_record_key();
 }
 
 // The store is installing.
