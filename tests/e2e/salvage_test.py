@@ -12,7 +12,7 @@ from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, node as address
 from harness.cluster import SETTLE_TIMEOUT_S, SLOTS, Cluster
 from harness.quick import heavy
-from harness.table_files import await_compactions, damage_largest_table, tables
+from harness.table_files import await_compactions, damage_largest_table, outrun_the_log, tables
 
 KEYS = 8000
 BATCH = 500
@@ -279,7 +279,11 @@ class RunningNodeOfACluster(SalvageCase):
         self.begin(1, options, db, count=3)
         send_all(self.other, (("DEL", f"k{number}") if number % 3 == 0 else ("SET", f"k{number}", "newer")
                               for number in range(KEYS)))
+        if "--repl-backlog-size" in options:
+            outrun_the_log(self.other, "filler")
         self.node.start()
+        # A replay reads no row, so only the cold check meets the damage.
+        self.node.text("CONFIG", "SET", "cold-check-interval", 1)
         self.wait_mended()
 
 

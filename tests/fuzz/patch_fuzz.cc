@@ -1,28 +1,23 @@
-// A patch of the replication log, applied to a row that is its base. Input: one byte that chooses the
-// row and the kind of patch; then the patch.
+// A patch of an archive, applied to a row that is its base. Input: one byte that chooses the row and the kind of
+// patch; then the patch.
 //
-// Properties: a refused patch leaves the cached row as it was. After an accepted one all rows are
-// well-formed, at most one key is counted, and the value can be read and written. A restore from an archive
-// takes the patch too, or leaves the row as it was; elements leave it well-formed.
+// Properties: a restore takes only a well-formed patch, and otherwise leaves the row as it was. A patch of
+// elements leaves the row well-formed.
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "storage/base/random.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
 #include "storage/log/backup_patched_row.h"
-#include "storage/log/patch_base.h"
-#include "storage/merge/log_applier.h"
-#include "storage/merge/row_merger.h"
+#include "storage/row/kinds.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part.h"
 #include "storage/row/score.h"
 #include "storage/types/cardinality.h"
-#include "storage/types/collection_reader.h"
 #include "storage/types/list.h"
 #include "tests/fuzz/check.h"
 #include "tests/support/manual_clock.h"
@@ -55,14 +50,10 @@ class Store {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = 1;
-    options.replicated = true;
+    options.is_site = true;
     options.row_cache_bytes = size_t{4} << 20;
     keyspace_ = std::move(*Keyspace::open(engine_, clock_, purge_, options));
-    SeededRandom random(1);
-    SYNTROPY_CHECK(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
   }
-
-  Keyspace& keyspace() { return *keyspace_; }
 
   /// Commits what `step` has done, unless it fails.
   template <class Step>
@@ -76,11 +67,10 @@ class Store {
     return done.ok() ? tick.commit() : done;
   }
 
-  std::map<std::string, std::string> rows() {
-    std::map<std::string, std::string> all;
-    const auto at = engine_.iterate({}, kRowKeysEnd, nullptr);
-    for (at->seek({}); at->valid(); at->next()) all.emplace(at->key(), at->value());
-    return all;
+  std::string row(const std::string& row_key) {
+    std::string value;
+    SYNTROPY_CHECK(engine_.get(row_key, ReadTier::kDisk, &value).ok());
+    return value;
   }
 
  private:
@@ -89,14 +79,6 @@ class Store {
   MemoryEngine engine_{&purge_};
   std::unique_ptr<Keyspace> keyspace_;
 };
-
-void check_rows(Store& store) {
-  for (const auto& [row_key, value] : store.rows()) {
-    const Result<RowView> row = decode_row(value);
-    SYNTROPY_CHECK(row.ok() && check_row(*decode_row_key(row_key), *row).ok());
-  }
-  SYNTROPY_CHECK(store.keyspace().key_count(0) <= 1);
-}
 
 void check_archived(const std::string& row_key, const std::string& base, bool has_elements,
                     std::string_view patch) {
@@ -123,31 +105,7 @@ void check_patch(RowKind kind, bool is_long, bool has_elements, std::string_view
   }
   std::string row_key;
   encode_row_key(0, kKey, {}, &row_key);
-  const auto base_of = has_elements ? element_patch_base_of : range_patch_base_of;
-  const uint64_t base = base_of(*store.keyspace().committed_row(row_key)->get());
-  const auto before = store.rows();
-  check_archived(row_key, before.at(row_key), has_elements, patch);
-  const Status patched = store.run([&](Tick& tick) {
-    tick.store_to_write().take_foreign_rows();
-    return has_elements ? RowMerger(tick).apply_element_patch(row_key, patch, base)
-                        : RowMerger(tick).apply_range_patch(row_key, patch, base);
-  });
-  SYNTROPY_CHECK(has_elements || !patched.is(StatusCode::kNotFound));
-  if (!patched.ok()) {
-    SYNTROPY_CHECK(store.rows() == before);
-    SYNTROPY_CHECK((*store.keyspace().committed_row(row_key))->value() == before.at(row_key));
-    return;
-  }
-  check_rows(store);
-  if (decode_row(store.rows().at(row_key))->kind != kind) return;
-  const Status used = store.run([&](Tick& tick) {
-    if (is_collection(kind))
-      CollectionReader(tick, 0, kKey, kind).for_each([](auto, const auto&) {});
-    add_element(tick, kind, "e");
-    return Status();
-  });
-  SYNTROPY_CHECK(!used.is(StatusCode::kCorruption));
-  check_rows(store);
+  check_archived(row_key, store.row(row_key), has_elements, patch);
 }
 
 }  // namespace

@@ -68,6 +68,21 @@ MAY_INCLUDE = {
 PURE = ("merkle/", "membership/", "server/public/")
 IMPURE_HEADER = re.compile(r"(rocksdb|boost|asio|google/protobuf)/|asio\.hpp|.*\.pb\.h$")
 
+# The code that a replica runs for each commit. It lies in the engine, and knows no row: of
+# storage/row it may include only the keys of the engine's own records.
+REPLAY = ("storage/engine/wal/", "storage/engine/logged/log_replayer.",
+          "storage/engine/logged/segment_replay.", "storage/engine/logged/active_segment.",
+          "storage/engine/logged/dirty_", "storage/engine/logged/checkpointer.",
+          "storage/engine/logged/write_back.")
+REPLAY_MAY_INCLUDE = (BASE, "storage/engine/", "storage/row/local_keys.h")
+# Types, feeds, spools and documents. A replica gets their records through the log, and runs none of
+# their writes. Their background work may ask whether this node may write (WriterRole), and no more.
+ROLE_BLIND = (*folders("storage", ("row", "json", "types", "feed", "keyspace/large",
+                                   "keyspace/feeds", "keyspace/spool")),
+              *folders("server/commands", ("hashes", "json", "lists", "sets", "sorted_sets",
+                                           "streams", "strings")))
+ROLE = re.compile(r"\b(?:is_follower|is_replica|is_member(?=\(\))|LogRole|MemberKeyspace)\b")
+
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 SLEEP = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(")
 MACHINE_PATH = re.compile(r"(?<![\w.])/(?:work|home|root|Users)/\w")
@@ -158,6 +173,25 @@ def storage_insides(path, text):
     for number, line in enumerate(blank(text).splitlines(), 1):
         if STORAGE_INSIDES.search(line):
             yield number, "this is private to storage/: add a narrow call to Keyspace or Tick"
+
+
+def plain_replay(path: str, text: str) -> Iterator[tuple[int, str]]:
+    """A replica replays bytes. So a new type or feature needs no second life on replicas."""
+    if not is_cpp(path) or not path.startswith(REPLAY):
+        return
+    for number, line in enumerate(text.splitlines(), 1):
+        match = INCLUDE.match(line)
+        if match and match[1] == '"' and not match[2].startswith(REPLAY_MAY_INCLUDE):
+            yield number, f"the replay of a replica must not know {match[2]}"
+
+
+def role_blind(path: str, text: str) -> Iterator[tuple[int, str]]:
+    """No type, feed, spool or document has a branch for replicas."""
+    if not is_cpp(path) or not path.startswith(ROLE_BLIND):
+        return
+    for number, line in enumerate(blank(text).splitlines(), 1):
+        if role := ROLE.search(line):
+            yield number, f"{role[0]}: this code must be the same in every role of a node"
 
 
 def bare_prefetches(path, text):
@@ -273,5 +307,5 @@ def links(files):
 
 
 FILE_CHECKS = (includes, file_length, function_length, header_form, no_sleeps, storage_insides,
-               bare_prefetches)
+               plain_replay, role_blind, bare_prefetches)
 EVERY_CHECK = FILE_CHECKS + (loose_ends,)

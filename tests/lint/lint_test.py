@@ -1,5 +1,6 @@
 """Shows that each rule of the lint bites, and that it leaves good code alone."""
 
+import pathlib
 import unittest
 
 import checks
@@ -97,6 +98,27 @@ class Rules(unittest.TestCase):
                 ("tests/a.cc", "tests/fake.h")):
             with self.subTest(path=path, header=header):
                 self.assert_fine(path, f'#include "{header}"\n')
+
+    def test_the_replay_knows_no_row(self):
+        for path in ("storage/engine/wal/a.cc", "storage/engine/logged/log_replayer.cc"):
+            with self.subTest(path=path):
+                self.assert_bites(path, '#include "storage/row/row.h"\n', "replay")
+                self.assert_fine(path, '#include "storage/row/local_keys.h"\n')
+        self.assert_fine("storage/engine/rocks/a.cc", '#include "storage/row/row.h"\n')
+
+    def test_types_have_no_branch_for_replicas(self):
+        branch = "if (keyspace.is_follower()) return;\n"
+        for folder in ("storage/types", "storage/keyspace/spool", "server/commands/json"):
+            with self.subTest(folder=folder):
+                self.assert_bites(f"{folder}/a.cc", branch, "is_follower")
+        self.assert_fine("storage/keyspace/follow/a.cc", branch)
+        self.assert_fine("storage/types/a.cc", "// Nobody here asks is_follower().\n")
+
+    def test_the_rules_for_replicas_name_files_that_exist(self):
+        """A rule for a file that has moved would hold without checking anything."""
+        top = pathlib.Path(__file__).resolve().parents[2]
+        for prefix in checks.REPLAY + checks.ROLE_BLIND:
+            self.assertTrue(any(top.glob(prefix + "*")), prefix)
 
     def test_include_starts_at_the_top_folder(self):
         self.assert_bites("storage/keyspace/a.cc", '#include "row.h"\n', "row.h")

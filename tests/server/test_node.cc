@@ -148,6 +148,7 @@ std::string TestNode::exchange(Session& session, std::string_view bytes) {
       case Session::Wait::kReplicas:
       case Session::Wait::kForward:  // there is nobody to forward to
       case Session::Wait::kPause:
+      case Session::Wait::kReplay:
       case Session::Wait::kLogin:
       case Session::Wait::kRelay:
       case Session::Wait::kRelease:

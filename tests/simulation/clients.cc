@@ -49,8 +49,7 @@ void change_list(Tick& tick, const std::string& key, Random& random) {
 
 Clients::Clients(World& world)
     : world_(world),
-      expiring_keys_(world.network(), world.random(),
-                     [&world](std::string what) { world.fail(std::move(what)); }),
+      expiring_keys_(world, [&world](std::string what) { world.fail(std::move(what)); }),
       streams_(world),
       long_writes_(world),
       reshaping_(world),

@@ -247,7 +247,6 @@ void DiskTrouble::give_new_folder(SimNode& node) {
   world_.observer().left(node);
   copies_[node.index()].reset();
   node.new_disk();
-  node.disk().kill();
 }
 
 void DiskTrouble::lose_file(SimNode& node) {

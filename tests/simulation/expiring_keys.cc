@@ -1,12 +1,12 @@
 #include "tests/simulation/expiring_keys.h"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_records.h"
 #include "storage/row/row.h"
-#include "storage/upkeep/active_expiry.h"
 
 namespace syntropy::testing {
 namespace {
@@ -61,7 +61,7 @@ bool ExpiringKeys::set(const Admitted& admitted, const std::string& key) {
                " ms to live, and the key isn't there");
     return true;
   }
-  rows_[row->version] = {key, expires_at_ms, network_.now(), {}};
+  rows_[row->version] = {key, expires_at_ms, world_.now(), {}};
   return true;
 }
 
@@ -70,7 +70,7 @@ ExpiringKeys::Row* ExpiringKeys::known_row(SimNode& node, const std::string& key
   std::string value;
   if (!node.engine().get(row_key_of(key), ReadTier::kDisk, &value).ok()) return nullptr;
   const Result<RowView> stored = decode_row(value);
-  if (!stored.ok() || stored->expired(1)) return nullptr;  // its primary has buried it
+  if (!stored.ok() || stored->expired(1)) return nullptr;  // a primary has buried it
   const bool flushed = node.engine().get(flush_record_key(0), ReadTier::kDisk, &value).ok();
   const Result<uint64_t> flush_stamp = decode_u64(flushed ? value : encode_u64(0));
   const Version version = stored->version;
@@ -79,13 +79,23 @@ ExpiringKeys::Row* ExpiringKeys::known_row(SimNode& node, const std::string& key
   return found == rows_.end() || found->second.key != key ? nullptr : &found->second;
 }
 
+// A primary goes on with what its predecessor has drained by another clock. The log tells it that as an overrun.
+bool ExpiringKeys::has_come_due(SimNode& node, const Row& row) const {
+  const auto has_reached = [&row](SimNode& any) {
+    return any.clock().reached_ms_since(row.written_at) >= row.expires_at_ms;
+  };
+  if (has_reached(node)) return true;
+  return row.expires_at_ms <= node.keyspace().overrun_ms() &&
+         std::ranges::any_of(world_.nodes(),
+                             [&](const auto& other) { return has_reached(*other); });
+}
+
 void ExpiringKeys::look(SimNode& node, const std::string& key) {
   Row* const row = known_row(node, key);
   if (row == nullptr) return;
   Tick tick(node.keyspace());
   const bool there = read(node, tick, key).has_value();
-  const uint64_t reached_ms = node.clock().reached_ms_since(row->written_at);
-  if (!there && reached_ms < row->expires_at_ms) {
+  if (!there && !has_come_due(node, *row)) {
     violation_(node.name() + " has lost " + key + " " +
                std::to_string(row->expires_at_ms - node.clock().wall_ms()) +
                " ms before its time has come");
@@ -106,7 +116,7 @@ void ExpiringKeys::count(const Admitted& admitted) {
     while (tick.drain_expired(kDrainStep) != 0) {
     }
   });
-  if (!done.ok() || !node.log().writer()) return;
+  if (!done.ok() || !node.is_writer()) return;
   for (auto& [version, row] : rows_) {
     if (row.expires_at_ms > now_ms || known_row(node, row.key) != &row) continue;
     row.drained[node.index()] = node.log().position().lineage();
@@ -114,14 +124,6 @@ void ExpiringKeys::count(const Admitted& admitted) {
 }
 
 void ExpiringKeys::compare(SimNode& replica, SimNode& primary) {
-  const auto drain = [](SimNode& node) {
-    Result<uint64_t> drained = uint64_t{1};
-    while (drained.ok() && *drained != 0) {
-      drained = expire_due(node.keyspace(), node.clock().wall_ms(), kDrainStep);
-    }
-  };
-  drain(replica);
-  drain(primary);
   for (uint64_t i = 0; i < kExpiringKeys; ++i) {
     const std::string key = key_of(i);
     Tick here(replica.keyspace());

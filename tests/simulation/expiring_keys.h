@@ -2,10 +2,11 @@
 //
 //   at once     a key that was just written is there, with the expiry that it was given
 //   meanwhile   a key is there until the clock of the node that is asked has come to its expiry, since
-//               it was written; whatever that clock has been before
+//               it was written; whatever that clock has been before. Or a former primary has drained it, and
+//               some node's clock had come that far
 //   drained     a key that a primary has taken out of its counts doesn't come back there, when its
 //               clock is set back
-//   at rest     a replica and its primary agree on which keys are there, and on how many
+//   at rest     a replica and its primary agree on which keys are there
 //
 // A row is known by its version: a row that has taken its place is another one.
 //
@@ -28,9 +29,9 @@ class ExpiringKeys {
  public:
   using Violation = std::function<void(std::string)>;
 
-  /// Both outlive this.
-  ExpiringKeys(const MemoryNetwork& network, Random& random, Violation violation)
-      : network_(network), random_(random), violation_(std::move(violation)) {}
+  /// `world` outlives this.
+  ExpiringKeys(World& world, Violation violation)
+      : world_(world), random_(world.random()), violation_(std::move(violation)) {}
 
   std::string choose_key() const;
   /// A client's request about `key`. True when it wrote something.
@@ -48,10 +49,11 @@ class ExpiringKeys {
 
   bool set(const Admitted& admitted, const std::string& key);
   void look(SimNode& node, const std::string& key);
+  bool has_come_due(SimNode& node, const Row& row) const;
   void count(const Admitted& admitted);
   Row* known_row(SimNode& node, const std::string& key);
 
-  const MemoryNetwork& network_;
+  World& world_;
   Random& random_;
   const Violation violation_;
   std::map<Version, Row> rows_;

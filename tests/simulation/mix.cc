@@ -192,7 +192,6 @@ std::string Mix::text() const {
           (sync == SyncPolicy::kAlways ? ", always" : ", everysec") + ", backlog " +
           std::to_string(backlog_bytes) + "; load 1/" + std::to_string(pause_factor) +
           ", values up to " + std::to_string(max_value_bytes);
-  add(staged_bytes.has_value(), "stages " + std::to_string(staged_bytes.value_or(0)));
   add(row_elements.has_value(), "spread above " + std::to_string(row_elements.value_or(0)));
   add(has_long_writes(), "long writes of " + std::to_string(long_write_elements));
   add(long_rows, "long rows");
@@ -219,10 +218,6 @@ Mix draw_mix(uint64_t seed, const Narrowing& narrowing) {
   if (narrowing.machines) {
     mix.shard_sizes.clear();
     mix.node_timeout_ms = std::min<TimeMs>(mix.node_timeout_ms, 750);  // their runs are long
-  } else {
-    // As in the server, it is no more than a primary holds back for a replica.
-    mix.staged_bytes =
-        one_of<size_t>(seeds, {0, 1024, 4 * mix.backlog_bytes, 4 * mix.backlog_bytes});
   }
   return mix;
 }

@@ -103,7 +103,6 @@ struct Mix {
   TimeMs replication_timeout_ms = 0;
   SyncPolicy sync = SyncPolicy::kAlways;
   uint64_t backlog_bytes = 0;
-  std::optional<size_t> staged_bytes;  // a larger copy goes in place; unset: the server's limit
   std::optional<size_t>
       row_elements;  // a collection with more is spread; unset: the server's limit
 
@@ -112,9 +111,9 @@ struct Mix {
   size_t long_write_elements = 0;  // 0: no client writes through spools
   TimeMs spool_step_ms = 0;        // to apply one chunk of a spool, which has two elements
   bool long_rows = false;          // the rows of hashes are long enough to change in place
-  bool patches = false;            // the log has patches of short rows too, and keys change shape
-  bool feeds = false;              // all changes are recorded (feed_clients.h)
-  bool early_replies = false;      // some clients have write-acks 1 (early_clients.h)
+  bool patches = false;  // clients change small parts of rows and documents, and keys change shape
+  bool feeds = false;    // all changes are recorded (feed_clients.h)
+  bool early_replies = false;  // some clients have write-acks 1 (early_clients.h)
   bool flushes = false;
   bool quiet_shards = false;  // most shards have few writes
 

@@ -1,11 +1,27 @@
 #include "tests/simulation/observer.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 
 #include "rpc/codec.h"
 #include "server/cluster/state_store.h"
+#include "storage/engine/wal/commit_cursor.h"
 
 namespace syntropy::testing {
+namespace {
+
+// Of all but the seal, which is each member's own.
+uint64_t digest_of(const LogCommit& commit) {
+  const CommitHeader& header = commit.header;
+  const uint64_t fields[] = {static_cast<uint64_t>(header.kind), header.committed, header.time_ms};
+  uint64_t digest = XXH3_64bits(fields, sizeof(fields));
+  for (const std::string_view part : {commit.changes, commit.attachments})
+    digest = XXH3_64bits_withSeed(part.data(), part.size(), digest);
+  return digest;
+}
+
+}  // namespace
 
 void Observer::sent(SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
   if (type == static_cast<uint8_t>(MessageType::kShardCall) ||
@@ -117,36 +133,27 @@ void Observer::look_at_claims(SimNode& node) {
 
 void Observer::look_at_log(SimNode& node) {
   const LogPosition position = node.log().position();
-  const auto checked = checked_.find(node.index());
-  const uint64_t before = checked == checked_.end() ? 0 : checked->second;
-  checked_[node.index()] = position.offset;
-  // It may have gone back: followers do when they leave another history.
-  const uint64_t from = std::max(before > position.offset ? 0 : before, node.log().backlog_begin());
-  if (from >= position.offset) return;
-  const Result<std::string> bytes = node.log().read(from, SIZE_MAX);
-  if (!bytes.ok()) return;  // trimmed meanwhile
-  for (size_t i = 0; i < position.history.size(); ++i) {
-    const Lineage& lineage = position.history[i];
-    const uint64_t next =
-        i + 1 < position.history.size() ? position.history[i + 1].start : position.offset;
-    const uint64_t begin = std::max(lineage.start, from);
-    const uint64_t end = std::min(next, position.offset);
-    if (begin >= end) continue;
-    CanonicalLog& log =
-        logs_.try_emplace(lineage.id, CanonicalLog{lineage.start, {}}).first->second;
-    if (log.start != lineage.start) {
-      return violation_("a lineage begins at two offsets on " + node.name());
+  const LogPoint checked =
+      std::exchange(checked_[node.index()], LogPoint{position.lineage(), position.offset});
+  // A truncation or a snapshot may have put another log in the place of the one that was checked.
+  const uint64_t from =
+      std::max(position.contains(checked) ? checked.offset : 0, node.log().state().begin);
+  // The log may have a damaged place. Whoever needs those commits finds that out, as this reader does.
+  (void)for_each_commit(node.log(), from, position.offset, [&](const LogCommit& commit) {
+    const CommitHeader& header = commit.header;
+    const auto lineage = std::ranges::find_last_if(
+        position.history, [&](const Lineage& known) { return known.start <= header.offset; });
+    if (lineage.empty()) return Status();  // it is older than the history
+    const auto [id, start] = lineage.front();
+    CanonicalLog& log = logs_.try_emplace(id, CanonicalLog{.start = start}).first->second;
+    if (log.start != start) violation_("a lineage begins at two offsets on " + node.name());
+    const uint64_t digest = digest_of(commit);
+    if (log.digests.try_emplace(header.offset, digest).first->second != digest) {
+      violation_(node.name() + " has other bytes at offset " + std::to_string(header.offset) +
+                 " of lineage " + id.hex().substr(0, 8));
     }
-    const uint64_t at = begin - log.start;
-    if (at > log.bytes.size()) continue;  // the bytes before it were never seen
-    const std::string_view part = std::string_view(*bytes).substr(begin - from, end - begin);
-    const std::string_view known = std::string_view(log.bytes).substr(at, part.size());
-    if (known != part.substr(0, known.size())) {
-      return violation_(node.name() + " has other bytes at an offset of lineage " +
-                        lineage.id.hex().substr(0, 8));
-    }
-    log.bytes.append(part.substr(known.size()));
-  }
+    return Status();
+  });
 }
 
 void Observer::served(SimNode& node, uint16_t slot) {

@@ -3,7 +3,7 @@
 //
 //   votes      a voter votes for one candidate per epoch
 //   claims     a slot has one claimant per epoch, but for a node that gave it away and serves it no more
-//   log        one (lineage, offset) stands for one sequence of bytes, on all nodes, for ever
+//   log        one (lineage, offset) stands for one commit, on all nodes, for ever
 //   service    once a node serves a slot under an epoch, none that has a lease does so under a lower one
 //   promises   the term that a node answers with never falls
 //   routing    a slot that had an owner in the eyes of a node's clients has one
@@ -66,7 +66,7 @@ class Observer {
  private:
   struct CanonicalLog {
     uint64_t start = 0;
-    std::string bytes;
+    std::map<uint64_t, uint64_t> digests = {};  // of its commits, by their offsets
   };
   struct Service {
     uint64_t epoch = 0;
@@ -85,7 +85,7 @@ class Observer {
   std::map<std::pair<NodeId, uint64_t>, NodeId> votes_;
   std::map<uint64_t, std::map<NodeId, SlotRanges>> claims_;  // by epoch
   std::map<LineageId, CanonicalLog> logs_;
-  std::map<size_t, uint64_t> checked_;  // by node: its log is looked at up to here
+  std::map<size_t, LogPoint> checked_;  // by node: its log is looked at up to here
   std::map<size_t, std::shared_ptr<const Routing>> complete_;  // by node: the last one that was
   std::set<size_t> left_;
   std::map<uint16_t, Service> service_;

@@ -71,7 +71,7 @@ bool Operator::needs_recovery(const WatchedShard& shard) {
 void Operator::recover(const WatchedShard& shard) {
   const auto rank = [](SimNode* node) {
     const LogPosition position = node->log().position();
-    return std::tuple(!position.owed, term_of(position), position.offset);
+    return std::tuple(!node->is_installing(), term_of(position), position.offset);
   };
   std::vector<SimNode*> survivors;
   for (const auto& node : world_.nodes()) {

@@ -29,6 +29,7 @@ void ProcessTrouble::start_again(SimNode& node) {
   links_.reconnect(node);
   world_.observer().restarted(node);
   if (node.disk().engine().survey().lost_tail) world_.reach(RareState::kStartWithTornTail);
+  if (node.is_installing()) world_.reach(RareState::kStartWhileInstalling);
   node.start();
   node.disk().options().on_damage = LogDamagePolicy::kRefuse;  // a salvage is for one start
 }

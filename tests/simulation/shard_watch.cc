@@ -79,7 +79,8 @@ void ShardWatch::look() {
 void ShardWatch::look_at_node(SimNode& node) {
   const Membership& membership = node.membership();
   const ShardGroup& group = membership.group();
-  seen_[node.index()] = {membership.shard(), node.log().position(), membership.epochs().slots};
+  seen_[node.index()] = {membership.shard(), node.log().position(), node.is_installing(),
+                         membership.epochs().slots};
   WatchedShard& shard = shards_[membership.shard()];
   shard.term = std::max(shard.term, group.state().promised);
   const ShardConfig& config = group.state().config;
@@ -131,7 +132,8 @@ void ShardWatch::look_at_witnesses(const NodeId& id, WatchedShard& shard) {
     if (witness->up()) mark = witness->witnessed(id);
     for (size_t i = 0; i < seen_.size(); ++i) {
       const LogPosition& position = seen_[i].position;
-      if (position.owed || LogMark{term_of(position), position.offset, /*is_whole=*/true} < mark)
+      if (seen_[i].is_installing ||
+          LogMark{term_of(position), position.offset, /*is_whole=*/true} < mark)
         shard.behind_witness |= bit_of(i) & shard.members.data_nodes();
     }
   }
@@ -164,7 +166,7 @@ bool ShardWatch::has_caught_up(SimNode& node, const WatchedShard& shard) const {
   }
   return node.is_member() && node.membership().primary() == shard.leader->id() &&
          node.cluster().replication().primary.state == ReplicationStatus::Link::State::kConnected &&
-         !node.log().position().owed;
+         !node.is_installing();
 }
 
 // Slots that a shard has given away are those of both shards, until the other one serves them.

@@ -120,6 +120,7 @@ class ShardWatch {
   struct Seen {
     NodeId shard;  // no node: it has never been up
     LogPosition position;
+    bool is_installing = false;
     SlotRanges claimed;
   };
 

@@ -9,6 +9,7 @@
 #include "storage/feed/feed_listing.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/row.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/derived_records.h"
 
@@ -17,6 +18,9 @@ namespace {
 
 constexpr TimeMs kExpireMs = 100;  // hz 10
 constexpr uint64_t kExpireStep = 20;
+constexpr TimeMs kMaxCompactionPauseMs = 4000;
+// A header, and the attachment that names the lineage: its tag, its size and its bytes.
+constexpr uint64_t kFirstCommitBytes = CommitHeader::kBytes + 2 + LineageId::kBytes;
 
 std::string first_host(size_t index) { return "10.0.0." + std::to_string(index + 1); }
 std::string host_name(size_t index) { return "node" + std::to_string(index) + ".example"; }
@@ -41,9 +45,9 @@ SimNode::SimNode(size_t index, MemoryNetwork& network, const SimSettings& settin
       random_(seed),
       watch_(watch),
       clock_(network),
-      purge_(settings.purge ? PurgePolicy::Mode::kImmediate : PurgePolicy::Mode::kNever),
-      disk_random_(~seed),
-      disk_(std::make_unique<MemoryDisk>(disk_random_.next(), &purge_)) {}
+      disk_random_(~seed) {
+  new_disk();
+}
 
 SimNode::~SimNode() { end(); }
 
@@ -53,6 +57,35 @@ std::string SimNode::announced_host() const {
 
 PlaceFact SimNode::place() const {
   return settings_.places.contains(index_) ? settings_.places.at(index_) : PlaceFact();
+}
+
+bool SimNode::Filter::may_drop(std::string_view key, std::string_view value) const {
+  const bool follows = node.keyspace_ != nullptr && node.keyspace_->is_follower();
+  if (node.purge_.may_drop(key, value)) {
+    has_dropped_as_follower = has_dropped_as_follower || follows;
+    return true;
+  }
+  if (!follows || !node.settings_.replicas_purge_early || !is_row_key(key)) return false;
+  const Result<RowView> row = decode_row(value);
+  return row.ok() && row->expires_at_ms != 0;
+}
+
+// The sizes are tiny, so that commits are cut in pieces, windows fill, and a replay lags.
+shipping::Options SimNode::shipping_options() {
+  shipping::Options options;
+  options.window_bytes = 8 * 1024;
+  options.message_bytes = 2 * 1024;
+  options.hold_bytes = 16 * settings_.backlog_bytes;
+  options.buffer_bytes = disk_->options().buffer_bytes;
+  options.replay_bytes = 4 * 1024;
+  options.max_replay_lag_bytes = 32 * 1024;
+  options.heartbeat_ms = 300;
+  options.timeout_ms = settings_.replication_timeout_ms != 0 ? settings_.replication_timeout_ms
+                                                             : 4 * settings_.node_timeout;
+  options.check_interval_ms = settings_.node_timeout;
+  options.backoff_min_ms = 50;
+  options.backoff_max_ms = 500;
+  return options;
 }
 
 ClusterNodeOptions SimNode::cluster_options() {
@@ -65,18 +98,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   options.formation = settings_.formation;
   options.formation.node_timeout_ms = settings_.node_timeout;
   if (settings_.no_linger) options.membership.linger_ms = 0;
-  ReplicationSessionOptions session;
-  session.stream = {.window_bytes = 8 * 1024, .piece_bytes = 2 * 1024, .retry_ms = 2000};
-  session.store_bytes = 4 * 1024;
-  session.staged_bytes = settings_.staged_bytes;
-  session.heartbeat_ms = 300;
-  session.timeout_ms = settings_.replication_timeout_ms != 0 ? settings_.replication_timeout_ms
-                                                             : 4 * settings_.node_timeout;
-  session.check_interval_ms = settings_.node_timeout;
-  session.backoff_min_ms = 50;
-  session.backoff_max_ms = 500;
-  const Purger::Options purger{settings_.node_timeout, 100, 10};
-  options.replication = {session, session, purger, is_witness()};
+  options.replication = shipping_options();
   options.write_acks_timeout_ms = kWriteAcksTimeoutMs;
   if (settings_.dns != nullptr) options.address.host = announced_host();
   options.address.port = kPort;
@@ -112,30 +134,36 @@ void SimNode::change_address() {
   host_ = "10.0." + std::to_string(addresses_++) + "." + std::to_string(index_ + 1);
 }
 
+Status SimNode::open_engine(bool as_member) {
+  disk_->kill();
+  disk_->options().is_member = as_member;
+  disk_->options().backlog_bytes = as_member ? settings_.backlog_bytes : 0;
+  if (settings_.syncs_lie) disk_->let_syncs_lie();
+  return disk_->open();
+}
+
 Status SimNode::open_keyspace() {
   KeyspaceOptions options;
   options.databases = 1;
   options.row_cache_bytes = settings_.row_cache_bytes;
   options.new_writer_id = random_.next() | 1;
-  options.replicated = !settings_.is_standalone;
+  options.is_site = settings_.is_site;
   options.part_limits = settings_.part_limits;
   options.log.backlog_bytes = settings_.backlog_bytes;
   options.log.min_patch_saving = settings_.min_patch_saving;
   options.log.reader_bytes = 4 * settings_.backlog_bytes;
-  const auto open_engine = [this]() -> Result<Engine*> {
-    if (Status opened = disk_->open(); !opened.ok()) return opened;
-    if (settings_.is_standalone) (void)engine().compact({}, {});  // as RocksDB may at a start
+  const auto open = [this](bool as_member) -> Result<Engine*> {
+    if (Status opened = open_engine(as_member); !opened.ok()) return opened;
+    (void)disk_->tables().compact({}, {});  // as RocksDB may at a start
     return &engine();
   };
+  const bool is_member = !settings_.is_standalone;
   Result<std::unique_ptr<Keyspace>> keyspace =
-      open_store(open_engine, clock_, purge_, options, random_);
+      open_store(open, clock_, purge_, options,
+                 {.is_member = is_member, .may_have_identity = is_member}, random_);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
-  if (settings_.purge) purge_.set_mode(PurgePolicy::Mode::kImmediate);
-  if (keyspace_->replication_log() != nullptr) return {};
-  // As SITE CREATE does.
-  purge_.set_mode(PurgePolicy::Mode::kNever);
-  return keyspace_->start_replication(options.log, LineageId::random(random_));
+  return {};
 }
 
 void SimNode::start() {
@@ -151,12 +179,13 @@ void SimNode::start() {
   Result<std::unique_ptr<RowTrees>> opened = RowTrees::open(*keyspace_, trees);
   if (!opened.ok()) return watch_.violation(name() + " can't open its trees");
   trees_ = std::move(*opened);
+  sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
   id_ = identity->membership.id;
-  work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,
-                                        random_);
+  work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, random_);
   const Status started = settings_.is_standalone ? Status() : start_cluster(*identity);
   if (!started.ok()) watch_.violation(name() + " can't start: " + std::string(started.message()));
   process_->in(random_.below(kExpireMs), [this] { expire(); });
+  process_->in(disk_random_.below(kMaxCompactionPauseMs), [this] { compact(); });
   if (settings_.spool_step_ms != 0) apply_spools();
   if (tenant_ != nullptr) tenant_->begin_life();
   if (frontend_ != nullptr && started.ok()) frontend_->begin_life();
@@ -178,8 +207,9 @@ void SimNode::hang_disk(DiskHang hang) {
 void SimNode::on_disk_call(MemorySegments::Call call) {
   if (!process_ || !transport_ || !work_) return;
   if (call == MemorySegments::Call::kAppend) work_->note_commit();
-  if (!transport_->is_on_loop() || process_->is_blocked()) return;
   const bool is_sync = call == MemorySegments::Call::kSync;
+  if (is_sync && !transport_->is_on_loop()) work_->note_direct_sync();
+  if (!transport_->is_on_loop() || process_->is_blocked()) return;
   if (is_frozen() || (is_sync && disk_hang_ != DiskHang::kNone)) return process_->block();
   if (is_sync) work_->note_sync(sync_delay_ms_);
   if (!is_sync || sync_delay_ms_ == 0) return;
@@ -195,7 +225,7 @@ void SimNode::live_standalone(const std::function<void(Tick&)>& write) {
   options.row_cache_bytes = size_t{256} << 20;  // a small cache allows no wide rows
   options.new_writer_id = random_.next() | 1;
   options.part_limits = settings_.part_limits;
-  Status done = disk_->open();
+  Status done = open_engine(/*as_member=*/false);
   if (done.ok()) {
     keyspace_ = std::move(*Keyspace::open(engine(), clock_, purge_, options));
     done = this->write(0, write);
@@ -206,6 +236,9 @@ void SimNode::live_standalone(const std::function<void(Tick&)>& write) {
 }
 
 Status SimNode::start_cluster(const StateStore::Stored& identity) {
+  Result<std::unique_ptr<MemberKeyspace>> member = MemberKeyspace::open(*keyspace_);
+  if (!member.ok()) return member.status();
+  member_ = *std::move(member);
   BusOptions bus;
   bus.self = id_;
   bus.limits.unacknowledged_ms = 4 * settings_.node_timeout;
@@ -231,7 +264,7 @@ Status SimNode::start_cluster(const StateStore::Stored& identity) {
   disk_->log().watch(std::bind_front(&SimNode::on_disk_call, this));
   if (settings_.formation.shape.is_set()) share_settings();
   cluster_ = std::make_unique<ClusterNode>(
-      ClusterNode::Parts{*transport_, *keyspace_, *trees_, *work_, clock_, random_},
+      ClusterNode::Parts{*transport_, *keyspace_, *member_, *trees_, *work_, clock_, random_},
       cluster_options(), identity);
   const Status listening = transport_->listen({host_, kBusPort});
   return listening.ok() ? cluster_->start() : listening;
@@ -274,7 +307,24 @@ void SimNode::expire() {
     if (!drained.ok() && engine().health().ok()) watch_.violation(name() + " can't expire keys");
     if (!list_feed_keys(*keyspace_, clock_.wall_ms()).ok() && engine().health().ok())
       watch_.violation(name() + " can't list keys for a feed");
+    sweep_parts();
   });
+}
+
+void SimNode::sweep_parts() {
+  // A pending spool may overwrite the dead parts.
+  if (keyspace_->spools().pending_count() != 0 || !sweeper_->has_work()) return;
+  const Status swept = sweeper_->step().status();
+  // kUnavailable: the node has stopped writing meanwhile.
+  if (!swept.ok() && !swept.is(StatusCode::kUnavailable) && engine().health().ok())
+    watch_.violation(name() + " can't sweep dead parts");
+}
+
+// As RocksDB does, at moments that no other member knows.
+void SimNode::compact() {
+  process_->in(disk_random_.below(kMaxCompactionPauseMs), [this] { compact(); });
+  if (disk_hang_ == DiskHang::kNone && !disk_->log().is_full())
+    (void)disk_->tables().compact({}, {});
 }
 
 void SimNode::stop() {
@@ -301,9 +351,16 @@ void SimNode::end() {
   shared_settings_.reset();
   transport_.reset();
   if (ended && frontend_ != nullptr) frontend_->end_life();
+  sweeper_.reset();
+  member_.reset();
   trees_.reset();
   keyspace_.reset();
-  purge_.forget_flush_stamps();  // the next life may have another disk
+  // A new process knows of no dead rows, and may have another disk.
+  purge_.set_mode(PurgePolicy::Mode::kNever);
+  purge_.set_suspended(false);
+  purge_.forget_flush_stamps();
+  purge_.limit_drained_watermark(0);
+  purge_.limit_drained_watermark(UINT64_MAX);
   clients_wait_until_ = 0;
 }
 
@@ -317,12 +374,25 @@ void SimNode::lose_power() {
   disk_->lose_power();
 }
 
+// The members of a shard have unequal buffers.
+void SimNode::new_disk() {
+  const uint64_t buffer_bytes = uint64_t{4096} << disk_random_.below(4);
+  disk_ = std::make_unique<MemoryDisk>(
+      disk_random_.next(), &filter_,
+      LoggedEngineOptions{.buffer_bytes = buffer_bytes, .is_member = true});
+  disk_->kill();
+  stored_settings_ = {};
+}
+
 void SimNode::empty_disk() {
   MembershipState state;
   state.id = id_;
   while (state.store == 0) state.store = random_.next();
   new_disk();
-  (void)StateStore(engine()).save(state, StateStore::Keep::kLog);
+  Status done = open_engine(/*as_member=*/true);
+  if (done.ok()) done = StateStore(engine()).save(state, StateStore::Keep::kLog);
+  if (!done.ok()) watch_.violation(name() + " can't store its id: " + std::string(done.message()));
+  disk_->kill();
 }
 
 void SimNode::lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* older,
@@ -343,7 +413,7 @@ void SimNode::lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* old
   };
   const bool has_older_records = own_too && older != nullptr;
   if (has_older_records) disk_->log().own_file().content() = older->log().own_file().content();
-  Status done = has_older_records ? open_for_salvage() : disk_->open();
+  Status done = open_for_salvage();
   std::string from, to;
   encode_row_position(first_slot, 0, 0, &from);
   encode_row_position(last_slot + 1, 0, 0, &to);
@@ -357,7 +427,7 @@ void SimNode::salvage() { finish_salvage(open_for_salvage()); }
 Status SimNode::open_for_salvage() {
   const LogDamagePolicy usual =
       std::exchange(disk_->options().on_damage, LogDamagePolicy::kKeepAll);
-  Status opened = disk_->open();
+  Status opened = open_engine(/*as_member=*/false);
   disk_->options().on_damage = usual;
   return opened;
 }
@@ -368,6 +438,23 @@ void SimNode::finish_salvage(Status done) {
   if (done.ok()) done = engine().sync();
   if (!done.ok()) watch_.violation(name() + " can't be salvaged: " + std::string(done.message()));
   disk_->kill();
+}
+
+uint64_t SimNode::last_write_end() {
+  const uint64_t end = log_end();
+  const uint64_t segment = log().segment_of(end).value_or(end);
+  return end - segment == kFirstCommitBytes ? segment : end;
+}
+
+bool SimNode::is_level_with(SimNode& primary) {
+  const auto shows_all = [](SimNode& node) {
+    const LogState state = node.log().state();
+    return !state.is_installing && state.applied == state.end;
+  };
+  const LogPosition own = log().position();
+  const LogPosition theirs = primary.log().position();
+  return shows_all(*this) && shows_all(primary) && own.offset == theirs.offset &&
+         own.lineage() == theirs.lineage();
 }
 
 bool SimNode::clients_wait() const { return network_.now() < clients_wait_until_; }

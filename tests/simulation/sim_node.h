@@ -16,8 +16,10 @@
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/trees/row_trees.h"
 #include "storage/base/random.h"
+#include "storage/keyspace/follow/member_keyspace.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
+#include "storage/upkeep/part_sweeper.h"
 #include "tests/simulation/faulty_transport.h"
 #include "tests/simulation/process.h"
 #include "tests/simulation/sim_settings_keeper.h"
@@ -32,15 +34,15 @@ struct SimSettings {
   TimeMs node_timeout = 1000;
   TimeMs replication_timeout_ms = 0;  // repl-timeout; 0: four node timeouts
   SyncPolicy sync = SyncPolicy::kEverySecond;
-  uint64_t backlog_bytes = 16 * 1024;
-  size_t staged_bytes = ReplicationSessionOptions().staged_bytes;
-  size_t min_patch_saving = ReplicationLogOptions().min_patch_saving;
+  uint64_t backlog_bytes = 16 * 1024;  // of a member's log on disk, and of a site's log of rows
+  size_t min_patch_saving = SiteLogOptions().min_patch_saving;
   PartLimits part_limits;
   size_t row_cache_bytes = size_t{64} << 10;
   TimeMs spool_step_ms = 0;    // between two steps of the SpoolApplier; 0: there are none
   bool jobs_take_spool_steps = false;  // a job of StoreWork that applies a spool takes as long
-  bool syncs_lie = false;      // nothing is ever durable but by the store of the cluster's state
-  bool purge = false;          // compactions drop what is dead
+  bool syncs_lie = false;      // MemoryDisk::let_syncs_lie()
+  bool replicas_purge_early = false;  // they drop each row that has an expiry
+  bool is_site = false;        // KeyspaceOptions::is_site
   bool no_linger = false;      // slots that were given up have no owner at once
   bool is_standalone = false;  // there is no cluster, so no function that needs one may be called
   MemoryDns* dns = nullptr;    // the nodes announce names; null: addresses. It outlives them
@@ -147,17 +149,14 @@ class SimNode {
   /// False: a start would hang or fail.
   bool can_start() { return disk_hang_ == DiskHang::kNone && !disk_->log().is_full(); }
 
-  /// The disk as it is now.
-  std::unique_ptr<MemoryDisk> copy_disk() { return disk_->copy(); }
+  /// The disk as it is now, with its log. It is not running, and can only be read or given to replace_disk().
+  std::unique_ptr<MemoryDisk> copy_disk() { return disk_->copy(nullptr); }
   /// While down: with that disk from now on.
-  void replace_disk(std::unique_ptr<MemoryDisk> disk) { disk_ = std::move(disk); }
+  void replace_disk(std::unique_ptr<MemoryDisk> disk) { disk_ = disk->copy(&filter_); }
   /// While down: nothing is left but who the node is.
   void empty_disk();
   /// While down: nothing is left, so it comes back as another node.
-  void new_disk() {
-    disk_ = std::make_unique<MemoryDisk>(disk_random_.next(), &purge_);
-    stored_settings_ = {};
-  }
+  void new_disk();
   /// While down: a file is lost that held the rows of these slots, and the store is salvaged. What
   /// `older` (null: nothing) has of them comes back, and of the node's own records if `own_too`.
   void lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* older, bool own_too);
@@ -177,7 +176,21 @@ class SimNode {
   Engine& engine() { return disk_->engine(); }
   Keyspace& keyspace() { return *keyspace_; }
   RowTrees& trees() { return *trees_; }
-  ReplicationLog& log() { return *keyspace_->replication_log(); }
+  /// While the node is down, it shows all of the log on disk.
+  CommitLog& log() { return *engine().log(); }
+  uint64_t log_end() { return log().state().end; }
+  /// Where the last commit with changes ends. The first commit of a segment may follow it.
+  uint64_t last_write_end();
+  /// Whether the store of this running node takes writes.
+  bool is_writer() { return keyspace_->writer_role().is_writer(); }
+  /// Whether it has a part of a snapshot.
+  bool is_installing() { return log().state().is_installing; }
+  /// Whether both have the same log, and their readers see all of it.
+  bool is_level_with(SimNode& primary);
+  /// Whether its next timer removes dead parts.
+  bool has_parts_to_sweep() const { return sweeper_->has_work(); }
+  /// Whether a compaction or a write-back has dropped a dead row while this node was a follower.
+  bool has_purged_as_follower() const { return filter_.has_dropped_as_follower; }
   ClusterNode& cluster() { return *cluster_; }
   const ClusterNode& cluster() const { return *cluster_; }
   Membership& membership() { return cluster_->membership(); }
@@ -205,8 +218,20 @@ class SimNode {
   LogMark witnessed(const NodeId& shard);
 
  private:
+  /// The node's PurgePolicy, and SimSettings::replicas_purge_early.
+  struct Filter final : PurgeFilter {
+    explicit Filter(const SimNode& owner) : node(owner) {}
+    bool may_drop(std::string_view key, std::string_view value) const override;
+
+    const SimNode& node;
+    mutable bool has_dropped_as_follower = false;
+  };
+
+  shipping::Options shipping_options();
   ClusterNodeOptions cluster_options();
   Status start_cluster(const StateStore::Stored& identity);
+  /// Ends the engine if it runs, and starts it in that role.
+  Status open_engine(bool as_member);
   Status open_keyspace();
   void on_disk_call(MemorySegments::Call call);
   Status open_for_salvage();
@@ -214,6 +239,8 @@ class SimNode {
   void share_settings();
   void change_setting();
   void expire();
+  void sweep_parts();
+  void compact();
   void apply_spools();
   void end();
 
@@ -228,7 +255,8 @@ class SimNode {
   Frontend* frontend_ = nullptr;
   std::function<void(ClusterNodeOptions*)> amend_;
   SimClock clock_;
-  PurgePolicy purge_;
+  PurgePolicy purge_{PurgePolicy::Mode::kNever};
+  Filter filter_{*this};
   SeededRandom disk_random_;  // so that the disk moves no other draw
   std::unique_ptr<MemoryDisk> disk_;
   SettingTable stored_settings_;
@@ -243,6 +271,8 @@ class SimNode {
   std::unique_ptr<Process> process_;
   std::unique_ptr<Keyspace> keyspace_;
   std::unique_ptr<RowTrees> trees_;
+  std::unique_ptr<MemberKeyspace> member_;  // null: the node is standalone
+  std::unique_ptr<PartSweeper> sweeper_;
   std::unique_ptr<FaultyTransport> transport_;
   std::unique_ptr<VirtualWork> work_;
   std::unique_ptr<SimSettingsKeeper> shared_settings_;

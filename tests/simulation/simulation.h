@@ -38,17 +38,25 @@ class Simulation {
   /// Of a node, when it was looked at last.
   struct Role {
     NodeId primary;        // that it followed
-    TimeMs copied_at = 0;  // when it last copied rows; 0: never
+    TimeMs copied_at = 0;  // when it last installed a snapshot; 0: never
     NodeId witness_host;   // of its shard, when that last had one
     uint64_t set_aside_entries = 0;
+    uint64_t log_begin = 0;
+    LogPoint log_end;
+    NodeId shard;
+    TimeMs began = 0;        // its life
+    LogPoint readable;       // up to which a replica's clients could read; offset 0: they couldn't
+    uint64_t lagged_at = 0;  // its log's end, if its primary had written back more; else 0
   };
 
   void look();
   void watch_faults();
   void look_at_comparisons(SimNode& node);
+  void look_at_readers(SimNode& node);
   void note_set_aside(SimNode& node);
   void note_moves(SimNode& node);
   void note_rare_states(SimNode& node);
+  void note_log(SimNode& node, Role* role);
   void note_promotion(SimNode& node, const Role& before);
 
   void set_up();

@@ -88,7 +88,7 @@ TEST_F(ClusterSimulation, LongRowsChangeInPlace) {
   EXPECT_TRUE(has_reached(sum, RareState::kPatchChain));
 }
 
-TEST_F(ClusterSimulation, ReplicasHaveTheBasesOfAllPatches) {
+TEST_F(ClusterSimulation, ReplicasReplayPatchesAndChangesOfShape) {
   (void)run_narrowed({.patches = true}, "--patches", 12);
 }
 
@@ -110,6 +110,16 @@ TEST_F(ClusterSimulation, EarlyRepliesOfAReplacedPrimaryAreSetAside) {
                      .early_replies = true,
                      .troubles = {Trouble::kDieUnheard}},
                     "--set --shard-size 3 --early-replies --troubles die-unheard");
+}
+
+TEST_F(ClusterSimulation, AReplacedPrimaryCutsItsLog) {
+  run_until_reached(RareState::kTruncation, {.shard_size = 3, .troubles = {Trouble::kDieUnheard}},
+                    "--shard-size 3 --troubles die-unheard");
+}
+
+TEST_F(ClusterSimulation, AReplicaThatReturnsReadsOnFromTheDisk) {
+  run_until_reached(RareState::kCatchUpFromDisk, {.shard_size = 3, .troubles = {Trouble::kKill}},
+                    "--shard-size 3 --troubles kill");
 }
 
 TEST_F(ClusterSimulation, AShardWithoutItsMajorityIsRecovered) {
@@ -264,9 +274,9 @@ constexpr Mutant kMutants[] = {
      .breaks = "an acknowledged write is lost",
      .world = WorldFault::kSyncsLie,
      .trouble = Trouble::kLoseAllPower},
-    {.name = "PurgesTombstones",
+    {.name = "ReplicasPurgeEarly",
      .breaks = "other rows",
-     .world = WorldFault::kPurge,
+     .world = WorldFault::kEarlyPurge,
      .trouble = Trouble::kKill},
 };
 

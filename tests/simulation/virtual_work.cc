@@ -10,9 +10,8 @@ constexpr TimeMs kEverySecondMs = 1000;
 
 }  // namespace
 
-VirtualWork::VirtualWork(Process& process, Engine& engine, SyncPolicy policy, bool lie,
-                         Random& random)
-    : process_(process), engine_(engine), policy_(policy), lie_(lie), random_(random) {
+VirtualWork::VirtualWork(Process& process, Engine& engine, SyncPolicy policy, Random& random)
+    : process_(process), engine_(engine), policy_(policy), random_(random) {
   process_.in(kEverySecondMs, [this] { recover_every_second(); });
   // Not all nodes sync at the same moment.
   if (policy == SyncPolicy::kEverySecond) {
@@ -41,9 +40,14 @@ void VirtualWork::run_first(Lane& lane) {
   lane.jobs.pop_front();
   if (spools_ != nullptr) job_spools_ = spools_->pending_count();
   job_commits_ = 0;
+  has_job_synced_ = false;
   job();
-  const TimeMs taken_ms = busy_ms();
+  const TimeMs taken_ms = busy_ms() + (has_job_synced_ ? sync_delay_ : 0);
   job_spools_.reset();
+  if (has_job_synced_ && hang_ != DiskHang::kNone) {
+    if (!write_began_) write_began_ = process_.network().now();
+    return hung_.push_back([this, &lane] { next(lane); });
+  }
   if (taken_ms == 0) return next(lane);
   process_.in(taken_ms, [this, &lane] { next(lane); });
 }
@@ -60,7 +64,7 @@ TimeMs VirtualWork::busy_ms() const {
 
 void VirtualWork::set_hang(DiskHang hang) {
   hang_ = hang;
-  if (hang != DiskHang::kWrites) write_began_.reset();
+  if (hang == DiskHang::kNone) write_began_.reset();
   for (auto& job : std::exchange(hung_, {})) process_.in(0, std::move(job));
 }
 
@@ -92,14 +96,14 @@ void VirtualWork::sync() {
   if (hang_ != DiskHang::kNone) return hung_.push_back([this] { sync(); });
   note_sync(process_.network().now() - sync_began_);
   syncing_ = false;
-  const Status synced = lie_ ? Status() : engine_.sync();
+  const Status synced = engine_.sync();
   for (const auto& done : std::exchange(waiting_, {})) done(synced);
 }
 
 void VirtualWork::sync_every_second() {
   process_.in(kEverySecondMs, [this] { sync_every_second(); });
   if (hang_ != DiskHang::kNone || sync_delay_ != 0) return when_synced([](const Status&) {});
-  if (!lie_) (void)engine_.sync();
+  (void)engine_.sync();
 }
 
 void VirtualWork::recover_every_second() {

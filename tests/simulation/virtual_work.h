@@ -27,8 +27,7 @@ enum class DiskHang : uint8_t {
 
 class VirtualWork final : public StoreWork {
  public:
-  /// `lie`: syncs say that they are done, and do nothing.
-  VirtualWork(Process& process, Engine& engine, SyncPolicy policy, bool lie, Random& random);
+  VirtualWork(Process& process, Engine& engine, SyncPolicy policy, Random& random);
 
   void change(std::function<void()> job) override { add(lanes_[0], std::move(job)); }
   void read(std::function<void()> job) override { add(lanes_[1], std::move(job)); }
@@ -39,6 +38,9 @@ class VirtualWork final : public StoreWork {
   void set_sync_delay(TimeMs delay) { sync_delay_ = delay; }
   /// The cluster's loop has synced by itself, which took so long.
   void note_sync(TimeMs took_ms) { ended_ = {.syncs = ended_.syncs + 1, .last_sync_ms = took_ms}; }
+  /// Something has synced a file by itself, and not on the loop. If that was a job, its lane waits for the disk
+  /// afterwards: a call can't wait in virtual time.
+  void note_direct_sync() { has_job_synced_ = true; }
   /// What has waited goes on with kNone.
   void set_hang(DiskHang hang);
 
@@ -69,13 +71,12 @@ class VirtualWork final : public StoreWork {
   Process& process_;
   Engine& engine_;
   const SyncPolicy policy_;
-  const bool lie_;
   Random& random_;
   std::array<Lane, 2> lanes_;
   std::vector<std::function<void(const Status&)>> waiting_;
   bool syncing_ = false;
   TimeMs sync_began_ = 0;
-  std::optional<TimeMs> write_began_;  // on a frozen volume
+  std::optional<TimeMs> write_began_;  // of a job that waits for the hung disk
   DiskActivity ended_;  // of the syncs so far
   TimeMs sync_delay_ = 0;
   DiskHang hang_ = DiskHang::kNone;
@@ -85,6 +86,7 @@ class VirtualWork final : public StoreWork {
   const TimeMs* spool_step_ms_ = nullptr;
   std::optional<size_t> job_spools_;  // pending when the running job began; unset: none runs
   uint64_t job_commits_ = 0;
+  bool has_job_synced_ = false;
 };
 
 }  // namespace syntropy::testing

@@ -10,7 +10,6 @@
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
-#include "storage/row/local_records.h"
 
 namespace syntropy::testing {
 namespace {
@@ -24,11 +23,9 @@ SimSettings settings_for(const Mix& mix, WorldFault fault, MemoryDns& dns) {
   settings.replication_timeout_ms = mix.replication_timeout_ms;
   settings.sync = mix.sync;
   settings.backlog_bytes = mix.backlog_bytes;
-  if (mix.staged_bytes) settings.staged_bytes = *mix.staged_bytes;
   if (mix.row_elements) settings.part_limits.elements = *mix.row_elements;
   if (mix.long_rows)
     settings.row_cache_bytes = size_t{16} << 20;  // only a cached row changes in place
-  if (mix.patches) settings.min_patch_saving = 1;
   if (mix.has_long_writes()) {
     settings.part_limits.tick_changes = settings.part_limits.chunk_changes = 2;
     settings.spool_step_ms = mix.spool_step_ms;
@@ -38,7 +35,7 @@ SimSettings settings_for(const Mix& mix, WorldFault fault, MemoryDns& dns) {
     settings.declare({"set", 1, static_cast<uint32_t>(mix.nodes() - 1)}, mix.nodes());
   if (mix.witness) settings.places[2].is_witness = true;
   settings.syncs_lie = fault == WorldFault::kSyncsLie;
-  settings.purge = fault == WorldFault::kPurge;
+  settings.replicas_purge_early = fault == WorldFault::kEarlyPurge;
   settings.no_linger = fault == WorldFault::kNoLinger;
   return settings;
 }
@@ -130,7 +127,7 @@ std::string World::describe(SimNode& node, bool all) {
       ", claims '" + own.slots.text() + "' in " + std::to_string(own.config_epoch) + ", owns " +
       std::to_string(membership.slots().count_of(node.id())) + ", health " +
       std::to_string(static_cast<int>(membership.health(node.now()))) + ", lineage " +
-      position.lineage().hex().substr(0, 8) + (position.owed ? " owes" : "") +
+      position.lineage().hex().substr(0, 8) + (node.is_installing() ? " installs" : "") +
       (node.cluster().settled() ? "" : ", unsettled") + ", sees ";
   for (const auto& other : nodes_) {
     constexpr const char* kMarks[] = {"+", "?", "-"};
@@ -162,19 +159,15 @@ std::string World::describe(SimNode& node, bool all) {
   if (!told->replication.complete) text += ", incomplete";
   return text + ", knows " + std::to_string(membership.members().size()) + ", told '" +
          told->claim.slots.text() + "' in " + std::to_string(told->claim.epoch) + ", current " +
-         std::to_string(own.current_epoch) + ", log " + std::to_string(position.offset) + ", " +
+         std::to_string(own.current_epoch) + ", log " + std::to_string(position.offset) +
+         ", applied " + std::to_string(node.log().state().applied) + ", " +
          std::to_string(replication.replicas.size()) + " replicas";
 }
 
 std::string World::describe_row(SimNode& node) const {
   std::string row_key, value;
   encode_row_key(0, options_.trace_key, {}, &row_key);
-  if (!node.engine().get(row_key, ReadTier::kDisk, &value).ok()) {
-    // Whether it was purged the watermark says.
-    const bool purges = node.engine().get(purged_record_key(), ReadTier::kDisk, &value).ok();
-    const Result<uint64_t> stamp = decode_u64(purges ? value : std::string());
-    return "no row" + (stamp.ok() ? ", purged up to " + std::to_string(*stamp) : std::string());
-  }
+  if (!node.engine().get(row_key, ReadTier::kDisk, &value).ok()) return "no row";
   const Result<RowView> row = decode_row(value);
   if (!row.ok()) return "rot";
   std::string text = (row->kind == RowKind::kTombstone ? "a tombstone of " : "a row of ") +

@@ -34,9 +34,9 @@ namespace syntropy::testing {
 /// planted: tests/planted/simulated.txt.
 enum class WorldFault : uint8_t {
   kNone,
-  kSyncsLie,  // a sync says that it is done, and forgets everything at the loss of power
-  kPurge,     // tombstones go at once, whoever may still have what they delete
-  kNoLinger,  // whose slot it was is forgotten before whose it is now is heard
+  kSyncsLie,    // a sync says that it is done, and forgets everything at the loss of power
+  kEarlyPurge,  // a replica's compaction drops rows with an expiry that the log has not declared dead
+  kNoLinger,    // whose slot it was is forgotten before whose it is now is heard
 };
 
 struct SimulationOptions {

@@ -19,11 +19,12 @@ syntropy_test(
           types/ordered_test.cc
           keyspace/parts_test.cc
           keyspace/purge_model_test.cc
-          merge/purge_replicas_test.cc
+          merge/purge_watermark_test.cc
           merge/purge_rows_test.cc
           merge/purge_scan_test.cc
           keyspace/purge_test.cc
-          log/replication_log_test.cc
+          log/site_log_test.cc
+          log/writer_role_test.cc
           migrate/store_migration_test.cc
           keyspace/version_clock_test.cc
           engine/rocks_compaction_test.cc
@@ -48,10 +49,10 @@ syntropy_test(
     row/spool_records_test.cc
   LINK memory_engine syntropy_types)
 syntropy_lump_apart(engine/engine_test.cc engine/rocks_power_test.cc keyspace/row_cache_test.cc
-                    log/replication_log_test.cc merge/merge_rows_test.cc merge/purge_rows_test.cc
+                    log/site_log_test.cc merge/merge_rows_test.cc merge/purge_rows_test.cc
                     merge/purge_scan_test.cc row/merge_test.cc)
 syntropy_lump_apart(keyspace/clock_records_test.cc row/counter_test.cc types/collection_model_test.cc)
-syntropy_lump_apart(merge/collection_nodes_test.cc merge/purge_replicas_test.cc)
+syntropy_lump_apart(merge/collection_nodes_test.cc merge/purge_watermark_test.cc)
 syntropy_lump_apart(row/collection_test.cc)
 
 syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_upkeep)
@@ -75,6 +76,5 @@ syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc keyspace/page_read_ahe
 syntropy_test(in_place_tests SOURCES keyspace/in_place_model_test.cc keyspace/in_place_test.cc
                                      keyspace/partial_row_test.cc keyspace/row_prefetcher_test.cc
                                      keyspace/wide_rows_test.cc merge/element_patch_test.cc
-                                     merge/replica_costs_test.cc
               LINK memory_engine syntropy_types syntropy_merge)
 add_subdirectory(own)

@@ -98,10 +98,6 @@ class FakeCluster final : public Cluster {
              std::function<void(const Status&)> done) override;
   const SlotOffsets& slot_offsets() const override { return offsets; }
   void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) override;
-  void wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
-                      std::function<void(uint64_t)> done) override {
-    wait(replicas, timeout_ms, std::move(done));
-  }
   uint64_t good_replicas(uint64_t) const override { return good; }
   ReplicationStatus replication() const override { return status; }
   bool publish(std::string channel, std::string message, bool to_shard) override;

@@ -31,7 +31,6 @@ MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge)
 MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge, LoggedEngineOptions options)
     : random_(seed),
       lineages_(seed ^ kLineageSalt),
-      purge_(purge),
       guard_(purge != nullptr ? std::make_shared<PurgeGuard>(*purge) : nullptr),
       options_(std::move(options)),
       tables_(std::make_shared<MemoryEngine>(guard_.get())) {
@@ -75,7 +74,9 @@ void MemoryDisk::plan_end_after(std::optional<uint64_t> changes) {
   std::function<void()> counter;
   if (changes) counter = [this] { count_change(); };
   log_->before_each_change(counter);
-  tables_->before_each_change(counter);
+  // Syncs that lie need the tables' hook for themselves.
+  assert(!changes || !syncs_lie_);
+  if (!syncs_lie_) tables_->before_each_change(counter);
   changes_left_ = changes.value_or(0);
   image_.reset();
 }
@@ -103,6 +104,8 @@ void MemoryDisk::kill() {
 }
 
 void MemoryDisk::lose_power() {
+  // A part of a commit that survived would say how far the log was synced.
+  if (syncs_lie_) return lose_all_unsynced();
   kill();
   engine_.reset();
   log_->lose_unsynced(random_);
@@ -146,6 +149,12 @@ void MemoryDisk::mend() {
   (void)engine_->recover();
 }
 
+void MemoryDisk::let_syncs_lie() {
+  syncs_lie_ = true;
+  log_->let_syncs_lie();
+  tables_->before_each_change([this] { log_->sync_all(); });
+}
+
 void MemoryDisk::maybe_fail_tables(const Status& error) {
   const uint64_t draw = random_.below(6);
   if (draw == 0) tables_->fail_next_write(error);
@@ -170,22 +179,20 @@ Status MemoryDisk::get_durable(std::string_view key, std::string* value) {
   return replayed.ok() ? durable_->get(key, ReadTier::kDisk, value) : replayed;
 }
 
-std::unique_ptr<MemoryDisk> MemoryDisk::copy() {
-  auto copy = std::make_unique<MemoryDisk>(random_.next(), purge_);
-  const std::unique_ptr<EngineBatch> batch = copy->tables().new_batch();
-  const std::unique_ptr<EngineIterator> at = engine_->iterate({}, {}, nullptr);
-  for (at->seek({}); at->valid(); at->next()) {
-    if (at->key() != checkpoint_record_key()) batch->put(at->key(), at->value());
-  }
-  (void)copy->tables().write(*batch);
-  (void)copy->tables().sync();
-  MemoryOwnFile::Content& own = copy->log().own_file().content() = log_->own_file().content();
+Result<LogPosition> MemoryDisk::durable_position() {
+  if (Status replayed = replay_synced_log(); !replayed.ok()) return replayed;
+  return durable_->log()->position();
+}
+
+std::unique_ptr<MemoryDisk> MemoryDisk::copy(const PurgeFilter* purge) {
+  auto copy = std::make_unique<MemoryDisk>(random_.next(), purge, options_);
+  copy->engine_.reset();
+  copy->tables_->assign(tables_->records());
+  copy->log_->assign(*log_);
+  copy->log_->sync_all();
+  MemoryOwnFile::Content& own = copy->log_->own_file().content();
   own.synced = own.bytes ? own.bytes->size() : 0;
-  // The engine reads the node's own file only at its start.
-  copy->kill();
-  copy->options_.is_member = options_.is_member;
-  const Status opened = copy->open();
-  assert(opened.ok());
+  copy->open_read_only();
   return copy;
 }
 

@@ -66,15 +66,20 @@ class MemoryDisk {
 
   /// No fault is pending any more, and a running engine has recovered.
   void mend();
+  /// From now on the log is durable only as far as it had come when the tables last changed, though each sync
+  /// succeeds. So a start after the loss of power sees no damage.
+  void let_syncs_lie();
   /// Lets one of the tables' next calls fail, or none.
   void maybe_fail_tables(const Status& error);
 
   /// What engine().get() says after the worst loss of power. For a member, that is once all of its synced log
   /// is committed and applied.
   Status get_durable(std::string_view key, std::string* value);
-  /// Another disk with what engine() shows now, all of it durable. It has a log of its own, as a restored
-  /// backup has.
-  std::unique_ptr<MemoryDisk> copy();
+  /// Where the log ends after the worst loss of power. Errors are those of a start.
+  Result<LogPosition> durable_position();
+  /// Another disk with the files, the tables and the options that this one has now, all of it durable. It is not
+  /// running. `purge` as in the constructor.
+  std::unique_ptr<MemoryDisk> copy(const PurgeFilter* purge);
 
  private:
   struct Image {
@@ -88,13 +93,13 @@ class MemoryDisk {
 
   SeededRandom random_;
   SeededRandom lineages_;
-  const PurgeFilter* const purge_;
   const std::shared_ptr<PurgeGuard> guard_;
   LoggedEngineOptions options_;
   const std::shared_ptr<MemoryEngine> tables_;
   const std::shared_ptr<MemorySegments> log_ = std::make_shared<MemorySegments>();
   std::unique_ptr<LoggedEngine> engine_;
   bool is_running_ = false;
+  bool syncs_lie_ = false;
   uint64_t changes_left_ = 0;     // until the planned end
   std::unique_ptr<Image> image_;  // of the disk at that end, once it is passed
   // For get_durable(): the replay of the synced log, as of so many syncs.

@@ -29,7 +29,7 @@ class MemorySegments::File final : public SegmentFile {
     const Status status = std::exchange(disk_.next_sync_, {});
     has_failed_ = has_failed_ || !status.ok();
     const auto found = disk_.segments_.find(segment_);
-    if (!has_failed_ && found != disk_.segments_.end()) {
+    if (!has_failed_ && !disk_.syncs_lie_ && found != disk_.segments_.end()) {
       found->second.synced = found->second.bytes.size();
       found->second.uncut.reset();
       ++disk_.syncs_;
@@ -102,6 +102,7 @@ Result<std::unique_ptr<SegmentFile>> MemorySegments::reopen(uint64_t segment, ui
   }
   std::unique_ptr<SegmentFile> file = std::make_unique<File>(*this, segment);
   if (const Status synced = file->sync(); !synced.ok()) return synced;
+  if (syncs_lie_) sync_all();
   return file;
 }
 
@@ -121,7 +122,7 @@ void MemorySegments::write_mark(std::string_view bytes, bool is_durable) {
   announce_change();
   const std::lock_guard lock(mutex_);
   mark_ = bytes;
-  if (is_durable) durable_mark_ = bytes;
+  if (is_durable && !syncs_lie_) durable_mark_ = bytes;
 }
 
 std::string MemorySegments::read_mark() {
@@ -183,6 +184,15 @@ void MemorySegments::lose_unsynced(Random& random) {
   if (random.one_in(2)) mark_ = durable_mark_;
   durable_mark_ = mark_;
   own_.lose_unsynced(random);
+  ++syncs_;
+}
+
+void MemorySegments::sync_all() {
+  const std::lock_guard lock(mutex_);
+  for (auto& [number, segment] : segments_) {
+    segment.synced = segment.bytes.size();
+    segment.uncut.reset();
+  }
   ++syncs_;
 }
 

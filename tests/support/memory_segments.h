@@ -59,6 +59,10 @@ class MemorySegments final : public SegmentFiles {
   void lose_unsynced(Random& random);
   /// From now on, lose_unsynced() may bring back a segment that was removed after the last create().
   void let_removed_files_return() { removed_files_return_ = true; }
+  /// From now on a sync of a file, or of the mark, says that it is done and stores nothing. reopen() still syncs.
+  void let_syncs_lie() { syncs_lie_ = true; }
+  /// Makes all bytes of all segments durable, also if syncs lie.
+  void sync_all();
   /// The worst loss of power. No file may be open.
   void lose_all_unsynced();
   /// A disk with what is synced, and nothing else.
@@ -93,6 +97,7 @@ class MemorySegments final : public SegmentFiles {
   std::map<uint64_t, Segment> segments_;
   std::map<uint64_t, Segment> removed_;  // since the folder was last synced
   bool removed_files_return_ = false;
+  bool syncs_lie_ = false;
   std::string mark_;
   std::string durable_mark_;
   Status next_append_;

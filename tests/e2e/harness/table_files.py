@@ -37,6 +37,22 @@ def await_compactions(server):
         wait_until(is_settled, SETTLE_TIMEOUT_S, "the table files have settled")
 
 
+def outrun_the_log(primary, key):
+    """For a primary with a small repl-backlog-size: it then lacks the log that a replica needs which is away.
+    The log goes by whole segments, once they are written back. `key` is absent afterwards."""
+    def figure(name):
+        return int(primary.fields("INFO", "replication")[name])
+
+    missed = figure("master_repl_offset")
+
+    def is_gone():
+        primary.text("SET", key, os.urandom(200_000))
+        primary.text("SAVE")  # a write-back
+        return figure("repl_backlog_first_byte_offset") > missed + 1
+    wait_until(is_gone, SETTLE_TIMEOUT_S, "the log has moved on")
+    primary.text("DEL", key)
+
+
 def damage_largest_table(server, part=2):
     """A block in the middle of its rows, or elsewhere. The path."""
     path = tables(server)[-1]

@@ -132,7 +132,7 @@ std::string MachineSimulation::unrest_of(const std::vector<Placed>& members, siz
     zones.insert(machine->zone());
     const Membership& membership = node->membership();
     if (!node->is_member()) return node->name() + " doesn't count in its shard";
-    if (node->log().offset() != members.front().node->log().offset() ||
+    if (!node->is_level_with(*members.front().node) ||
         node->keyspace().key_count(0) != members.front().node->keyspace().key_count(0))
       return shard + " has unequal members";
     const double share = static_cast<double>(kSlotCount) / static_cast<double>(shards);
