@@ -98,7 +98,8 @@ void Simulation::look_at_readers(SimNode& node) {
   Role& role = roles_[node.index()];
   const LogState state = node.log().state();
   const LogPosition position = node.log().position();
-  // A snapshot replaces the log, and so does the way into another shard.
+  // A start may find another disk. A snapshot replaces the log, and so does the way into another shard.
+  if (std::exchange(role.began, node.began()) != node.began()) role.readable = {};
   const NodeId shard = node.membership().shard();
   const bool is_same_log = std::exchange(role.shard, shard) == shard && !state.is_installing &&
                            state.begin == role.log_begin && state.begin < role.readable.offset;
