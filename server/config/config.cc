@@ -60,10 +60,16 @@ std::uint64_t Config::stored_bytes_limit() const {
   return bytes / shares + (bytes % shares != 0 ? 1 : 0);
 }
 
+std::uint64_t Config::kept_log_bytes(std::optional<std::uint64_t> free_disk_bytes) const {
+  const std::uint64_t bytes = replication.backlog_size;
+  const bool is_default = bytes == ReplicationConfig().backlog_size;
+  return is_default && free_disk_bytes ? std::min(bytes, *free_disk_bytes / 8) : bytes;
+}
+
 std::uint64_t Config::backlog_bytes() const {
   const std::uint64_t bytes = replication.backlog_size;
   const bool is_default = bytes == ReplicationConfig().backlog_size;
-  return is_default ? std::min(bytes, storage.effective_max_memory() / 8) : bytes;
+  return is_default ? std::min<std::uint64_t>(64 * kMiB, storage.effective_max_memory() / 8) : bytes;
 }
 
 int Config::effective_cluster_port() const {

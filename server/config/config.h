@@ -262,7 +262,7 @@ struct BackupConfig {
 };
 
 struct ReplicationConfig {
-  std::uint64_t backlog_size = 64 * kMiB;  // see Config::backlog_bytes()
+  std::uint64_t backlog_size = kGiB;  // see Config::kept_log_bytes() and backlog_bytes()
   int ping_replica_period_s = 10;
   int timeout_s = 60;
   std::uint64_t anti_entropy_rate = 0;      // bytes a second; 0 = no bound
@@ -393,7 +393,11 @@ struct Config {
   int effective_cluster_port() const;
   /// `max-stored-bytes` if it is set; else `maxmemory` if the policy evicts. 0 = no limit.
   std::uint64_t stored_bytes_limit() const;
-  /// `repl-backlog-size`. At its default value, at most an eighth of the store's memory.
+  /// `repl-backlog-size` as the write-ahead log that a member keeps on disk for replicas. At its default value, at
+  /// most an eighth of the free space, if that is known.
+  std::uint64_t kept_log_bytes(std::optional<std::uint64_t> free_disk_bytes) const;
+  /// `repl-backlog-size` as the memory for other sites, and for a redis-server that follows. At its default
+  /// value, at most 64 MiB and an eighth of the store's memory.
   std::uint64_t backlog_bytes() const;
   bool operator==(const Config&) const = default;
 };

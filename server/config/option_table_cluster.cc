@@ -43,9 +43,10 @@ Status check_announced_address(const std::string& address) {
 void add_replication(TableBuilder& table) {
   table.begin(OptionGroup::kReplication);
   table.add("repl-backlog-size", kChangeable,
-            "Memory for recent writes that a returning replica needs. A replica that is further "
-            "behind is compared with its primary. At the default value, the backlog takes at most "
-            "an eighth of maxmemory.",
+            "Disk space for the log that a returning replica needs. A replica that is further "
+            "behind is compared with its primary. At the default value, the log takes at most an "
+            "eighth of the free space. For other sites, and for a redis-server that follows, this "
+            "is memory, by default at most 64mb.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, replication.backlog_size), kLeastBacklog,
                           kMaxBytes));
   Option& ping = table.add(
@@ -76,7 +77,8 @@ void add_replication(TableBuilder& table) {
             bool_option(SYNTROPY_FIELD(bool, replication.leave_out)));
   table.add("anti-entropy-interval", kChangeable,
             "How often a primary and its replicas check that they hold the same rows, and repair "
-            "them. 0 disables the check; deleted data then stays on disk.",
+            "them. 0 disables the check. Sites purge their deleted keys at this interval, or once "
+            "a minute with 0.",
             integer_option(SYNTROPY_FIELD(std::int64_t, replication.anti_entropy_interval_s),
                            "seconds", 0, kMaxInt));
   table.add(
@@ -85,7 +87,7 @@ void add_replication(TableBuilder& table) {
       "limit.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, replication.anti_entropy_rate), 0, kMaxBytes));
   table.add("anti-entropy-row-rate", kChangeable,
-            "Maximum rows per second read for comparisons and slot moves; 0 is no limit.",
+            "Maximum rows per second read for slot moves; 0 is no limit.",
             integer_option(SYNTROPY_FIELD(std::int64_t, replication.anti_entropy_row_rate), "rows",
                            0, kMaxInt));
   Option& replicas =

@@ -1,6 +1,5 @@
-// Mending: puts right what a damaged disk has taken. That is single rows, and what rows that are lost for
-// good have left in the expiry index, the part records and the counts. The trees of sums say which rows
-// these are (docs/internals/merkle.md).
+// Mending: puts right what a damaged disk has taken. That is single records, and the part records of a slot.
+// The trees of sums say which these are (docs/internals/merkle.md).
 //
 // Errors are the engine's, unless a function names others. The caller makes the changes durable.
 //
@@ -8,7 +7,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,16 +24,7 @@ class Keyspace;
 Status mend_row(Keyspace& keyspace, const std::string& row_key,
                 const std::optional<std::string>& present, std::optional<std::string_view> value);
 
-/// A replica may replace or purge a row that it can't read (TickRows::load()), which leaves the row's
-/// record in the expiry index. Removes such records where `was_lost`, and recounts the expiring keys.
-/// Reads the whole index.
-Status settle_lost_expiries(Keyspace& keyspace,
-                            const std::function<bool(std::string_view row_key)>& was_lost);
-
-/// Rebuilds the part records of a slot from its rows.
+/// On a writer: rebuilds the part records of a slot from its rows, in a commit.
 Status settle_lost_parts(Keyspace& keyspace, uint16_t slot);
-
-/// Corrects the number of keys of each database. Reads all rows, while writes go on.
-Status recount_keys(Keyspace& keyspace);
 
 }  // namespace syntropy

@@ -14,6 +14,7 @@ from harness.cli import CompareCase, cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.quick import heavy, quick_share
 from harness.server import SANITIZER
+from harness.table_files import outrun_the_log
 
 ELEMENTS = 10_000  # more than an I/O thread reads
 KEYS = ["{t}hash", "{t}set", "{t}text"]
@@ -270,7 +271,7 @@ class LogCompression(CompareCase):
 
 class InACluster(CompareCase):
     @heavy
-    def test_they_move_to_a_flushed_shard_whose_replica_was_away_and_are_purged(self):
+    def test_they_move_to_a_flushed_shard_whose_replica_was_away_and_leave_no_rows(self):
         options = ["--anti-entropy-interval", "1", "--repl-backlog-size", "16kb"]
         target, source, replica = Cluster(self, 3, options=options).create(2).nodes
         slot = source.text("CLUSTER", "KEYSLOT", KEYS[0])
@@ -282,6 +283,7 @@ class InACluster(CompareCase):
         replica.kill()
         target.text("HDEL", KEYS[0], *(f"f{i}" for i in range(2000)))
         target.text("APPEND", KEYS[2], "x" * 50_000)
+        outrun_the_log(target, "{t}filler")
         expected = contents(target)
         self.assertEqual([len(expected[1]), len(expected[2][1])], [ELEMENTS, 450_000])
         replica.start()

@@ -160,7 +160,7 @@ class LongRows(E2ETest):
 
         def kill_both():
             try:
-                self.assertEqual(replica.fields("INFO", "merkle")["merkle_missed_patches"], "0")
+                self.assertEqual(replica.fields("INFO", "merkle")["merkle_failed_checks"], "0")
             finally:  # only this ends the writers
                 for node in random.sample(cluster.nodes, 2):
                     node.kill()

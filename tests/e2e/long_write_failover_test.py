@@ -12,6 +12,7 @@ import time
 from harness.case import E2ETest, main, wait_until
 from harness.quick import heavy
 from harness.server import SANITIZER
+from harness.table_files import outrun_the_log
 
 ELEMENTS = int(os.environ.get("SYNTROPY_ELEMENTS", 30_000 if SANITIZER else 100_000))
 BATCH = 10_000
@@ -41,6 +42,7 @@ class LongWriteFailover(E2ETest):
         self.form("--repl-backlog-size", "16kb")
         self.fill()
         self.first.kill()
+        outrun_the_log(self.primary, "filler")
         self.client.text(*command)
         self.first.start()
         wait_until(self.first.is_linked, PATIENCE_S, "the replica has its copy")

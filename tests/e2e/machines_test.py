@@ -286,7 +286,8 @@ class LifeOfACluster(MachinesCase):
 class WithOtherFeatures(MachinesCase):
     @heavy
     def test_the_archive_restores_to_a_second_in_the_middle_of_a_join(self):
-        machines = Machines(self.new_server, "--anti-entropy-row-rate", 3000).start()
+        machines = Machines(self.new_server, "--anti-entropy-row-rate", 3000,
+                            "--anti-entropy-rate", "100kb").start()
         first = machines.all[0]
         with first.connect() as client:
             fill(client, 30_000)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Dead keys give their memory back, maxmemory covers backlog and trees, and stalls are logged."""
+"""Dead keys give their memory back, maxmemory covers the trees, and stalls are logged."""
 
 import os
 import signal
@@ -55,14 +55,12 @@ class Memory(E2ETest):
         self.assertEqual(client.call("MEMORY", "PURGE"), OK)
         self.assertLess(row_bytes(client), MIB)
 
-    def test_the_caches_leave_room_for_the_backlog_and_the_trees(self):
+    def test_the_caches_leave_room_for_the_trees(self):
         members = self.new_set("--maxmemory", "32mb").start()
         primary = self.connect(members.primary().server)
-        backlog = members.primary().fields("INFO", "replication")["repl_backlog_size"]
-        self.assertEqual(int(backlog), 4 * MIB)
         self.fill(primary, KEYS)
         primary.pipeline(("STRLEN", f"k{i}") for i in range(KEYS))
-        self.assertGreater(held_bytes(primary, "replication_backlog"), 4 * MIB - 1)
+        self.assertEqual(held_bytes(primary, "replication_backlog"), 0)  # the log is on disk
         self.assertGreater(held_bytes(primary, "merkle_trees"), MIB - 1)
         parts = ("row_cache", "block_cache", "replication_backlog", "merkle_trees", "key_uses")
         # Three write buffers take 12 MiB. The caches follow the others in steps of 1 MiB.

@@ -153,10 +153,12 @@ class RedisReplica(CompareCase):
                             ["EXEC"]])
         self.assert_same()
 
-    def test_it_follows_a_replica_of_a_cluster(self):
+    def test_it_follows_the_primary_of_a_cluster_and_no_replica(self):
         primary, replica = Cluster(self, 2, 60_000).create(1)
-        self.theirs.text("REPLICAOF", "127.0.0.1", replica.port)
-        wait_until(lambda: "state=online" in replica.text("INFO"), TIMEOUT_S, "it follows")
+        self.assert_error(self.connect(replica.server), ["PSYNC", "?", "-1"], "NOMASTERLINK")
+        self.theirs.text("REPLICAOF", "127.0.0.1", primary.port)
+        wait_until(lambda: "state=online" in primary.fields("INFO").get("redis_slave0", ""),
+                   TIMEOUT_S, "it follows")
         writer, draw = self.connect(primary.server), random.Random(2)
         for step in range(10 * ROUNDS):
             command = any_command(draw, TEMPLATES + MORE_TEMPLATES + STREAM_TEMPLATES, step)

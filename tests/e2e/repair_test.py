@@ -122,8 +122,6 @@ class SeparateHistories(RepairCase):
             primary = cluster[0]
             primary.text("SET", "gone", "v")
             primary.text("DEL", "gone")
-            wait_until(lambda: primary.fields("INFO", "merkle")["merkle_purged_rows"] != "0", 60,
-                       "the purge watermark has risen")
             for command in (("HSET", "h", name, 1), ("SADD", "s", name), ("ZADD", "z", 1, name),
                             ("RPUSH", "l", name), ("XADD", "x", "*", name, 1), ("INCR", "n"),
                             ("PFADD", "p", name)):

@@ -149,7 +149,7 @@ class Formed(E2ETest):
         wait_until(lambda: self.client.call("GET", "k")[1] == b"1", 30, "the set has the key")
         self.primary.text("REPLICAOF", "NO", "ONE")
         reader = self.connect(follower)
-        reader.pipeline([("SELECT", 1), ("REPLICAOF", "127.0.0.1", self.replica.port)])
+        reader.pipeline([("SELECT", 1), ("REPLICAOF", "127.0.0.1", self.primary.port)])
         for count in (b"2", b"3"):
             self.client.text("INCR", "k")
             wait_until(lambda c=count: reader.call("GET", "k")[1] == c, 30, "Redis has the key")

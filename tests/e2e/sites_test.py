@@ -322,7 +322,7 @@ class Upkeep(SitesCase):
         for turn in range(80):
             self.client(eu).mset({f"k{turn}:{n}": os.urandom(500).hex() for n in range(100)})
         self.eventually(
-            lambda: int(eu.nodes[0].fields("INFO", "replication")["repl_backlog_histlen"]) < 3e6,
+            lambda: int(eu.nodes[0].fields("INFO", "memory")["mem_replication_backlog"]) < 3e6,
             "the log has moved from memory to the disk")
         self.unite(eu, us)
         self.assertEqual(us.text("MGET", "k0:0", "k79:99"), eu.text("MGET", "k0:0", "k79:99"))

@@ -160,7 +160,7 @@ class UpgradeUnderLoad(E2ETest):
                     pair = node(primary), node(replica)
                     wait_until(lambda both=pair: cli("compare", *both)[0] == 0,
                                SETTLE_TIMEOUT_S, "the replica has the primary's rows")
-                    self.assertEqual(replica.fields("INFO", "merkle")["merkle_missed_patches"], "0")
+                    self.assertEqual(replica.fields("INFO", "merkle")["merkle_failed_checks"], "0")
 
     def test_a_replica_set(self):
         members = self.start_old("set", nodes=3)

@@ -38,14 +38,11 @@ class WatchCase(E2ETest):
         connection.text("WATCH", *keys)
         return connection
 
-    def await_purge(self, node, key):
-        """Until the tombstone of a key that is deleted now is gone. An old WATCH-AT shows that."""
+    def come_and_go(self, node, key):
+        """The key is written and deleted, and the store keeps no row of it."""
         node.text("SET", key, 1)
         node.text("DEL", key)
-        connection = self.connect(node.server)
-        old_watch = [("MULTI",), ("CLIENT", "WATCH-AT", key, 0, 0), ("EXEC",)]
-        wait_until(lambda: outcome(connection.pipeline(old_watch)[-1]) == UNKNOWN, SETTLE_TIMEOUT_S,
-                   "the tombstone is purged")
+        node.text("SAVE")  # a write-back
 
 
 class InASet(WatchCase):
@@ -149,13 +146,13 @@ class InASet(WatchCase):
         self.primary.kill()
         self.assertEqual(finish(watcher), UNKNOWN)
 
-    def test_a_purge_is_no_conflict_and_hides_none(self):
-        self.start("--anti-entropy-interval", 1)
-        quiet, purged, carried = (self.watcher(self.entry.server, key) for key in "aba")
-        self.await_purge(self.primary, "b")
-        self.assertEqual([finish(quiet), finish(purged)], [RAN, CONFLICT])
+    def test_a_key_that_came_and_went_is_a_conflict_and_makes_none_of_another_key(self):
+        self.start()
+        watchers = [self.watcher(self.entry.server, key) for key in "abab"]
+        self.come_and_go(self.primary, "b")
+        self.assertEqual([finish(watcher) for watcher in watchers[:2]], [RAN, CONFLICT])
         self.primary.kill()
-        self.assertEqual(finish(carried), UNKNOWN)
+        self.assertEqual([finish(watcher) for watcher in watchers[2:]], [RAN, CONFLICT])
 
     def test_a_key_that_had_expired_before_watch_is_no_conflict(self):
         self.start()
@@ -196,12 +193,11 @@ class InACluster(WatchCase):
         for of_node in watchers:
             self.assertEqual([finish(one, "{b}") for one in of_node], [RAN, RAN, CONFLICT])
 
-    @heavy
-    def test_the_proxy_takes_no_purge_for_a_conflict(self):
-        self.start("--cluster-routing", "proxy", "--anti-entropy-interval", 1)
-        watcher = self.watcher(self.cluster[1].server, "{b}absent")
-        self.await_purge(self.cluster[0], "c")
-        self.assertEqual(finish(watcher, "{b}"), UNKNOWN)
+    def test_the_proxy_takes_no_other_deletion_for_a_conflict(self):
+        self.start("--cluster-routing", "proxy")
+        watchers = [self.watcher(self.cluster[1].server, key) for key in ("{b}absent", "{b}gone")]
+        self.come_and_go(self.cluster[0], "{b}gone")
+        self.assertEqual([finish(watcher, "{b}") for watcher in watchers], [RAN, CONFLICT])
 
 
 if __name__ == "__main__":

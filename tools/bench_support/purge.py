@@ -2,9 +2,8 @@
 
 A primary and its replica hold the same rows. The replica is killed (kill -9), a share of the rows
 is deleted meanwhile, and the replica is started again, as long after as --away says. Prints, at
-each step and of both nodes: keys, rows in the trees (dead ones included), rows that were purged,
-and the bytes of the table files. Ends with 1 if a deleted key is to be seen anywhere, if a dead row
-was purged while the replica was away, or if one is left in the end.
+each step and of both nodes: keys, dead rows in the trees, and the bytes of the table files. Ends
+with 1 if a deleted key is to be seen anywhere, or if the trees keep a dead row.
 
   tools/bench_purge                          a million rows, 200,000 of them deleted: a minute
 """
@@ -53,10 +52,9 @@ def await_compactions(nodes: list[Node]) -> None:
 def show(when: str, nodes: list[Node]) -> None:
     for node, name in zip(nodes, ("primary", "replica")):
         if node.server.process is None:
-            report.print_row([when, name, "away", "", "", ""])
+            report.print_row([when, name, "away", "", ""])
             continue
-        purged = int(node.fields("INFO", "merkle")["merkle_purged_rows"])
-        report.print_row([when, name, f"{node.keys():,}", f"{dead_rows(node):,}", f"{purged:,}",
+        report.print_row([when, name, f"{node.keys():,}", f"{dead_rows(node):,}",
                           f"{table_bytes(node) / 1e6:.1f}"])
 
 
@@ -74,7 +72,7 @@ def run(options: Options) -> bool:
     with pair_with_witness(options.syntropyd, ["--anti-entropy-interval", "1"]) as pair:
         primary, replica = nodes = list(pair)
         print()
-        report.print_table(["when", "node", "keys", "dead rows", "purged", "MB in table files"])
+        report.print_table(["when", "node", "keys", "dead rows", "MB in table files"])
         client = Client(primary.port)
         client.write((encode("SET", key(number), chance.randbytes(options.value_bytes))
                       for number in range(options.rows)), window=1)
@@ -85,19 +83,19 @@ def run(options: Options) -> bool:
         client.write((encode("DEL", key(number)) for number in deleted), window=1)
         time.sleep(options.away)
         show(f"deleted, {options.away:g} s later", nodes)
-        none_purged_early: bool = dead_rows(primary) == options.deleted
+        none_kept: bool = dead_rows(primary) == 0
         replica.start()
         wait_until(replica.is_linked, LONGEST_S, "the replica follows")
         wait_until(lambda: replica.keys() == options.rows - options.deleted, LONGEST_S,
                    "the replica has heard of the deletions")
         show("the replica is back", nodes)
-        wait_until(lambda: not any(map(dead_rows, nodes)), LONGEST_S, "the deletions are purged")
+        wait_until(lambda: not any(map(dead_rows, nodes)), LONGEST_S, "no dead row is left")
         flush(nodes)
         await_compactions(nodes)
-        show("purged", nodes)
+        show("compacted", nodes)
         back = visible(primary, deleted) + visible(replica, deleted)
         print(f"\n{back} of {options.deleted:,} deleted keys are to be seen.")
-    return none_purged_early and back == 0
+    return none_kept and back == 0
 
 
 def main() -> None:

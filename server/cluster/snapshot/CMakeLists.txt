@@ -9,5 +9,5 @@ syntropy_library(
           store_snapshots.cc
           store_source.cc
           store_sweep.cc
-  LINK syntropy_trees syntropy_merkle syntropy::xxhash)
+  LINK syntropy_trees syntropy_merkle syntropy_system fmt::fmt spdlog::spdlog syntropy::xxhash)
 syntropy_lump(syntropy_snapshot 16)

@@ -124,6 +124,7 @@ std::string encode_outline(const SnapshotOutline& outline) {
          outline.index_sums.size() == kSlotCount);
   std::string body;
   put_log_point(outline.point, &body);
+  body.push_back(outline.has_damage ? 1 : 0);
   const RowCoverage& coverage = outline.coverage;
   body.push_back(coverage.dead_rows ? 1 : 0);
   put_varint64(&body, coverage.flush_stamps.size());
@@ -143,8 +144,12 @@ std::string encode_outline(const SnapshotOutline& outline) {
 Result<SnapshotOutline> decode_outline(std::string_view body) {
   ByteReader reader(body);
   SnapshotOutline outline;
-  if (!read_log_point(&reader, &outline.point) || !read_coverage(&reader, &outline.coverage))
+  uint8_t has_damage = 0;
+  if (!read_log_point(&reader, &outline.point) || !reader.read_u8(&has_damage) || has_damage > 1 ||
+      !read_coverage(&reader, &outline.coverage)) {
     return ill_formed_reply();
+  }
+  outline.has_damage = has_damage == 1;
   reader.read_fixed64_le(&outline.clock_bound);
   reader.read_fixed64_le(&outline.root_check);
   outline.rows.resize(kSlotCount);

@@ -6,7 +6,7 @@
 //            | 03 from:text end:text slots        only their sums
 //
 //   reply   := body check:u64                     packed as in merkle/reply_packing.h
-//   body    := point dead_rows:u8 n:varint (flush_stamp:u64)*n watermark:text overrun:text
+//   body    := point has_damage:u8 dead_rows:u8 n:varint (flush_stamp:u64)*n watermark:text overrun:text
 //              clock:u64 root_check:u64 (rows:varint keys:varint index_sum:u64)*16384    to 00
 //            | the reply of the session                                                  to 01
 //            | next:text (key:text value:text)*                                          to 02
@@ -57,6 +57,7 @@ struct SnapshotOutline {
   LogPoint point;
   RowCoverage coverage;      // without an engine
   HlcStamp clock_bound = 0;  // its record `clock`
+  bool has_damage = false;   // the primary knows of a damaged file
   uint64_t root_check = 0;   // over all rows
   std::vector<uint64_t> rows;
   std::vector<int64_t> keys;

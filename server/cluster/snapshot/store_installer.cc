@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/cluster/trees/tree_verifier.h"
+#include "server/system/logger.h"
 
 namespace syntropy {
 namespace {
@@ -135,6 +136,9 @@ Status StoreInstaller::take_outline(std::string_view body) {
   if (!outline.ok()) return outline.status();
   if (outline->point != LogPoint{position_.lineage(), position_.offset})
     return Status::corruption("a snapshot is of another point of the log than was offered");
+  // An installing store supplies no rows to the primary's mender, so both would wait for each other.
+  if (outline->has_damage && is_suspect_ && !target_.member().state().is_installing)
+    return Status::unavailable("the primary has a damaged file too, and must be repaired first");
   outline_ = *std::move(outline);
   return give_up_log();
 }
@@ -311,7 +315,8 @@ Status StoreInstaller::begin_closing() {
 Status StoreInstaller::finish() {
   for (const DamagedFile& file : damaged_files_) {
     // If that fails the file stays, and the mender finds that nothing is missing.
-    (void)target_.engine().replace_damaged(file);
+    if (target_.engine().replace_damaged(file).ok())
+      logger().warn("{} is replaced, and nothing is missing", file.path);
   }
   Status finished = target_.member().finish_install(position_.history, position_.offset);
   if (!finished.ok()) return finished;

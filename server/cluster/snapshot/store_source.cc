@@ -74,6 +74,7 @@ Result<std::string> StoreSource::outline() const {
   if (!clock_bound.ok()) return clock_bound.status();
   SnapshotOutline outline;
   outline.clock_bound = *clock_bound;
+  outline.has_damage = !engine_.damaged_files().empty();
   outline.point = {position_.lineage(), position_.offset};
   outline.coverage = frozen.rows.coverage;
   outline.root_check = tree().root(SlotRanges::all()).check;

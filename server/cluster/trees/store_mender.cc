@@ -8,6 +8,7 @@
 
 #include "server/cluster/trees/mend_index.h"
 #include "server/system/logger.h"
+#include "storage/engine/commit_log.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 #include "storage/row/row.h"
@@ -136,16 +137,28 @@ uint64_t StoreMender::check_cold(uint64_t max_positions) {
 }
 
 uint64_t StoreMender::mend() {
+  has_silent_peer_ = false;
   uint64_t done = 0;
   for (const DamagedFile& file : engine_.damaged_files()) done += mend(file);
   done += mend_wrong_slots();
-  const bool has_damaged_files = !engine_.damaged_files().empty();
-  const bool has_failed = done == 0 && (has_damaged_files || !wrong_slots_.empty());
-  failed_attempts_ = has_failed ? failed_attempts_ + 1 : 0;
-  if (stopping_ || has_damaged_files) return done;
-  const Status settled = verifier_->settle_adopted();
-  if (!settled.ok()) logger().warn("keys have not been recounted yet: {}", settled.message());
+  if (!stopping_)
+    end_attempt(done == 0 && (!engine_.damaged_files().empty() || !wrong_slots_.empty()));
   return done;
+}
+
+void StoreMender::end_attempt(bool has_failed) {
+  // The trees are stale during an install, which replaces what is damaged by itself.
+  if (const CommitLog* const log = engine_.log(); log != nullptr && log->state().is_installing)
+    has_failed = false;
+  failed_attempts_ = has_failed ? failed_attempts_ + 1 : 0;
+  // A peer that is away, or can't read its own copy, may need this node's rows. An install would hide them.
+  const bool is_hopeless = has_failed && !has_silent_peer_ && !peers_.list().empty();
+  hopeless_attempts_ = is_hopeless ? hopeless_attempts_ + 1 : 0;
+  if (hopeless_attempts_ < kAttemptsUntilStuck || !peers_.replace_store) return;
+  // The pauses go on growing, so the next request comes later.
+  hopeless_attempts_ = 0;
+  logger().warn("the damage can't be repaired record by record, so this node asks for a snapshot");
+  peers_.replace_store();
 }
 
 uint64_t StoreMender::mend(const DamagedFile& file) {
@@ -171,7 +184,7 @@ uint64_t StoreMender::mend(const DamagedFile& file) {
     tell(file, "local records are missing, which no other node has");
     return count.mended;
   }
-  // What they have forgotten with it must not be missed again after a crash.
+  // The trees may have summed up an index anew, around the damage.
   Status replaced = trees_->save();
   if (replaced.ok()) replaced = engine_.replace_damaged(file, &stopping_);
   if (stopping_) return count.mended;
@@ -263,19 +276,13 @@ Status StoreMender::mend_slots(const SlotRange& range, Count* count) {
 void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
   for (const std::string& peer : peers_.list()) {
     const Result<std::vector<ReconcileRow>> rows = peers_.rows_of(peer, leaf);
-    Result<MendedLeaf> mended =
+    has_silent_peer_ = has_silent_peer_ || !rows.ok();
+    const Result<MendedLeaf> mended =
         rows.ok() ? verifier_->mend_leaf(leaf, *rows) : Result<MendedLeaf>(rows.status());
     if (mended.ok()) {
       count->mended += mended->rows;
       if (mended->left == 0) return;
-      // Only a row that could not be read can have been replaced without the trees' knowledge.
-      if (engine_.damaged_files().empty()) continue;
-      const Status adopted = verifier_->adopt_leaf(leaf, *rows);
-      if (adopted.ok()) return;
-      // A primary has replaced nothing that it couldn't read.
-      if (!adopted.is(StatusCode::kUnavailable)) mended = adopted;
-    }
-    if (!mended.ok()) {
+    } else {
       logger().debug("cannot repair rows from {}: {}", peer, mended.status().message());
     }
   }
@@ -284,6 +291,7 @@ void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
 void StoreMender::mend_index(uint16_t slot, Count* count) {
   for (const std::string& peer : peers_.list()) {
     const Result<std::vector<ReconcileRow>> records = peers_.index_of(peer, slot);
+    has_silent_peer_ = has_silent_peer_ || !records.ok();
     const Result<uint64_t> mended = records.ok() ? mend_slot_index(*trees_, slot, *records)
                                                  : Result<uint64_t>(records.status());
     if (mended.ok()) {

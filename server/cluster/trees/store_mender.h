@@ -10,6 +10,9 @@
 // file stays until nothing is missing. A node without peers keeps it: its rows may come back by hand
 // (docs/internals/durability.md).
 //
+// If the peers answer and that doesn't help, the rows have changed since, or the trees have lost track of them.
+// The node then asks for a snapshot of another member (Peers::replace_store).
+//
 // Bounded: one leaf's rows, or one slot's index, at a time.
 // Attempts that don't help are made less and less often.
 //
@@ -42,8 +45,7 @@ struct StoreMenderStats {
   ColdCheckStats cold;
   uint64_t wrong_slots = 0;     // that the cold check has found, and that are not mended yet
   uint64_t mended_records = 0;  // rows and index records, since the start
-  /// Several attempts in a row have left damage. What the trees can't vouch for, only a snapshot of another
-  /// member can replace.
+  /// Several attempts in a row have mended nothing, and have left damage.
   bool is_stuck = false;
 };
 
@@ -59,6 +61,8 @@ class StoreMender {
     /// All index records that one of them has in the slot. Any thread; may take seconds.
     std::function<Result<std::vector<ReconcileRow>>(const std::string& peer, uint16_t slot)>
         index_of;
+    /// Cluster::replace_damaged_store(): the peers answer, and can't supply what the trees miss. May be empty.
+    std::function<void()> replace_store = {};
   };
 
   /// `engine` and `trees` outlive this; `trees` null: damage is told, and no more.
@@ -95,6 +99,7 @@ class StoreMender {
   Status mend_slots(const SlotRange& range, Count* count);
   void mend_leaf(const TreeLeaf& leaf, Count* count);
   void mend_index(uint16_t slot, Count* count);
+  void end_attempt(bool has_failed);
   bool has_local_records(const DamagedFile& file) const;
   void tell(const DamagedFile& file, const std::string& obstacle);
 
@@ -107,6 +112,8 @@ class StoreMender {
   std::map<std::string, std::string> hinders_;  // by file: what was told last
   std::map<uint16_t, bool> wrong_slots_;        // of the cold check: whether the slot was told of
   std::optional<std::chrono::steady_clock::time_point> cold_saved_at_;
+  bool has_silent_peer_ = false;  // in the attempt under way: a peer has failed to send its records
+  uint64_t hopeless_attempts_ = 0;  // in a row: they have failed although all peers have answered
 
   std::atomic<uint64_t> wrong_slot_count_{0};
   std::atomic<uint64_t> mended_records_{0};

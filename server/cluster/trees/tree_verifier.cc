@@ -3,19 +3,14 @@
 #include <algorithm>
 #include <bit>
 #include <cassert>
-#include <iterator>
 #include <set>
 #include <utility>
 
 #include "merkle/slot_sums.h"
-#include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/slot_marks.h"
 #include "storage/keyspace/large/part_check.h"
 #include "storage/keyspace/stored_records.h"
-#include "storage/log/log_record.h"
-#include "storage/merge/log_applier.h"
-#include "storage/row/counter.h"
 #include "storage/upkeep/mending.h"
 
 namespace syntropy {
@@ -131,29 +126,6 @@ Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
   return found;
 }
 
-// Merges the primary's rows outside the log, because this node's log may not have come that far.
-Status merge_rows(Keyspace& keyspace, std::span<const ReconcileRow> rows) {
-  const LogPosition position = keyspace.replication_log()->position();
-  const LineageId lineage = position.owed ? position.owed->lineage : position.lineage();
-  for (const ReconcileRow& row : rows) {
-    LogRecordBuilder builder;
-    builder.add_row(row.key, row.value);
-    const Result<std::string> record = builder.take();
-    if (!record.ok()) return record.status();
-    const Status merged = LogApplier(keyspace).merge(*record, {lineage, UINT64_MAX});
-    if (!merged.ok()) return merged;
-  }
-  return {};
-}
-
-// A row that the primary doesn't have, and that is as old as what was purged, has come back because
-// its removal was lost.
-bool was_purged(const Keyspace& keyspace, std::string_view value) {
-  const Result<RowView> row = decode_row(value);
-  const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
-  return newest.ok() && *newest <= keyspace.purged_up_to();
-}
-
 }  // namespace
 
 Status read_around_damage(const Engine& engine, const std::function<Status()>& read) {
@@ -190,74 +162,6 @@ Status TreeVerifier::mend(const std::string& row_key, std::string_view row_value
   if (!differs || *present == row_value)
     return Status::invalid_argument("no such row is missed here");
   return mend_row(trees_.keyspace(), row_key, *present, row_value);
-}
-
-Status TreeVerifier::adopt_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs) {
-  Keyspace& keyspace = trees_.keyspace();
-  const ReplicationLog* const log = keyspace.replication_log();
-  if (log == nullptr || log->writer()) return Status::unavailable("this node is not a replica");
-  const Status merged = merge_rows(keyspace, theirs);
-  if (!merged.ok()) return merged;
-  std::set<std::string_view> known;
-  for (const ReconcileRow& row : theirs) known.insert(row.key);
-
-  const uint64_t first = first_position(leaf.level, leaf.index);
-  const uint64_t end = first_position(leaf.level, leaf.index + 1);
-  const auto paused = trees_.pause_upkeep();
-  const ReadAroundDamage around;
-  const Result<RowTrees::FrozenLeaf> frozen = trees_.freeze_leaf(leaf);
-  if (!frozen.ok()) return frozen.status();
-
-  // The stored rows, less the leaf's sums. What is written meanwhile changes the sums by itself.
-  Summary difference;
-  difference.rows -= frozen->sum.rows;
-  difference.check = frozen->sum.check;
-  difference.sketch = frozen->sum.sketch;
-  std::vector<ReconcileRow> purged;
-  const RowCoverage& coverage = frozen->rows.coverage;
-  const CoveredRows rows(keyspace.engine(), coverage.snapshot, coverage, trees_.databases());
-  Status done = rows.visit(first, end,
-                           [&](const RowMark& mark, std::string_view key, std::string_view value) {
-                             if (!known.contains(key) && was_purged(keyspace, value)) {
-                               purged.push_back({std::string(key), std::string(value)});
-                             } else {
-                               difference.add(mark);
-                             }
-                             return true;
-                           });
-  for (const ReconcileRow& row : purged) {
-    if (done.ok()) done = mend_row(keyspace, row.key, row.value, std::nullopt);
-  }
-  // The trees are about to forget these rows, so a crash must not bring them back.
-  if (done.ok() && !purged.empty()) done = keyspace.engine().flush();
-  if (!done.ok()) return done;
-  // If this node has become the writer meanwhile, a replica may have what is missing.
-  if (log->writer()) return Status::unavailable("this node is no longer a replica");
-  keyspace.drop_ghosts();
-  if (trees_.correct_leaf(*frozen, first, difference)) adopted_[first] = end;
-  return {};
-}
-
-Status TreeVerifier::settle_adopted() {
-  if (adopted_.empty()) return {};
-  Keyspace& keyspace = trees_.keyspace();
-  Status settled = settle_lost_expiries(keyspace, [&](std::string_view row_key) {
-    const Result<RowKeyView> key = decode_row_key(row_key);
-    if (!key.ok()) return false;
-    const uint64_t position = row_position(key->slot, key->hash);
-    const auto after = adopted_.upper_bound(position);
-    return after != adopted_.begin() && position < std::prev(after)->second;
-  });
-  std::set<uint16_t> slots;
-  for (const auto& [first, end] : adopted_) slots.insert(slot_of_position(first));
-  for (const uint16_t slot : slots) {
-    if (settled.ok()) settled = settle_lost_parts(keyspace, slot);
-    if (settled.ok()) settled = trees_.read_slots({slot, slot});
-  }
-  if (settled.ok()) settled = recount_keys(keyspace);
-  if (!settled.ok()) return settled;
-  adopted_.clear();
-  return trees_.save();
 }
 
 }  // namespace syntropy

@@ -2,7 +2,7 @@
 // (docs/internals/merkle.md). The trees know every row that was written, so they can name the wrong rows, and
 // recognize the right ones among those of another node.
 //
-// Invariant: only adopt_leaf(), on a replica, lets in a row that the trees don't stand for.
+// Invariant: no row gets in that the trees don't stand for.
 //
 // Errors are the engine's, or kUnavailable while the slots are stale, unless a function names others.
 // Mended records go to the tables, in every role, and Engine::flush() makes them durable.
@@ -13,7 +13,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -66,18 +65,8 @@ class TreeVerifier {
   /// or changed here, and removes rows that have come back. kInvalidArgument: there is no such leaf.
   Result<MendedLeaf> mend_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs);
 
-  /// For a replica, where mend_leaf() isn't enough. A replica follows its primary's log even over rows
-  /// that it can't read (TickRows::load()), and these rows then stay in the leaf's sums. This merges
-  /// `theirs`, which are the primary's rows in the leaf, and sets the sums to what is stored then.
-  /// kUnavailable also if this node is no replica.
-  Status adopt_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs);
-  /// Once no file is damaged: corrects the counts and the expiry index for the leaves that this
-  /// verifier has adopted. After an error, call it again.
-  Status settle_adopted();
-
  private:
   RowTrees& trees_;
-  std::map<uint64_t, uint64_t> adopted_;  // first and end position of each leaf that isn't settled
 };
 
 /// Calls `read` under a ReadAroundDamage. A read learns of a damaged block by failing at it, so `read` is

@@ -15,9 +15,11 @@
 #include "server/cluster/trees/value_exchange.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
+#include "server/commands/server/health_facts.h"
 #include "server/commands/server/info.h"
 #include "server/commands/table.h"
 #include "server/execution/context.h"
+#include "server/sites/sites.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/spool/spool_applier.h"
 
@@ -332,9 +334,10 @@ void info_trees(const Call& call, InfoSection& out) {
   }
   if (call.server.cluster == nullptr) return;
   const ReplicationStatus replication = call.server.cluster->replication();
-  out.field("merkle_mended_rows", replication.mended_rows);
-  out.field("merkle_purged_rows", replication.purged_rows);
-  out.field("merkle_missed_patches", replication.missed_patches);
+  out.field("merkle_failed_checks", replication.failed_checks);
+  out.field("merkle_mended_rows", repaired_rows(call.server, replication));
+  const Sites* const sites = call.server.sites;
+  out.field("merkle_purged_rows", sites != nullptr ? sites->report()->purged_rows : uint64_t{0});
   for (size_t i = 0; i < replication.replicas.size(); ++i) {
     const ReplicationStatus::Replica& replica = replication.replicas[i];
     const bool known = replica.equal_ms != UINT64_MAX;

@@ -11,14 +11,15 @@
 #include "server/cluster/standing.h"
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
+#include "server/commands/server/health_facts.h"
 #include "server/commands/server/info.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/services/follower.h"
 #include "server/services/replica_feed.h"
+#include "storage/engine/commit_log.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/log/replication_log.h"
 
 namespace syntropy {
 namespace {
@@ -56,6 +57,12 @@ std::vector<Replica> redis_replicas(const ReplicaFeed::View& feed) {
   return replicas;
 }
 
+/// Null on a node that is in no cluster or set. Nobody follows its log.
+const CommitLog* shard_log(const Call& call) {
+  return call.server.cluster != nullptr ? call.server.keyspace.engine().log() : nullptr;
+}
+
+/// How far readers of this node see the log.
 uint64_t log_offset(const Call& call) {
   if (is_redis_primary(call)) return feed_view(call).position.offset;
   if (call.server.cluster != nullptr && call.server.config.current()->cluster.is_witness) {
@@ -63,8 +70,8 @@ uint64_t log_offset(const Call& call) {
     const auto standing = call.server.cluster->standing();
     return standing != nullptr && standing->log ? standing->log->offset : 0;
   }
-  const ReplicationLog* const log = call.server.keyspace.replication_log();
-  return log == nullptr ? 0 : log->offset();
+  const CommitLog* const log = shard_log(call);
+  return log == nullptr ? 0 : log->state().applied;
 }
 
 std::string_view link_state(Link::State state) {
@@ -177,15 +184,15 @@ void role_command(Call& call) {
   }
 }
 
-/// How many replicas hold all that was written up to now, by that offset of theirs.
-uint64_t complete_replicas(const Call& call, uint64_t Replica::*held = &Replica::offset) {
+/// How many replicas hold all that was written up to now. Those of a shard have synced it.
+uint64_t complete_replicas(const Call& call) {
   // What the tick has written gets its offset with the commit: until then nobody else has it.
   if (call.tick.has_writes()) return 0;
   const uint64_t offset = log_offset(call);
   const std::vector<Replica> replicas = replication_status(call).replicas;
   return static_cast<uint64_t>(std::count_if(
       replicas.begin(), replicas.end(),
-      [&](const Replica& r) { return r.state == Replica::State::kOnline && r.*held >= offset; }));
+      [&](const Replica& r) { return r.state == Replica::State::kOnline && r.offset >= offset; }));
 }
 
 void wait_command(Call& call) {
@@ -229,7 +236,7 @@ void waitaof_command(Call& call) {
   const bool in_cluster = call.server.cluster != nullptr;
   call.reply.array(2);
   call.reply.integer(call.tick.has_writes() || call.server.durability.has_unsynced() ? 0 : 1);
-  call.reply.integer(in_cluster ? static_cast<int64_t>(complete_replicas(call, &Replica::synced))
+  call.reply.integer(in_cluster ? static_cast<int64_t>(complete_replicas(call))
                                 : 0);
 }
 
@@ -336,18 +343,18 @@ void info_replicas(const Call& call, const std::vector<Replica>& replicas, InfoS
 }
 
 /// Redis counts bytes from 1: an offset is the number of the last byte.
-void info_log(const ReplicationLog& log, uint64_t offset, InfoSection& out) {
+void info_log(const Call& call, const CommitLog& log, InfoSection& out) {
   const LogPosition position = log.position();
   const History& history = position.history;
   const bool has_ancestor = history.size() > 1;
   out.field("master_replid", position.lineage().hex());
   out.field("master_replid2", (has_ancestor ? history[history.size() - 2].id : LineageId()).hex());
-  out.field("master_repl_offset", offset);
+  out.field("master_repl_offset", log_offset(call));
   out.field("second_repl_offset",
             has_ancestor ? static_cast<int64_t>(history.back().start) + 1 : int64_t{-1});
-  const uint64_t begin = log.backlog_begin();
+  const uint64_t begin = log.state().begin;
   out.flag("repl_backlog_active", true);
-  out.field("repl_backlog_size", log.backlog_bytes());
+  out.field("repl_backlog_size", call.server.config.current()->kept_log_bytes(free_disk_bytes(call.server)));
   out.field("repl_backlog_first_byte_offset", begin + 1);
   out.field("repl_backlog_histlen", position.offset - std::min(begin, position.offset));
 }
@@ -510,7 +517,7 @@ void info_replication(const Call& call, InfoSection& out) {
     out.field("shard_witness", routing->members.witness);
   if (const auto standing = call.server.cluster ? call.server.cluster->standing() : nullptr)
     info_standing(*standing, out);
-  const ReplicationLog* const log = call.server.keyspace.replication_log();
+  const CommitLog* const log = shard_log(call);
   const ReplicaFeed::View feed = feed_view(call);
   for (size_t i = 0; i < feed.failing.size(); ++i) {
     const ReplicaFeed::FailingReplica& failing = feed.failing[i];
@@ -520,7 +527,7 @@ void info_replication(const Call& call, InfoSection& out) {
   }
   if (log == nullptr || is_redis_primary(call) || follower != nullptr)
     return info_feed(call, feed, out);
-  info_log(*log, log_offset(call), out);
+  info_log(call, *log, out);
   if (feed.position.id.empty()) return;
   out.field("redis_replid", feed.position.id);
   out.field("redis_repl_offset", feed.position.offset);

@@ -7,6 +7,7 @@
 #include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
 #include "server/cluster/standing.h"
+#include "server/cluster/trees/store_mender.h"
 #include "server/config/config_store.h"
 #include "server/config/load.h"
 #include "server/services/clients/client.h"
@@ -21,6 +22,7 @@
 #include "server/services/upkeep/snapshots.h"
 #include "server/sites/sites.h"
 #include "storage/base/clock.h"
+#include "storage/engine/commit_log.h"
 #include "storage/engine/durability.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/keyspace.h"
@@ -199,10 +201,11 @@ void add_shard_facts(const ServerContext& server, const Routing& routing,
   if (replication.primary.state == ReplicationStatus::Link::State::kConnected) return;
   facts->lost_primary = primary;
   facts->primary_refusal = replication.primary.refusal;
-  // A replica has no history until its first copy is complete, even if the copy has broken off.
-  const ReplicationLog* const log = server.keyspace.replication_log();
-  facts->copying = replication.primary.state == ReplicationStatus::Link::State::kSyncing ||
-                   (log != nullptr && log->position().history.empty());
+  // A new replica has no history until its first copy, and any copy may have broken off.
+  const CommitLog* const log = server.keyspace.engine().log();
+  facts->copying =
+      replication.primary.state == ReplicationStatus::Link::State::kSyncing ||
+      (log != nullptr && (log->state().is_installing || log->position().history.empty()));
 }
 
 void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
@@ -233,7 +236,7 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
     if (owner < facts->members.size()) ++facts->members[owner].slots;
   }
   facts->rollbacks = server.keyspace.set_aside().rollbacks;
-  facts->repaired_rows = replication.mended_rows;
+  facts->repaired_rows = repaired_rows(server, replication);
   for (const ReplicationStatus::Replica& replica : replication.replicas) {
     if (replica.equal_ms != UINT64_MAX)
       facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
@@ -255,6 +258,11 @@ std::optional<uint64_t> free_disk_bytes(const ServerContext& server) {
   struct statvfs disk {};
   if (::statvfs(server.config.current()->storage.dir.c_str(), &disk) != 0) return std::nullopt;
   return uint64_t{disk.f_bavail} * disk.f_frsize;
+}
+
+uint64_t repaired_rows(const ServerContext& server, const ReplicationStatus& replication) {
+  return replication.failed_checks +
+         (server.mender != nullptr ? server.mender->stats().mended_records : 0);
 }
 
 HealthFacts health_facts(const ServerContext& server) {

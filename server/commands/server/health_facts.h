@@ -12,11 +12,17 @@
 
 namespace syntropy {
 
+struct ReplicationStatus;
+
 /// As of now. Who belongs to which shard is as of the last watch_health().
 HealthFacts health_facts(const ServerContext& server);
 
 /// On the file system of the store. Nothing if the system doesn't tell.
 std::optional<uint64_t> free_disk_bytes(const ServerContext& server);
+
+/// Since the start: the records that this node has fetched from other members, and one for each check that has
+/// found its rows to differ from its primary's.
+uint64_t repaired_rows(const ServerContext& server, const ReplicationStatus& replication);
 
 /// Brings the rates of the slots up to date. The node must be in a cluster.
 void sample_slot_rates(const ServerContext& server);

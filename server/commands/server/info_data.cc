@@ -167,7 +167,8 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("rejected_connections", totals[kConnectionsRejected]);
   out.field("sync_full", replication.full_syncs);
   out.field("sync_partial_ok", replication.partial_syncs);
-  out.field("sync_partial_err", replication.partial_refusals);
+  // A replica makes no request that could be refused: its primary chooses between the log and a snapshot.
+  out.field("sync_partial_err", 0);
   info_expiry(call, totals, out);
   out.field("evicted_keys", call.server.evictor->evicted_keys());
   out.field("evicted_clients", totals[kClientsEvicted]);

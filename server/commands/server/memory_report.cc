@@ -7,6 +7,7 @@
 #include "server/services/clients/client.h"
 #include "server/services/stats/stats.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/log/site_log.h"
 
 namespace syntropy {
 
@@ -17,8 +18,7 @@ MemoryReport memory_report(const ServerContext& server) {
   report.peak = server.stats.memory_peak(report.figures.allocated);
   report.startup = server.stats.startup_bytes();
   report.row_cache = server.keyspace.stats().row_cache.bytes;
-  if (const ReplicationLog* const log = server.keyspace.replication_log())
-    report.backlog = log->held_bytes();
+  report.backlog = server.keyspace.site_log().held_bytes();
   if (server.trees != nullptr) report.trees = server.trees->bytes();
   for (const auto& client : server.clients.all()) {
     report.clients += sizeof(Client) + held_bytes(*client);

@@ -20,7 +20,7 @@ struct MemoryReport {
   uint64_t peak = 0;     // the most ever allocated, sampled once a second
   uint64_t startup = 0;  // allocated when the statistics began
   uint64_t row_cache = 0;
-  uint64_t backlog = 0;  // of the replication log
+  uint64_t backlog = 0;  // of the log for other sites; the log for replicas is on disk
   uint64_t trees = 0;
   uint64_t clients = 0;   // connections with their buffers
   uint64_t dataset = 0;   // caches and memtables: memory that holds data

@@ -3,16 +3,24 @@
 #include <chrono>
 #include <thread>
 
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/spool/spool_applier.h"
 
 namespace syntropy {
 namespace {
 
+// A write of a client is answered only when all that lies before it in the log is committed.
+bool has_much_uncommitted(Keyspace& keyspace) {
+  constexpr uint64_t kMaxUncommittedBytes = uint64_t{1} << 20;
+  const CommitLog* const log = keyspace.engine().log();
+  if (log == nullptr) return false;
+  const LogState state = log->state();
+  return state.role == LogRole::kLeader && state.end > state.committed + kMaxUncommittedBytes;
+}
+
 bool is_far_behind(Keyspace& keyspace) {
-  constexpr uint64_t kMaxUnreadLogBytes = uint64_t{1} << 20;
-  const ReplicationLog* const log = keyspace.replication_log();
   return keyspace.engine().is_behind() || keyspace.spools().is_braked() ||
-         (log != nullptr && log->unread_bytes() > kMaxUnreadLogBytes);
+         has_much_uncommitted(keyspace);
 }
 
 template <class Condition>

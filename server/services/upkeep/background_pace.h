@@ -7,7 +7,7 @@
 
 namespace syntropy {
 
-/// Call it before each commit. It waits, for 100 ms at most, while the write-back, a replica or an
+/// Call it before each commit. It waits, for 100 ms at most, while the write-back, the shard's majority or an
 /// archiver is behind. Otherwise the engine would delay the commit under the lock, and all clients with it.
 void pace_background_write(Keyspace& keyspace);
 

@@ -9,6 +9,7 @@
 #include "storage/engine/engine.h"
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/log/site_log.h"
 
 namespace syntropy {
 namespace {
@@ -47,9 +48,7 @@ void MemoryKeeper::tend(uint64_t tree_bytes) {
   if (!adapts_) return;
   const RowCacheStats stats = keyspace_.stats().row_cache;
   const CacheUse rows{stats.bytes, stats.near_misses, stats.capacity / RowCache::kNearShare + 1};
-  const ReplicationLog* const log = keyspace_.replication_log();
-  const uint64_t others =
-      tree_bytes + keyspace_.uses().bytes() + (log != nullptr ? log->held_bytes() : 0);
+  const uint64_t others = tree_bytes + keyspace_.uses().bytes() + keyspace_.site_log().held_bytes();
   divider_.set_others(others / kMiB * kMiB);  // so the caches seldom change their size
   const uint64_t before = divider_.sizes().rows + divider_.sizes().blocks;
   const uint64_t available = read_available_memory({});

@@ -3,8 +3,8 @@
 #include "server/execution/command.h"
 #include "server/execution/context.h"
 #include "server/services/follower.h"
+#include "storage/engine/commit_log.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/log/replication_log.h"
 #include "tests/server/commands/command_fixture.h"
 #include "tests/support/fake_cluster.h"
 
@@ -19,8 +19,6 @@ using ::testing::StartsWith;
 
 using Replica = ReplicationStatus::Replica;
 using Link = ReplicationStatus::Link;
-
-const std::string kLineageHex = "0707070707070707070707070707070707070707";
 
 class ReplicationCommandTest : public CommandFixture {
  protected:
@@ -37,12 +35,11 @@ class ReplicationCommandTest : public CommandFixture {
     cluster_->status.primary = {"10.0.0.1", 7001, Link::State::kConnected, 2500, 0, 0};
   }
   FakeCluster& cluster() { return *cluster_; }
-  /// Begins a log, whose lineage has the id 0707..., and writes to it. Its offset.
+  CommitLog& log() { return *server().keyspace.engine().log(); }
+  /// Returns the log's offset after a write.
   uint64_t write_log() {
-    const LineageId lineage = *LineageId::from_bytes(std::string(20, '\x07'));
-    EXPECT_TRUE(server().keyspace.start_replication({}, lineage).ok());
     run("SET key value");
-    return server().keyspace.replication_log()->offset();
+    return log().state().end;
   }
 
  private:
@@ -230,9 +227,9 @@ TEST_F(ReplicationCommandTest, ReplicaofIsNotForNodesOfACluster) {
   EXPECT_EQ(run("SLAVEOF 127.0.0.1 7379"), error("ERR REPLICAOF not allowed in cluster mode."));
 }
 
-TEST_F(ReplicationCommandTest, DatabasesOfAStoreWithALogAreNotExchanged) {
+TEST_F(ReplicationCommandTest, DatabasesOfASiteOfOneNodeAreNotExchanged) {
   EXPECT_EQ(run("SWAPDB 0 1"), kOkReply);
-  write_log();
+  ASSERT_TRUE(server().keyspace.become_site().ok());
   EXPECT_EQ(run("SWAPDB 0 1"),
             error("ERR SWAPDB is not possible once a node has been part of a cluster"));
 }
@@ -263,6 +260,7 @@ TEST_F(ReplicationCommandTest, InfoNamesTheMembersAndTheHostOfTheWitness) {
 
 TEST_F(ReplicationCommandTest, InfoOfAPrimary) {
   join_as_primary();
+  set_config("repl-backlog-size", "1mb");
   const std::string offset = std::to_string(write_log());
   cluster().status.replicas = {online(7003, 12)};
   cluster().status.failing_over = true;
@@ -272,7 +270,7 @@ TEST_F(ReplicationCommandTest, InfoOfAPrimary) {
                  "master_failover_state:failover-in-progress\r\nshard_consistency:strict\r\n"
                  "set_aside_entries:0\r\nset_aside_transactions:0\r\nset_aside_bytes:0\r\n"
                  "master_replid:" +
-                 kLineageHex + "\r\nmaster_replid2:" + std::string(40, '0') +
+                 log().position().lineage().hex() + "\r\nmaster_replid2:" + std::string(40, '0') +
                  "\r\nmaster_repl_offset:" + offset +
                  "\r\nsecond_repl_offset:-1\r\nrepl_backlog_active:1\r\n"
                  "repl_backlog_size:1048576\r\nrepl_backlog_first_byte_offset:1\r\n"
@@ -316,11 +314,10 @@ TEST_F(ReplicationCommandTest, InfoStatsCountsSyncs) {
   join_as_primary();
   cluster().status.full_syncs = 1;
   cluster().status.partial_syncs = 2;
-  cluster().status.partial_refusals = 3;
   cluster().status.input_bytes = 4;
   cluster().status.output_bytes = 5;
   const std::string info = run("INFO stats");
-  EXPECT_THAT(info, HasSubstr("sync_full:1\r\nsync_partial_ok:2\r\nsync_partial_err:3\r\n"));
+  EXPECT_THAT(info, HasSubstr("sync_full:1\r\nsync_partial_ok:2\r\nsync_partial_err:0\r\n"));
   EXPECT_THAT(info, HasSubstr("total_net_repl_input_bytes:4\r\ntotal_net_repl_output_bytes:5\r\n"));
 }
 

@@ -315,6 +315,15 @@ TEST(ConfigValues, TheBacklogIsAShareOfASmallMemoryUnlessItIsSet) {
   EXPECT_EQ(config.backlog_bytes(), 32 * kMiB);
 }
 
+TEST(ConfigValues, TheKeptLogIsAShareOfASmallDiskUnlessItIsSet) {
+  Config config;
+  EXPECT_EQ(config.kept_log_bytes(std::nullopt), kGiB);
+  EXPECT_EQ(config.kept_log_bytes(100 * kGiB), kGiB);
+  EXPECT_EQ(config.kept_log_bytes(kGiB), 128 * kMiB);
+  config.replication.backlog_size = 2 * kGiB;
+  EXPECT_EQ(config.kept_log_bytes(kGiB), 2 * kGiB);
+}
+
 TEST(ConfigValues, TheClusterPortFollowsTheClientPort) {
   Config config;
   EXPECT_EQ(config.effective_cluster_port(), 17379);

@@ -373,7 +373,6 @@ export function keyFigures(cluster) {
 function repairs(cluster) {
   const nodes = Object.values(cluster.nodes);
   const total = (field) => number(sum(nodes.map((node) => node[field] ?? 0)));
-  const down = nodes.filter((node) => node.state === 'down').map((node) => node.address);
   const interval = cluster.anti_entropy_interval_s;
   return h(
     'section',
@@ -392,7 +391,7 @@ function repairs(cluster) {
       figure(
         'Deleted rows purged',
         total('merkle_purged_rows'),
-        down.length ? `waiting for ${down.join(', ')}` : 'once every copy has the deletion',
+        'once every linked site has the deletion',
       ),
     ),
   );

@@ -7,8 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "server/cluster/trees/covered_rows.h"
-#include "server/cluster/trees/mend_index.h"
 #include "server/cluster/trees/store_mender.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -16,21 +14,6 @@
 
 namespace syntropy::testing {
 namespace {
-
-StoreMender::Peers only_peer(SnapshotMember& peer) {
-  const auto rows_of = [&peer](const std::string&, const TreeLeaf& leaf) {
-    std::vector<ReconcileRow> rows;
-    for (const auto& [key, value] : scan(peer.engine(), {}, kRowKeysEnd)) {
-      if (node_of(leaf.level, position_of(mark_of_row(key, value)->element)) == leaf.index)
-        rows.push_back({key, value});
-    }
-    return Result<std::vector<ReconcileRow>>(rows);
-  };
-  return {[] { return std::vector<std::string>{"peer"}; }, rows_of,
-          [&peer](const std::string&, uint16_t slot) {
-            return read_slot_index(peer.keyspace(), slot, {});
-          }};
-}
 
 class ColdData : public ::testing::Test {
  protected:
@@ -135,18 +118,35 @@ TEST_F(ColdData, RecordsOfAnotherPointOfTheLogAreNotTaken) {
     tick.change_elements(0, "large", RowKind::kSet, member);
   });
   const Pairs before = scan(follower_.engine());
-  StoreMender mender(follower_.engine(), &follower_.trees(), only_peer(primary_));
+  int requests = 0;
+  StoreMender::Peers peers = only_peer(primary_);
+  peers.replace_store = [&] { ++requests; };
+  StoreMender mender(follower_.engine(), &follower_.trees(), peers);
   mender.check_cold(kPositions);
   for (int attempt = 0; attempt < 3; ++attempt) {
     EXPECT_FALSE(mender.stats().is_stuck);
     EXPECT_EQ(mender.mend(), 0U);
   }
   EXPECT_TRUE(mender.stats().is_stuck);
+  EXPECT_EQ(requests, 1);
   EXPECT_EQ(scan(follower_.engine()), before);
   ASSERT_TRUE(install_snapshot(primary_, follower_).is_done);
   mender.mend();
   EXPECT_FALSE(mender.stats().is_stuck);
   expect_same_store(primary_, follower_);
+}
+
+TEST_F(ColdData, NoSnapshotIsAskedForWhileAPeerCannotAnswer) {
+  rot(follower_, "\x10", /*is_lost=*/false);
+  StoreMender::Peers peers = only_peer(primary_);
+  peers.rows_of = [](const std::string&, const TreeLeaf&) {
+    return Status::unavailable("it is away");
+  };
+  peers.replace_store = [] { ADD_FAILURE() << "the peer may need this node's rows"; };
+  StoreMender mender(follower_.engine(), &follower_.trees(), peers);
+  mender.check_cold(kPositions);
+  for (int attempt = 0; attempt < 4; ++attempt) EXPECT_EQ(mender.mend(), 0U);
+  EXPECT_TRUE(mender.stats().is_stuck);
 }
 
 TEST_F(ColdData, SnapshotReplacesARottenRowThatNoPeerHasSupplied) {

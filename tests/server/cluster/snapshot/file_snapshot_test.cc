@@ -88,6 +88,32 @@ TEST_F(FileSnapshot, DamagedFileOfTheFollowerIsReplaced) {
   expect_same_store(primary_, follower_);
 }
 
+// A replay reads no row, and the commits say which marks they replace. So the trees stay right without a snapshot.
+TEST_F(FileSnapshot, FollowerReplaysOverItsDamagedFileAndIsMended) {
+  fill_both();
+  const std::filesystem::path damaged = damage_largest_table(dir_ / "follower");
+  primary_.put_many(0, 19'900, "changed");
+  primary_.write([](Tick& tick) {
+    for (int i = 0; i < 20'000; i += 5) tick.erase(0, "key" + std::to_string(i));
+  });
+  follower_.replay(primary_);
+  StoreMender mender(follower_.engine(), &follower_.trees(), only_peer(primary_));
+  while (mender.stats().cold.passes == 0) ASSERT_NE(mender.check_cold(kPositions), 0U);
+  ASSERT_FALSE(follower_.engine().damaged_files().empty());
+  for (int attempt = 0; attempt < 3; ++attempt) mender.mend();
+  EXPECT_FALSE(std::filesystem::exists(damaged));
+  expect_same_store(primary_, follower_);
+}
+
+TEST_F(FileSnapshot, DamagedFollowerKeepsItsLogWhileThePrimaryIsDamagedToo) {
+  fill_both();
+  damage_largest_table(dir_ / "primary");
+  ASSERT_TRUE(TreeVerifier(primary_.trees()).verify({0, kSlotCount - 1}).ok());
+  follower_.snapshots().suspect_damage();
+  EXPECT_TRUE(install_snapshot(primary_, follower_).status.is(StatusCode::kUnavailable));
+  EXPECT_FALSE(follower_.log().state().is_installing);
+}
+
 TEST_F(FileSnapshot, PrimaryReportsItsDamagedFileAndLeavesNoRowOut) {
   primary_.put_many(0, 20'000, std::string(200, 'v'));
   primary_.write_back();

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "server/cluster/trees/covered_rows.h"
+#include "server/cluster/trees/mend_index.h"
 #include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/text.h"
 #include "storage/engine/rocks/rocks_engine.h"
@@ -70,6 +72,7 @@ void SnapshotMember::open() {
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine(), clock_, purge_, options);
   ASSERT_TRUE(keyspace.ok()) << keyspace.status().message();
   keyspace_ = *std::move(keyspace);
+  purge_.set_mode(keyspace_->purge_mode());
   RowTreesOptions trees;
   trees.background = false;
   trees_ = *RowTrees::open(*keyspace_, trees);
@@ -104,8 +107,7 @@ void SnapshotMember::follow() { ASSERT_TRUE(member_->follow().ok()); }
 
 void SnapshotMember::keep_tombstones() {
   if (keyspace_->covers_dead_rows()) return;
-  purge_.set_mode(PurgePolicy::Mode::kNever);
-  ASSERT_TRUE(keyspace_->start_replication({}, LineageId::random(random_)).ok());
+  ASSERT_TRUE(keyspace_->become_site().ok());
   commit_all();
 }
 
@@ -296,6 +298,21 @@ void SnapshotMember::expect_sound() {
   const Result<TreeVerdict> verdict = TreeVerifier(*trees_).verify({0, kSlotCount - 1});
   ASSERT_TRUE(verdict.ok()) << verdict.status().message();
   EXPECT_EQ(verdict->wrong_slots, std::vector<uint16_t>());
+}
+
+StoreMender::Peers only_peer(SnapshotMember& peer) {
+  const auto rows_of = [&peer](const std::string&, const TreeLeaf& leaf) {
+    std::vector<ReconcileRow> rows;
+    for (const auto& [key, value] : scan(peer.engine(), {}, kRowKeysEnd)) {
+      if (node_of(leaf.level, position_of(mark_of_row(key, value)->element)) == leaf.index)
+        rows.push_back({key, value});
+    }
+    return Result<std::vector<ReconcileRow>>(rows);
+  };
+  return {[] { return std::vector<std::string>{"peer"}; }, rows_of,
+          [&peer](const std::string&, uint16_t slot) {
+            return read_slot_index(peer.keyspace(), slot, {});
+          }};
 }
 
 SnapshotOutcome run_installer(SnapshotSource& source, SnapshotInstaller& installer,

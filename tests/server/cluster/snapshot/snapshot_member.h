@@ -12,6 +12,7 @@
 
 #include "server/cluster/snapshot/store_snapshots.h"
 #include "server/cluster/trees/row_trees.h"
+#include "server/cluster/trees/store_mender.h"
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_options.h"
 #include "storage/keyspace/follow/member_keyspace.h"
@@ -86,6 +87,9 @@ class SnapshotMember {
   std::unique_ptr<MemberKeyspace> member_;
   std::unique_ptr<StoreSnapshots> snapshots_;
 };
+
+/// For a mender whose shard has one other member. `peer` must outlive the result.
+StoreMender::Peers only_peer(SnapshotMember& peer);
 
 /// What is done to a snapshot on its way.
 struct SnapshotLink {

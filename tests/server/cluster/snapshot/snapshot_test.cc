@@ -311,6 +311,7 @@ void draw_past(SeededRandom& random, SnapshotMember& primary, SnapshotMember& me
   if (!must_lead && random.one_in(2)) return;
   member.clock().set_wall_ms(primary.clock().wall_ms() + (random.one_in(2) ? 3000 : 0));
   member.lead();
+  if (random.one_in(8)) member.keep_tombstones();
   member.write_randomly(static_cast<int>(random.below(150)));
 }
 
@@ -340,9 +341,7 @@ void run_snapshot_seed(uint64_t seed) {
   follower.follow();
   if (random.one_in(5)) follower.lose_power();
   if (random.one_in(8)) follower.snapshots().suspect_damage();
-  // A store that has kept tombstones never stops doing so. So both primaries keep them, or neither does.
   if (random.one_in(8)) primary.keep_tombstones();
-  if (primary.keyspace().covers_dead_rows()) other.keep_tombstones();
   primary.write_randomly(static_cast<int>(random.below(200)));
   for (uint64_t left = random.below(3); left > 0; --left) {
     ASSERT_NO_FATAL_FAILURE(

@@ -17,7 +17,6 @@
 #include "merkle/tree.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
@@ -54,11 +53,8 @@ class MendedStore : public ::testing::Test {
     engine_ = std::move(*engine);
     KeyspaceOptions keyspace;
     keyspace.new_writer_id = next_writer_++;
-    keyspace.replicated = true;
     keyspace.row_cache_bytes = 0;
     keyspace_ = std::move(*Keyspace::open(*engine_, clock_, purge_, keyspace));
-    SeededRandom random(next_writer_);
-    ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
     RowTreesOptions trees;
     trees.dir = dir_ / "trees";
     trees.background = false;
@@ -148,25 +144,6 @@ class MendedStore : public ::testing::Test {
     }
   }
 
-  /// What nobody can read, of theirs_.
-  std::vector<std::string> lost_keys() {
-    std::vector<std::string> keys;
-    const ReadAroundDamage around;
-    for (const ReconcileRow& row : theirs_) {
-      std::string value;
-      if (!engine_->get(row.key, ReadTier::kDisk, &value).ok()) keys.push_back(row.key);
-    }
-    return keys;
-  }
-
-  /// From here on this node follows another one, which has theirs_.
-  void follow() {
-    LogApplier applier(*keyspace_);
-    const LogPosition position = keyspace_->replication_log()->position();
-    ASSERT_TRUE(applier.stop_writing().ok());
-    ASSERT_TRUE(applier.follow(position.history, position.offset, std::nullopt).ok());
-  }
-
   void expect_counted() {
     uint64_t keys = 0;
     uint64_t expiring = 0;
@@ -236,49 +213,6 @@ TEST_F(MendedStore, KeepsTheFileUntilSomebodyHasItsRows) {
   EXPECT_TRUE(fs::exists(damaged_[0]));
   theirs_ = theirs;
   EXPECT_GT(mender_->mend(), 0u);
-  expect_whole();
-}
-
-// What it can't read is replaced, deleted and purged by the log. Of what was there nobody knows more
-// than the sums.
-TEST_F(MendedStore, GoesOnWithTheLogAndForgetsWhatThatReplaces) {
-  close();
-  damage_tables(4);
-  open();
-  meet_damage();
-  follow();
-  const std::vector<std::string> lost = lost_keys();
-  ASSERT_GT(lost.size(), 10u);
-  const HlcStamp now = keyspace_->freeze({}).clock + 1000;
-  LogRecordBuilder record;
-  record.add_purge_watermark(now);
-  for (size_t i = 0; i < lost.size(); ++i) {
-    const auto row = std::find_if(theirs_.begin(), theirs_.end(),
-                                  [&](const ReconcileRow& one) { return one.key == lost[i]; });
-    const Result<RowView> before = decode_row(row->value);
-    std::string value;
-    if (i % 5 == 0) {
-      record.add_purge(now, row->key);
-      theirs_.erase(row);
-      continue;
-    }
-    if (i % 5 == 1) encode_row({RowKind::kTombstone, {now, 77}, 0, {}}, &value);
-    if (i % 5 == 2) encode_row({RowKind::kString, {now, 77}, 0, "newer"}, &value);
-    if (i % 5 == 3) {
-      encode_row({RowKind::kString, {now, 77}, before->expires_at_ms, "newer"}, &value);
-    }
-    if (i % 5 == 4) continue;  // stays as it was
-    record.add_row(row->key, value);
-    row->value = value;
-  }
-  const uint64_t offset = keyspace_->replication_log()->offset();
-  const Status appended = LogApplier(*keyspace_).append(offset, *record.take());
-  ASSERT_TRUE(appended.ok()) << appended.message();
-  for (int i = 0; i < 3 && mender_->mend() != 0; ++i) {
-  }
-  expect_whole();
-  close();
-  open();
   expect_whole();
 }
 
