@@ -8,7 +8,7 @@
 
 namespace syntropy::testing {
 
-/// The keyspace is replicated. No row is written, so the link ends with the keyspace. A later call may raise the
+/// The keyspace keeps its dead rows (KeyspaceOptions::is_site). No row is written, so the link ends with the keyspace. A later call may raise the
 /// `watermark` of all slots.
 inline void link_in_memory(Keyspace& keyspace, HlcStamp watermark = 0) {
   const auto note = [&](const std::string& row_key, const std::string& payload) {
