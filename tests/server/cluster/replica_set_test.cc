@@ -1,6 +1,7 @@
 // Nodes that form by their seeds, witnesses, and primaries that hand over.
 #include <set>
 
+#include "storage/row/local_records.h"
 #include "tests/server/cluster/quorum_scene.h"
 
 namespace syntropy::testing {
@@ -300,14 +301,16 @@ TEST_F(SeededNodes, AWitnessOfVersionOneKeepsTheMarkThatItsLogHolds) {
   const NodeId shard = node(0).membership().shard();
   node(0).kill();
   run(100);
-  node(2).kill();
-  // The first start on such a store leaves a log without commits at the old position.
-  ASSERT_TRUE(node(2).disk().open().ok());
-  ASSERT_TRUE(node(2).log().begin_install().ok());
-  ASSERT_TRUE(node(2).log().finish_install(mark.history, mark.offset).ok());
+  std::string history;
+  encode_history(mark.history, &history);
+  const std::string offset = encode_u64(mark.offset);
+  const std::string keys[] = {meta_key("replication/history"), meta_key("replication/offset")};
+  const TableRecord old_position[] = {{keys[0], history}, {keys[1], offset}};
+  ASSERT_TRUE(node(2).log().write_to_tables(old_position).ok() && node(2).engine().flush().ok());
+  ASSERT_TRUE(node(2).engine().put_own("cluster/ships-log", std::nullopt).ok());
   const std::string record = "cluster/witness-mark/" + std::string(shard.bytes());
   ASSERT_TRUE(node(2).engine().put_own(record, std::nullopt).ok());
-  node(2).disk().kill();
+  node(2).kill();
   node(2).start();
   node(1).start();
   EXPECT_EQ(node(2).witnessed(shard).offset, mark.offset);
