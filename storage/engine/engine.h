@@ -110,12 +110,14 @@ class EngineBatch {
     put_block(change->current, prior);
   }
   /// Bytes that travel with the commit in the log, and mean nothing to the engine. One for each tag, until
-  /// clear(). An engine without a log ignores them, as it does the two functions below.
+  /// clear(). An engine without a log ignores them, as it does the three functions below.
   virtual void attach(AttachmentTag /*tag*/, Attacher /*attacher*/) {}
   /// When the commit was made, in Unix time.
   virtual void set_time_ms(uint64_t /*time_ms*/) {}
   /// How many changes it has so far, which is the index of the next one for an Attacher.
   virtual size_t changes() const { return 0; }
+  /// After Engine::write(), until clear(): where its commit ends in the log. 0: it has made none.
+  virtual uint64_t log_end() const { return 0; }
   virtual void clear() = 0;
   virtual bool empty() const = 0;
   /// About the bytes of its keys and values.

@@ -72,39 +72,4 @@ std::optional<uint64_t> LogPosition::common_offset(const LogPosition& other) con
   return common;
 }
 
-void LogPosition::begin_lineage(const LineageId& id) {
-  drop_paid_debt();
-  if (owed) history.clear();
-  owed.reset();
-  std::erase_if(history, [&](const Lineage& lineage) { return lineage.start > offset; });
-  if (history.size() >= kMaxLineages) history.erase(history.begin());
-  history.push_back({id, offset});
-}
-
-void LogPosition::drop_paid_debt() {
-  if (owed && contains(*owed)) owed.reset();
-}
-
-std::string encode_position(const LogPosition& position) {
-  std::string bytes;
-  put_fixed64_le(&bytes, position.offset);
-  if (!position.owed) return bytes;
-  bytes.append(position.owed->lineage.bytes());
-  put_fixed64_le(&bytes, position.owed->offset);
-  return bytes;
-}
-
-Status decode_position(std::string_view bytes, LogPosition* position) {
-  ByteReader reader(bytes);
-  position->owed.reset();
-  reader.read_fixed64_le(&position->offset);
-  if (reader.at_end()) return {};
-  LogPoint owed;
-  read_lineage(&reader, &owed.lineage);
-  reader.read_fixed64_le(&owed.offset);
-  if (!reader.at_end()) return Status::corruption("the position in a log is ill-formed");
-  position->owed = owed;
-  return {};
-}
-
 }  // namespace syntropy

@@ -1,6 +1,6 @@
 // Lineage: which history a node's rows come from, and how far in it they are.
 //
-// A primary's log (storage/log/replication_log.h) is one growing sequence of bytes. A *lineage* is a
+// A writer's log (commit_log.h) is one growing sequence of bytes. A *lineage* is a
 // stretch of it that one primary wrote in one go: a node that becomes primary, or starts again as
 // one, begins a new lineage at the offset where it stands. So two nodes never write different bytes
 // under the same (lineage, offset), which is what makes an offset mean something: a node that was
@@ -13,7 +13,6 @@
 // ancestor, we kMaxLineages). Two positions have in common everything up to common_offset().
 //
 //   history  := n:varint32 (lineage:20 start:u64)*n        (little-endian; starts don't descend)
-//   position := offset:u64 (lineage:20 offset:u64)?        the second part: what is owed
 //   Check: the history of one lineage of bytes 01 to 14 that starts at 5 is
 //   01 0102030405060708090A0B0C0D0E0F1011121314 0500000000000000.
 //
@@ -44,10 +43,6 @@ struct Lineage {
 
 inline constexpr size_t kMaxLineages = 16;
 
-/// The offset of what is owed by a node that has lost its log: any of its rows may be what nobody else
-/// has, and no log ever accounts for that.
-inline constexpr uint64_t kAnyRow = UINT64_MAX;
-
 /// Oldest first. Empty: a node that has never been part of one.
 using History = std::vector<Lineage>;
 
@@ -61,10 +56,6 @@ struct LogPosition {
   /// it has yet to reach.
   History history;
   uint64_t offset = 0;
-  /// The node holds rows that its log up to `offset` doesn't account for: it copied them from a node
-  /// whose log has them at this point. Nothing is owed once the node's
-  /// own log has come that far, nor to a node whose log has.
-  std::optional<LogPoint> owed;
 
   /// Of the bytes up to `offset`; none when there is no history.
   LineageId lineage() const;
@@ -72,11 +63,6 @@ struct LogPosition {
   bool contains(const LogPoint& point) const;
   /// Up to where both logs are the same; nullopt when they share no lineage.
   std::optional<uint64_t> common_offset(const LogPosition& other) const;
-  /// Becomes a primary: what is written from here on belongs to `id`. A node that owes rows leaves
-  /// its ancestors behind, because a node with their log alone doesn't hold what this one does.
-  void begin_lineage(const LineageId& id);
-  /// Forgets what is owed if the log has come that far.
-  void drop_paid_debt();
 
   bool operator==(const LogPosition&) const = default;
 
@@ -84,10 +70,5 @@ struct LogPosition {
   /// Where history[i] ends, as far as this position has come.
   uint64_t end_of(size_t i) const;
 };
-
-/// Without the history, which is stored apart because it changes so rarely.
-std::string encode_position(const LogPosition& position);
-/// Fills everything but the history. kCorruption when the bytes are not exactly one position.
-Status decode_position(std::string_view bytes, LogPosition* position);
 
 }  // namespace syntropy

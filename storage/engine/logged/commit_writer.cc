@@ -27,6 +27,7 @@ Status CommitWriter::commit(LoggedBatch& batch) {
   const WriteAheadLog::Appended appended =
       log_.append(encoder_.encode(changes), attachments_, batch.time_ms());
   dirty_.apply(changes, active_.next_sequence());
+  batch.set_log_end(appended.header.end());
   note_applied(appended);
   return appended.status;
 }

@@ -32,6 +32,7 @@ class LoggedBatch final : public EngineBatch {
   }
   void set_time_ms(uint64_t time_ms) override { time_ms_ = time_ms; }
   size_t changes() const override { return changes_.size(); }
+  uint64_t log_end() const override { return log_end_; }
   void clear() override {
     constexpr size_t kMaxKeptChanges = size_t{1} << 15;
     changes_.clear();
@@ -40,7 +41,7 @@ class LoggedBatch final : public EngineBatch {
     is_too_large_ = false;
     names_engine_record_ = false;
     attachers_.clear();
-    time_ms_ = 0;
+    time_ms_ = log_end_ = 0;
   }
   bool empty() const override { return changes_.empty() && !is_too_large_; }
   size_t bytes() const override { return bytes_; }
@@ -49,6 +50,7 @@ class LoggedBatch final : public EngineBatch {
   const std::vector<std::pair<AttachmentTag, Attacher>>& attachers() const { return attachers_; }
   /// 0: it was not set.
   uint64_t time_ms() const { return time_ms_; }
+  void set_log_end(uint64_t offset) { log_end_ = offset; }
   bool is_too_large() const { return is_too_large_; }
   /// Whether put() or erase() has named a key for which is_engine_record() holds.
   bool names_engine_record() const { return names_engine_record_; }
@@ -83,6 +85,7 @@ class LoggedBatch final : public EngineBatch {
   std::vector<DirtyChange> changes_;
   std::vector<std::pair<AttachmentTag, Attacher>> attachers_;
   uint64_t time_ms_ = 0;
+  uint64_t log_end_ = 0;
   size_t bytes_ = 0;
   bool is_too_large_ = false;
   bool names_engine_record_ = false;
