@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A primary and its replica compare their rows: to catch up where the log has run out, and to prove that
-they are equal. What was deleted leaves no row, and doesn't come back."""
+"""A primary and its replica compare their rows: to catch up where the log has run out, and to
+prove that they are equal. What was deleted leaves no row, and doesn't come back."""
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""The replicas of a set take their primary's write-ahead log, so a failover doesn't depend on how much
-was written before it.
+"""The replicas of a set take their primary's write-ahead log, so a failover doesn't depend on
+how much was written before it.
 
-SYNTROPY_MEGABYTES sets how far a replica is behind, and SYNTROPY_ELEMENTS the size of a script's write.
-The tests print how long writes have stopped.
+SYNTROPY_MEGABYTES sets how far a replica is behind, and SYNTROPY_ELEMENTS the size of a script's
+write. The tests print how long writes have stopped.
 """
 
 import os
@@ -59,10 +59,24 @@ class OneLog(E2ETest):
         self.assertEqual(node.call("MGET", *(f"k{i}" for i in range(KEYS)))[1],
                          [("$", b"%d" % i) for i in range(KEYS)])
 
+    def test_a_read_at_a_replica_sees_a_write_after_wait(self):
+        self.form()
+        readers = [self.connect(replica.server) for replica in (self.first, self.second)]
+        for reader in readers:
+            reader.text("READONLY")
+        for number in range(200):
+            # The other writes give the replicas something to replay first.
+            others = [("SET", f"k{i}", number) for i in range(50)]
+            replies = self.client.pipeline([*others, ("SET", "last", number), ("WAIT", 2, 0)])
+            self.assertEqual(replies[-1], (":", b"2"))
+            for reader in readers:
+                self.assertEqual(reader.call("GET", "last"), ("$", b"%d" % number))
+
     def test_a_long_uncommitted_tail_keeps_nobody_from_being_elected(self):
         self.form()
         before = offset(self.primary)
-        tail = encode("MSET", *(word for i in range(400) for word in (f"t{i}", os.urandom(MB // 10))))
+        tail = encode("MSET", *(word for i in range(400)
+                                for word in (f"t{i}", os.urandom(MB // 10))))
         # The write begins while the primary still has its lease.
         self.client.send_raw(tail[:-1])
         for replica in (self.first, self.second):
@@ -74,7 +88,7 @@ class OneLog(E2ETest):
             node.kill()
         for node in self.members.nodes:
             node.start()
-        # Whoever is elected dies while it is sending its log, or while the former primary cuts its own.
+        # Whoever is elected dies while it sends its log, or while the former primary cuts its own.
         print(f"no write for {self.kill_primary():.2f} s", flush=True)
         survivor = self.members.primary()
         self.assert_has_first_keys(survivor)
@@ -91,7 +105,8 @@ class OneLog(E2ETest):
         primary = self.members.primary()
         self.members.start()
         self.assertEqual(syncs(primary)[0], 0)
-        wait_until(lambda: offset(self.first) == offset(primary), SETTLE_TIMEOUT_S, "it has caught up")
+        wait_until(lambda: offset(self.first) == offset(primary), SETTLE_TIMEOUT_S,
+                   "it has caught up")
 
     @heavy
     def test_the_primary_dies_while_a_replica_that_is_far_behind_catches_up(self):
@@ -110,8 +125,8 @@ class OneLog(E2ETest):
         def run_script(client):
             """Other writes wait until the script's commit has its majority."""
             began = time.monotonic()
-            client.text("EVAL", "for i = 1, ARGV[1] do redis.call('ZADD', KEYS[1], i, i) end return 1",
-                        1, "board", ELEMENTS)
+            script = "for i = 1, ARGV[1] do redis.call('ZADD', KEYS[1], i, i) end return 1"
+            client.text("EVAL", script, 1, "board", ELEMENTS)
             client.text("SET", "other", 1)
             return time.monotonic() - began
 

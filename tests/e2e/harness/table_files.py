@@ -38,8 +38,9 @@ def await_compactions(server):
 
 
 def outrun_the_log(primary, key):
-    """For a primary with a small repl-backlog-size: it then lacks the log that a replica needs which is away.
-    The log goes by whole segments, once they are written back. `key` is absent afterwards."""
+    """For a primary with a small repl-backlog-size: it then lacks the log that an absent replica
+    needs. The log goes by whole segments, once they are written back. `key` is absent afterwards.
+    """
     def figure(name):
         return int(primary.fields("INFO", "replication")[name])
 
