@@ -236,7 +236,6 @@ bool from_wire(wire::ShardCall& from, ShardCall* to) {
   to->caught_up = from.caught_up();
   to->beat = from.beat();
   to->yields = from.yields();
-  to->committed = from.committed();
   to->to_witness = from.to_witness();
   return take_node(from.shard(), &to->shard) && take_config(from.config(), &to->config) &&
          take_mark(from, &to->log) && to->term != 0 && to->term <= kMaxTerm &&

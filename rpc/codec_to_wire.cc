@@ -206,7 +206,6 @@ wire::ShardCall to_wire(const ShardCall& m) {
   out.set_caught_up(m.caught_up);
   out.set_beat(m.beat);
   out.set_yields(m.yields);
-  out.set_committed(m.committed);
   out.set_to_witness(m.to_witness);
   put_mark(m.log, &out);
   return out;

@@ -11,8 +11,6 @@ namespace {
 constexpr TimeMs kFirstCallIntervalMs = 20;
 constexpr TimeMs kMaxCallIntervalMs = 40;  // a voter's grant may end at any moment
 constexpr TimeMs kBeatsPerLease = 4;
-// A beat comes early, but no more often than this, to tell the members of a new commit point.
-constexpr TimeMs kCommitBeatMs = 50;
 
 using Stance = ShardWishes::Stance;
 
@@ -42,14 +40,12 @@ bool ShardGroup::set_progress(LogProgress progress) {
       progress.leading == progress_.leading && progress.stamp == progress_.stamp &&
       progress.term == progress_.term &&
       std::ranges::equal(progress.followers, progress_.followers, differ_only_in_offset);
-  const bool has_first_news =
-      progress_.committed <= sent_commit_ && progress.committed > sent_commit_;
   progress_ = std::move(progress);
   for (const FollowerProgress& follower : progress_.followers) {
     highest_ = std::max(highest_, follower.promise.term);
   }
   if (!is_same) call_soon();
-  return !is_same || awaits_offsets_ || has_first_news;
+  return !is_same || awaits_offsets_;
 }
 
 bool ShardGroup::set_wishes(ShardWishes wishes) {
@@ -140,7 +136,7 @@ void ShardGroup::on(const NodeId& from, const ShardAnswer& answer, TimeMs now) {
   if (role_ == Role::kFollower) return;
   if (has_left(from)) {
     // A witness that was replaced while it was down goes only when it has heard of that.
-    if (role_ == Role::kLeader && answer.config.stamp < state_.config.stamp) call(from, 0, now);
+    if (role_ == Role::kLeader && answer.config.stamp < state_.config.stamp) call(from, now);
     if (!state_.config.contains(from)) return;
   }
   marks_[from] = {answer.log, answer.recovering};
@@ -361,7 +357,6 @@ void ShardGroup::resign() {
   term_ = 0;
   promised_.clear();
   marks_.clear();
-  sent_commit_ = 0;
   sessions_.clear();
   inherited_.reset();
   lease_.clear();
@@ -663,11 +658,11 @@ bool ShardGroup::needs_call(const NodeId& node) const {
          (follower->promise.term != term_ || (follower->promise.recovering && has_caught_up(node)));
 }
 
-void ShardGroup::call(const NodeId& node, uint64_t committed, TimeMs now) {
+void ShardGroup::call(const NodeId& node, TimeMs now) {
   ready_.send.emplace_back(
-      node, ShardCall{state_.shard, term_, state_.config, epoch_, has_caught_up(node),
-                      role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_,
-                      own_mark(), committed});
+      node,
+      ShardCall{state_.shard, term_, state_.config, epoch_, has_caught_up(node),
+                role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_, own_mark()});
 }
 
 void ShardGroup::call_soon() {
@@ -679,14 +674,8 @@ void ShardGroup::send_calls(TimeMs now) {
   const ShardConfig& config = state_.config;
   const bool has_beats = role_ == Role::kLeader;
   if (!has_beats) remind_primary(now);
-  const uint64_t committed = has_beats && progress_.term == term_ ? progress_.committed : 0;
-  if (committed > sent_commit_) beat_at_ = std::min(beat_at_, last_beat_at_ + kCommitBeatMs);
   const bool beats = has_beats && (now >= beat_at_ || beat_at_ == UINT64_MAX);
-  if (beats) {
-    beat_at_ = now + 1 + config.lease_ms / kBeatsPerLease;
-    last_beat_at_ = now;
-    sent_commit_ = committed;
-  }
+  if (beats) beat_at_ = now + 1 + config.lease_ms / kBeatsPerLease;
   const bool is_due = now >= call_at_;
   if (is_due) call_at_ = UINT64_MAX;
   if (role_ == Role::kFollower || (!is_due && !beats)) return;
@@ -694,7 +683,7 @@ void ShardGroup::send_calls(TimeMs now) {
     if (node.id == self_ || !may_answer(node.id)) continue;
     const bool is_needed = is_due && needs_call(node.id);
     if (is_needed) call_at_ = now + call_interval_ms_;
-    if (is_needed || beats) call(node.id, committed, now);
+    if (is_needed || beats) call(node.id, now);
   }
   if (is_due) call_interval_ms_ = std::min(2 * call_interval_ms_, kMaxCallIntervalMs);
 }

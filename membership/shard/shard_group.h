@@ -230,7 +230,7 @@ class ShardGroup {
   ShardConfig known_nodes(bool only_in_reach) const;
 
   bool needs_call(const NodeId& node) const;
-  void call(const NodeId& node, uint64_t committed, TimeMs now);
+  void call(const NodeId& node, TimeMs now);
   void call_soon();
   void send_calls(TimeMs now);
   void renew_lease(TimeMs now);
@@ -273,8 +273,6 @@ class ShardGroup {
   std::optional<ShardSlots> next_slots_;
   std::optional<ShardSlots> committed_slots_;
   TimeMs beat_at_ = UINT64_MAX;  // of a leader's next beat, or a replica's next reminder
-  TimeMs last_beat_at_ = 0;
-  uint64_t sent_commit_ = 0;     // LogProgress::committed at the last beat
   TimeMs wake_at_ = UINT64_MAX;  // a lease ends
 };
 

@@ -17,11 +17,10 @@ size_t shard_message_size(const ShardConfig& config, std::initializer_list<uint6
 }  // namespace
 
 size_t wire_size(const ShardCall& message) {
-  return shard_message_size(
-      message.config,
-      {message.term, message.epoch, message.caught_up ? 1U : 0U, message.beat,
-       message.yields ? 1U : 0U, message.log.term, message.log.offset,
-       message.log.is_whole ? 1U : 0U, message.committed, message.to_witness ? 1U : 0U});
+  return shard_message_size(message.config,
+                            {message.term, message.epoch, message.caught_up ? 1U : 0U, message.beat,
+                             message.yields ? 1U : 0U, message.log.term, message.log.offset,
+                             message.log.is_whole ? 1U : 0U, message.to_witness ? 1U : 0U});
 }
 
 size_t wire_size(const ShardAnswer& message) {

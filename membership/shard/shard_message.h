@@ -5,7 +5,7 @@
 //
 //   ShardCall   { bytes shard = 1; uint64 term = 2; bytes config = 3; uint64 epoch = 4;
 //                 bool caught_up = 5; uint64 beat = 6; bool yields = 7; log
-//                 uint64 committed = 11; bool to_witness = 12; }
+//                 bool to_witness = 12; }
 //   ShardAnswer { bytes shard = 1; uint64 promised = 2; bytes config = 3; uint64 epoch = 4;
 //                 bool recovering = 5; uint64 beat = 6; bool from_witness = 7; log }
 //   log :=        uint64 log_term = 8; uint64 log_offset = 9; bool log_is_whole = 10;
@@ -32,7 +32,6 @@ struct ShardCall {
   uint64_t beat = 0;        // a leader's time in ms, plus 1; 0: a candidate calls
   bool yields = false;      // the leader has given up its lease for the rest of the term
   LogMark log = {};         // the caller's
-  uint64_t committed = 0;   // a leader's LogProgress::committed
   bool to_witness = false;  // it is for the witness that the receiver hosts for the shard
 };
 

@@ -114,7 +114,7 @@ class Maker {
         ElectionMessage(MfPaused{attempt(), maybe_lineage(), number()}),
         ElectionMessage(MfCancel{attempt()}),
         ShardMessage(
-            ShardCall{node(), 1 + count(1000), config(), epoch(), flag(), 0, false, {}, 0, flag()}),
+            ShardCall{node(), 1 + count(1000), config(), epoch(), flag(), 0, false, {}, flag()}),
         ShardMessage(ShardAnswer{node(), count(1000), config(), epoch(), flag(), 0, {}, flag()}),
         ProgressNote{progress(), progress()},
     };
