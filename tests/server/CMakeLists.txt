@@ -44,6 +44,7 @@ syntropy_test(
     commands/sorted_parts_model_test.cc
     dispatch/watched_write_test.cc
     node/health_watch_test.cc
+    services/replica_feed_test.cc
   LINK memory_engine syntropy_backup syntropy_node syntropy::jemalloc)
 
 syntropy_test(
