@@ -74,7 +74,9 @@ class SnapshotStore {
   /// On a follower; `position` is that of the source. The installer calls CommitLog::begin_install() when the
   /// first reply has come, and CommitLog::finish_install() before it is done. The keyspace and the trees are
   /// then those of the new records. There is one installer at a time.
-  virtual std::unique_ptr<SnapshotInstaller> install(const LogPosition& position) = 0;
+  /// `committed`: how far the primary knows its log to be committed, which may be below the snapshot's offset.
+  virtual std::unique_ptr<SnapshotInstaller> install(const LogPosition& position,
+                                                     uint64_t committed = UINT64_MAX) = 0;
   /// On a follower that may have to set rows aside before install() drops them. The result changes nothing, and
   /// is never busy. When it is done, `listener` has been told all rows that differ. Its begin() returns
   /// kUnavailable while the follower's trees are being rebuilt.

@@ -39,10 +39,11 @@ InstallTarget::Sums sums_of_trees(const RowTrees::Frozen& frozen) {
 }  // namespace
 
 StoreInstaller::StoreInstaller(InstallTarget& target, RowTrees& trees, LogPosition position,
-                               std::atomic<bool>* is_suspect)
+                               uint64_t committed, std::atomic<bool>* is_suspect)
     : target_(target),
       trees_(trees),
       position_(std::move(position)),
+      committed_(committed),
       is_suspect_(*is_suspect),
       own_field_sums_(kSlotCount),
       field_sums_(kSlotCount),
@@ -318,7 +319,8 @@ Status StoreInstaller::finish() {
     if (target_.engine().replace_damaged(file).ok())
       logger().warn("{} is replaced, and nothing is missing", file.path);
   }
-  Status finished = target_.member().finish_install(position_.history, position_.offset);
+  Status finished =
+      target_.member().finish_install(position_.history, position_.offset, committed_);
   if (!finished.ok()) return finished;
   InstallTarget::Sums& sums = target_.sums();
   phase_ = Phase::kDone;

@@ -38,8 +38,9 @@ namespace syntropy {
 
 class StoreInstaller final : public SnapshotInstaller {
  public:
-  /// If `*is_suspect` is set, the installer clears it and sweeps the store. All but `position` must outlive this.
-  StoreInstaller(InstallTarget& target, RowTrees& trees, LogPosition position,
+  /// If `*is_suspect` is set, the installer clears it and sweeps the store. `target`, `trees` and the flag must
+  /// outlive this.
+  StoreInstaller(InstallTarget& target, RowTrees& trees, LogPosition position, uint64_t committed,
                  std::atomic<bool>* is_suspect);
 
   Result<Step> begin() override;
@@ -88,6 +89,7 @@ class StoreInstaller final : public SnapshotInstaller {
   InstallTarget& target_;
   RowTrees& trees_;
   const LogPosition position_;
+  const uint64_t committed_;  // as in SnapshotStore::install()
   std::atomic<bool>& is_suspect_;
   Phase phase_ = Phase::kOutline;
   std::deque<Asked> asked_;            // without a reply, the oldest first

@@ -78,8 +78,9 @@ Result<std::unique_ptr<SnapshotSource>> StoreSnapshots::freeze() {
   return StoreSource::freeze(target_.keyspace(), trees_);
 }
 
-std::unique_ptr<SnapshotInstaller> StoreSnapshots::install(const LogPosition& position) {
-  return std::make_unique<StoreInstaller>(target_, trees_, position, &is_suspect_);
+std::unique_ptr<SnapshotInstaller> StoreSnapshots::install(const LogPosition& position,
+                                                           uint64_t committed) {
+  return std::make_unique<StoreInstaller>(target_, trees_, position, committed, &is_suspect_);
 }
 
 std::unique_ptr<SnapshotInstaller> StoreSnapshots::list_differences(const LogPosition& /*position*/,

@@ -20,7 +20,8 @@ class StoreSnapshots final : public SnapshotStore {
       : trees_(trees), target_(keyspace, member) {}
 
   Result<std::unique_ptr<SnapshotSource>> freeze() override;
-  std::unique_ptr<SnapshotInstaller> install(const LogPosition& position) override;
+  std::unique_ptr<SnapshotInstaller> install(const LogPosition& position,
+                                             uint64_t committed = UINT64_MAX) override;
   /// A store that is installing already lists nothing: its rows are partly a primary's.
   std::unique_ptr<SnapshotInstaller> list_differences(const LogPosition& position,
                                                       RowListener listener) override;

@@ -209,6 +209,16 @@ TEST_F(SnapshotInstall, WritesAfterTheFreezeComeByTheLog) {
   expect_same_store(primary_, follower_);
 }
 
+TEST_F(SnapshotInstall, UncommittedSnapshotDoesNotCountAsCommitted) {
+  primary_.put("key", "v");
+  const std::unique_ptr<SnapshotSource> source = *primary_.snapshots().freeze();
+  const uint64_t committed = source->position().offset - 1;
+  ASSERT_TRUE(run_installer(*source, *follower_.snapshots().install(source->position(), committed))
+                  .is_done);
+  EXPECT_EQ(follower_.log().state().committed, committed);
+  expect_same_store(primary_, follower_);
+}
+
 TEST_F(SnapshotInstall, BrokenLinkCostsNoRowThatHasCome) {
   primary_.put_many(0, 6000, std::string(1000, 'v'));
   ready(follower_);
