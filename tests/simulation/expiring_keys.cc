@@ -79,15 +79,12 @@ ExpiringKeys::Row* ExpiringKeys::known_row(SimNode& node, const std::string& key
   return found == rows_.end() || found->second.key != key ? nullptr : &found->second;
 }
 
-// A primary goes on with what its predecessor has drained by another clock. The log tells it that as an overrun.
+// Only the date of a primary ends a key for good, and only with a commit. Its successors learn that from the log.
 bool ExpiringKeys::has_come_due(SimNode& node, const Row& row) const {
-  const auto has_reached = [&row](SimNode& any) {
-    return any.clock().reached_ms_since(row.written_at) >= row.expires_at_ms;
-  };
-  if (has_reached(node)) return true;
-  return row.expires_at_ms <= node.keyspace().overrun_ms() &&
-         std::ranges::any_of(world_.nodes(),
-                             [&](const auto& other) { return has_reached(*other); });
+  return node.clock().wall_ms() >= row.expires_at_ms ||
+         std::ranges::any_of(world_.nodes(), [&row](const auto& writer) {
+           return writer->written_date_since(row.written_at) >= row.expires_at_ms;
+         });
 }
 
 void ExpiringKeys::look(SimNode& node, const std::string& key) {

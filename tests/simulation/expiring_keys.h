@@ -1,9 +1,9 @@
 // ExpiringKeys: clients of the simulation whose keys have a time to live, and what they know of them.
 //
 //   at once     a key that was just written is there, with the expiry that it was given
-//   meanwhile   a key is there until the clock of the node that is asked has come to its expiry, since
-//               it was written; whatever that clock has been before. Or a former primary has drained it, and
-//               some node's clock had come that far
+//   meanwhile   a key is there until the clock of the node that is asked shows its expiry, or a primary has
+//               committed something at that date since the key was written. The clock of a replica counts for
+//               nothing
 //   drained     a key that a primary has taken out of its counts doesn't come back there, when its
 //               clock is set back
 //   at rest     a replica and its primary agree on which keys are there

@@ -115,22 +115,11 @@ class SimClock final : public Clock {
   }
 
   /// How far the wall clock is ahead; negative: behind.
-  void set_ahead_ms(int64_t ms) {
-    settings_.push_back({network_.now(), wall_ms()});
-    ahead_ms_ = ms;
-  }
+  void set_ahead_ms(int64_t ms) { ahead_ms_ = ms; }
   /// The same, in the midst of its life.
   void jump_to_ms(int64_t ahead_ms) {
     set_ahead_ms(ahead_ms);
     set_at_ = network_.now();
-  }
-  /// The latest date that it has shown since that moment of the network's time.
-  uint64_t reached_ms_since(TimeMs moment) const {
-    uint64_t reached_ms = wall_ms();
-    for (const Setting& before : settings_) {
-      if (before.at >= moment) reached_ms = std::max(reached_ms, before.wall_ms);
-    }
-    return reached_ms;
   }
   /// When it jumped last; 0: never.
   TimeMs set_at() const { return set_at_; }
@@ -144,14 +133,8 @@ class SimClock final : public Clock {
     return (now + kMonotonicStartMs - lost_ms) * 1000;
   }
 
-  struct Setting {
-    TimeMs at;
-    uint64_t wall_ms;  // until then
-  };
-
   const MemoryNetwork& network_;
   int64_t ahead_ms_ = 0;
-  std::vector<Setting> settings_;
   TimeMs set_at_ = 0;
   Halt halt_ = Halt::kStopped;  // the one under way, or none that a clock would notice
   TimeMs halted_at_ = 0;

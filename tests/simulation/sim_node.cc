@@ -1,6 +1,7 @@
 #include "tests/simulation/sim_node.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "server/cluster/announce_disk.h"
@@ -18,6 +19,8 @@ namespace {
 
 constexpr TimeMs kExpireMs = 100;  // hz 10
 constexpr uint64_t kExpireStep = 20;
+constexpr int kSweepSteps = 8;
+constexpr TimeMs kSettlePurgeMs = 1000;
 constexpr TimeMs kMaxCompactionPauseMs = 4000;
 // A header, and the attachment that names the lineage: its tag, its size and its bytes.
 constexpr uint64_t kFirstCommitBytes = CommitHeader::kBytes + 2 + LineageId::kBytes;
@@ -45,6 +48,7 @@ SimNode::SimNode(size_t index, MemoryNetwork& network, const SimSettings& settin
       random_(seed),
       watch_(watch),
       clock_(network),
+      purge_(std::make_unique<PurgePolicy>(PurgePolicy::Mode::kNever)),
       disk_random_(~seed) {
   new_disk();
 }
@@ -61,7 +65,7 @@ PlaceFact SimNode::place() const {
 
 bool SimNode::Filter::may_drop(std::string_view key, std::string_view value) const {
   const bool follows = node.keyspace_ != nullptr && node.keyspace_->is_follower();
-  if (node.purge_.may_drop(key, value)) {
+  if (node.purge_->may_drop(key, value)) {
     has_dropped_as_follower = has_dropped_as_follower || follows;
     return true;
   }
@@ -159,7 +163,7 @@ Status SimNode::open_keyspace() {
   };
   const bool is_member = !settings_.is_standalone;
   Result<std::unique_ptr<Keyspace>> keyspace =
-      open_store(open, clock_, purge_, options,
+      open_store(open, clock_, *purge_, options,
                  {.is_member = is_member, .may_have_identity = is_member}, random_);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
@@ -186,6 +190,7 @@ void SimNode::start() {
   if (!started.ok()) watch_.violation(name() + " can't start: " + std::string(started.message()));
   process_->in(random_.below(kExpireMs), [this] { expire(); });
   process_->in(disk_random_.below(kMaxCompactionPauseMs), [this] { compact(); });
+  process_->in(disk_random_.below(kSettlePurgeMs), [this] { settle_purge(); });
   if (settings_.spool_step_ms != 0) apply_spools();
   if (tenant_ != nullptr) tenant_->begin_life();
   if (frontend_ != nullptr && started.ok()) frontend_->begin_life();
@@ -206,7 +211,10 @@ void SimNode::hang_disk(DiskHang hang) {
 // A call can't wait in virtual time. So it takes effect, and nothing follows until it would have returned.
 void SimNode::on_disk_call(MemorySegments::Call call) {
   if (!process_ || !transport_ || !work_) return;
-  if (call == MemorySegments::Call::kAppend) work_->note_commit();
+  if (call == MemorySegments::Call::kAppend) {
+    work_->note_commit();
+    if (!keyspace_->is_follower()) note_own_commit();
+  }
   const bool is_sync = call == MemorySegments::Call::kSync;
   if (is_sync && !transport_->is_on_loop()) work_->note_direct_sync();
   if (!transport_->is_on_loop() || process_->is_blocked()) return;
@@ -219,6 +227,18 @@ void SimNode::on_disk_call(MemorySegments::Call call) {
   });
 }
 
+void SimNode::note_own_commit() {
+  const uint64_t date_ms = clock_.wall_ms();
+  while (!written_dates_.empty() && written_dates_.rbegin()->second <= date_ms)
+    written_dates_.erase(std::prev(written_dates_.end()));
+  written_dates_.try_emplace(network_.now(), date_ms);
+}
+
+uint64_t SimNode::written_date_since(TimeMs moment) const {
+  const auto first = written_dates_.lower_bound(moment);
+  return first == written_dates_.end() ? 0 : first->second;
+}
+
 void SimNode::live_standalone(const std::function<void(Tick&)>& write) {
   KeyspaceOptions options;
   options.databases = 1;
@@ -227,7 +247,7 @@ void SimNode::live_standalone(const std::function<void(Tick&)>& write) {
   options.part_limits = settings_.part_limits;
   Status done = open_engine(/*as_member=*/false);
   if (done.ok()) {
-    keyspace_ = std::move(*Keyspace::open(engine(), clock_, purge_, options));
+    keyspace_ = std::move(*Keyspace::open(engine(), clock_, *purge_, options));
     done = this->write(0, write);
   }
   if (done.ok()) done = engine().sync();
@@ -314,10 +334,21 @@ void SimNode::expire() {
 void SimNode::sweep_parts() {
   // A pending spool may overwrite the dead parts.
   if (keyspace_->spools().pending_count() != 0 || !sweeper_->has_work()) return;
-  const Status swept = sweeper_->step().status();
+  Result<bool> more = true;
+  for (int step = 0; step < kSweepSteps && more.ok() && *more; ++step) more = sweeper_->step();
+  const Status swept = more.status();
   // kUnavailable: the node has stopped writing meanwhile.
   if (!swept.ok() && !swept.is(StatusCode::kUnavailable) && engine().health().ok())
     watch_.violation(name() + " can't sweep dead parts");
+}
+
+// As the server's timer does. Only then may a compaction drop what was flushed or drained.
+void SimNode::settle_purge() {
+  process_->in(kSettlePurgeMs, [this] { settle_purge(); });
+  // It syncs by itself, and a call can't wait in virtual time.
+  if (disk_hang_ != DiskHang::kNone || sync_delay_ms_ != 0 || !engine().health().ok()) return;
+  if (!keyspace_->settle_purge().ok() && engine().health().ok())
+    watch_.violation(name() + " can't let its compaction drop dead rows");
 }
 
 // As RocksDB does, at moments that no other member knows.
@@ -356,11 +387,7 @@ void SimNode::end() {
   trees_.reset();
   keyspace_.reset();
   // A new process knows of no dead rows, and may have another disk.
-  purge_.set_mode(PurgePolicy::Mode::kNever);
-  purge_.set_suspended(false);
-  purge_.forget_flush_stamps();
-  purge_.limit_drained_watermark(0);
-  purge_.limit_drained_watermark(UINT64_MAX);
+  purge_ = std::make_unique<PurgePolicy>(PurgePolicy::Mode::kNever);
   clients_wait_until_ = 0;
 }
 

@@ -187,6 +187,9 @@ class SimNode {
   bool is_installing() { return log().state().is_installing; }
   /// Whether both have the same log, and their readers see all of it.
   bool is_level_with(SimNode& primary);
+  /// The latest date at which it has made a commit of its own since that moment of the network's time. 0: it has
+  /// made none.
+  uint64_t written_date_since(TimeMs moment) const;
   /// Whether its next timer removes dead parts.
   bool has_parts_to_sweep() const { return sweeper_->has_work(); }
   /// Whether a compaction or a write-back has dropped a dead row while this node was a follower.
@@ -240,7 +243,9 @@ class SimNode {
   void change_setting();
   void expire();
   void sweep_parts();
+  void settle_purge();
   void compact();
+  void note_own_commit();
   void apply_spools();
   void end();
 
@@ -255,7 +260,7 @@ class SimNode {
   Frontend* frontend_ = nullptr;
   std::function<void(ClusterNodeOptions*)> amend_;
   SimClock clock_;
-  PurgePolicy purge_{PurgePolicy::Mode::kNever};
+  std::unique_ptr<PurgePolicy> purge_;  // each life has a new one
   Filter filter_{*this};
   SeededRandom disk_random_;  // so that the disk moves no other draw
   std::unique_ptr<MemoryDisk> disk_;
@@ -266,6 +271,7 @@ class SimNode {
   NodeId id_;
   TimeMs began_ = 0;
   TimeMs clients_wait_until_ = 0;
+  std::map<TimeMs, uint64_t> written_dates_;  // by the network's time; the dates descend
 
   // One life.
   std::unique_ptr<Process> process_;

@@ -1,6 +1,7 @@
 #include "tests/simulation/simulation.h"
 
 #include <algorithm>
+#include <format>
 #include <map>
 #include <utility>
 
@@ -34,12 +35,34 @@ std::map<std::string, std::string> rows_of(SimNode& node) {
   return rows;
 }
 
-// The key of the first row in which they differ.
+// All that is no row: counts, indexes and spools. Without the engine's own, and those that a flush has made void.
+std::map<std::string, std::string> records_of(SimNode& node) {
+  const RowCoverage coverage = node.keyspace().coverage();
+  PurgePolicy flushes(PurgePolicy::Mode::kNever);
+  for (size_t db = 0; db < coverage.flush_stamps.size(); ++db)
+    flushes.set_flush_stamp(static_cast<uint16_t>(db), coverage.flush_stamps[db]);
+  std::map<std::string, std::string> records;
+  const auto at = node.engine().iterate(kLocalKeysBegin, {}, nullptr);
+  for (at->seek(kLocalKeysBegin); at->valid(); at->next()) {
+    if (!is_engine_record(at->key()) && !flushes.may_drop(at->key(), at->value()))
+      records.emplace(at->key(), at->value());
+  }
+  return records;
+}
+
+// The key of the first record in which they differ.
 std::string first_difference(const std::map<std::string, std::string>& a,
                              const std::map<std::string, std::string>& b) {
   const auto [in_a, in_b] = std::ranges::mismatch(a, b);
   const bool is_a = in_b == b.end() || (in_a != a.end() && in_a->first < in_b->first);
-  return std::string(decode_row_key((is_a ? in_a : in_b)->first)->key);
+  const std::string& key = (is_a ? in_a : in_b)->first;
+  if (is_row_key(key)) return std::string(decode_row_key(key)->key);
+  std::string text;
+  for (const char byte : key) {
+    const auto code = static_cast<uint8_t>(byte);
+    text += code > ' ' && code <= '~' ? std::string(1, byte) : std::format("\\x{:02x}", code);
+  }
+  return text;
 }
 
 SlotRange share(size_t index, size_t of) {
@@ -406,6 +429,13 @@ void Simulation::check_replica(SimNode& node) {
     world_.fail(node.name() + " has other rows than its primary, " + primary.name() + ": " +
                 std::to_string(mine.size()) + " and " + std::to_string(theirs.size()) +
                 "; the first is of " + first_difference(mine, theirs));
+  }
+  const auto my_records = records_of(node);
+  const auto their_records = records_of(primary);
+  if (my_records != their_records) {
+    world_.fail(node.name() + " has other records than its primary, " + primary.name() + ": " +
+                std::to_string(my_records.size()) + " and " + std::to_string(their_records.size()) +
+                "; the first is " + first_difference(my_records, their_records));
   }
   if (node.keyspace().key_count(0) != primary.keyspace().key_count(0)) {
     world_.fail(node.name() + " counts other keys than its primary");
