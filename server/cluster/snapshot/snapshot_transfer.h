@@ -77,6 +77,9 @@ class SnapshotStore {
   /// `committed`: how far the primary knows its log to be committed, which may be below the snapshot's offset.
   virtual std::unique_ptr<SnapshotInstaller> install(const LogPosition& position,
                                                      uint64_t committed = UINT64_MAX) = 0;
+  /// The next install trusts none of the follower's sums, and reads all its rows. For a follower whose mender is
+  /// stuck, or whose root has differed from its primary's. Any thread.
+  virtual void suspect_damage() {}
   /// On a follower that may have to set rows aside before install() drops them. The result changes nothing, and
   /// is never busy. When it is done, `listener` has been told all rows that differ. Its begin() returns
   /// kUnavailable while the follower's trees are being rebuilt.

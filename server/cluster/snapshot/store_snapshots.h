@@ -25,10 +25,7 @@ class StoreSnapshots final : public SnapshotStore {
   /// A store that is installing already lists nothing: its rows are partly a primary's.
   std::unique_ptr<SnapshotInstaller> list_differences(const LogPosition& position,
                                                       RowListener listener) override;
-
-  /// The next install reads all rows of this store, and so replaces those that have rotted although the trees
-  /// equal the primary's. For a follower whose mender is stuck. Any thread.
-  void suspect_damage() { is_suspect_ = true; }
+  void suspect_damage() override { is_suspect_ = true; }
 
  private:
   RowTrees& trees_;
