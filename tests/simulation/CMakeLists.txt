@@ -23,6 +23,7 @@ syntropy_library(
           operator.cc
           process_trouble.cc
           recorded_writes.cc
+          replica_reads.cc
           request_path.cc
           reshaping_clients.cc
           shard_watch.cc

@@ -9,6 +9,7 @@
 #include "storage/row/score.h"
 #include "storage/types/list.h"
 #include "tests/simulation/recorded_writes.h"
+#include "tests/simulation/replica_reads.h"
 
 namespace syntropy::testing {
 namespace {
@@ -64,6 +65,7 @@ void Clients::begin() {
   repeat(40 * factor, [this] { request_expiring_key(); });
   repeat(80 * factor, [this] { streams_.request(); });
   repeat(15 * factor, [this] { banks_.request(); });
+  repeat(30 * factor, [this] { read_at_replicas(world_, draw_key(world_.random())); });
   if (mix.early_replies) repeat(30 * factor, [this] { early_.request(); });
   if (mix.has_long_writes()) repeat(300, [this] { long_writes_.request(); });
   if (mix.patches) repeat(30 * factor, [this] { reshaping_.request(); });
