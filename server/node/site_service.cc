@@ -86,7 +86,9 @@ SiteService::SiteService(const ServerContext& server, Host host)
     : server_(server),
       host_(std::move(host)),
       lone_store_(server.keyspace, lone_home_, [&server] { return server.disk->is_spent(); }),
-      random_(system_seed()) {}
+      random_(system_seed()) {
+  apply(*server.config.current());
+}
 
 SiteService::~SiteService() { stop(); }
 

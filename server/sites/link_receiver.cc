@@ -67,6 +67,8 @@ void LinkReceiver::begin_pull(const LinkStart& start) {
   using Pull = Result<std::shared_ptr<RowPull>>;
   const auto job = [&context = context_, terms = terms_, start, merging,
                     options = context_.options.pull]() -> Pull {
+    if (Status dropped = context.store.drop_deletions_of_unloaded_slots(); !dropped.ok())
+      return dropped;
     auto rows = ComparedRows::freeze(context.trees, terms.incoming, {});
     if (!rows.ok()) return rows.status();
     return std::make_shared<RowPull>(context.store, terms, start, merging, options,

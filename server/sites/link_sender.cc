@@ -47,6 +47,8 @@ void LinkSender::begin_round(TimeMs now) {
 void LinkSender::freeze() {
   using Frozen = Result<std::shared_ptr<Snapshot>>;
   const auto job = [&context = context_, terms = terms_, round = follow_.round]() -> Frozen {
+    if (Status dropped = context.store.drop_deletions_of_unloaded_slots(); !dropped.ok())
+      return dropped;
     auto snapshot = std::make_shared<Snapshot>();
     Keyspace& keyspace = context.keyspace();
     auto rows = ComparedRows::freeze(context.trees, terms.outgoing, [&] {

@@ -232,6 +232,7 @@ void SiteNode::pump() {
   if (now >= report_at_) publish_report(now);
   std::erase_if(waits_, [now](const Wait& wait) { return wait.check(now >= wait.deadline); });
   TimeMs next = std::min({std::max(tick_at_, idle_until(now)), listen_at_, links_.next_deadline()});
+  if (list_) next = std::min(next, upkeep_.pump_purger(now));
   for (const Wait& wait : waits_) next = std::min(next, wait.deadline);
   context_.transport.set_alarm(next);
 }

@@ -20,6 +20,8 @@
 namespace syntropy {
 namespace {
 
+constexpr uint64_t kRemovedRowsPerCommit = 1000;
+
 Status not_empty() {
   return Status::invalid_argument(
       "this node holds keys, and a site must be empty when it joins: move them by value "
@@ -156,7 +158,6 @@ Status SiteStore::create(const SiteList& list) {
 
 // Tombstones and flushes of another history would delete the keys of the group.
 Status SiteStore::empty_store() {
-  constexpr uint64_t kRowsPerCommit = 1000;
   if (last_flush() != 0) {
     if (home_.is_alone()) return discard_keys(keyspace_);
     return Status::invalid_argument(
@@ -166,7 +167,7 @@ Status SiteStore::empty_store() {
   std::string from;
   do {
     Result<PurgeScan> scan =
-        scan_rows(keyspace_, 0, kSlotCount - 1, UINT64_MAX, from, kRowsPerCommit);
+        scan_rows(keyspace_, 0, kSlotCount - 1, UINT64_MAX, from, kRemovedRowsPerCommit);
     if (!scan.ok()) return scan.status();
     if (holds_keys(keyspace_)) return not_empty();
     if (Status removed = remove_rows(keyspace_, scan->rows); !removed.ok()) return removed;
@@ -187,6 +188,35 @@ Status SiteStore::join(const SiteList& list) {
     return ready.ok() ? write_site_list(tick, list) : ready;
   });
   return done.ok() ? keyspace_.engine().sync() : done;
+}
+
+Status SiteStore::drop_deletions_of_unloaded_slots() {
+  const LineageId lineage = reign().lineage;
+  const std::shared_ptr<const SiteList> list = keyspace_.site().list();
+  if (lineage == cleaned_lineage_ || home_.is_alone() || !list) return {};
+  // An edge or its hub may have the only copy of a deletion that the edge has made.
+  const auto is_edge = [](const Site* peer) { return peer->is_edge(); };
+  if (list->own().is_edge() || std::ranges::any_of(list->peers(), is_edge)) return {};
+  const SlotRanges slots = home_.slots().owned.intersection(keyspace_.site().marks()->unloaded());
+  for (const SlotRange& range : slots.ranges()) {
+    std::string from;
+    do {
+      Result<PurgeScan> scan = scan_dead_keys(keyspace_, range, from, kRemovedRowsPerCommit);
+      if (!scan.ok()) return scan.status();
+      const Status removed = commit(Reign{{}, lineage}, [&scan](Tick& tick) {
+        tick.store_to_write().take_foreign_rows();
+        for (const PurgedRow& row : scan->rows) {
+          const Result<bool> purged = RowPurger(tick).purge_row(row.row_key, row.stamp);
+          if (!purged.ok()) return purged.status();
+        }
+        return Status();
+      });
+      if (!removed.ok()) return removed;
+      from = std::move(scan->next);
+    } while (!from.empty());
+  }
+  cleaned_lineage_ = lineage;
+  return {};
 }
 
 Status SiteStore::adopt(const SiteList& list) {

@@ -80,6 +80,10 @@ class SiteStore {
   /// nothing. Removes dead rows first, in several commits. kInvalidArgument says why it isn't empty.
   /// An edge of one node may hold keys. Those under its write prefixes become offline work (offline_work.h).
   Status join(const SiteList& list);
+  /// To be called before each comparison, in the lane of changes. The first call of a lineage removes the dead keys
+  /// of the slots that a core site's shard has yet to load. They may be from before join(), which removes only those
+  /// that the primary of that time had. The comparisons bring the group's own again.
+  Status drop_deletions_of_unloaded_slots();
   /// Takes the list of another primary of this site.
   Status adopt(const SiteList& list);
   /// Stores and syncs what `change` makes of the list, unless that is an error or no change.
@@ -147,6 +151,7 @@ class SiteStore {
   SiteHome& home_;
   const std::function<bool()> is_disk_spent_;
   EchoTable echoes_;
+  LineageId cleaned_lineage_;  // of the last drop_deletions_of_unloaded_slots() that has succeeded
 };
 
 }  // namespace syntropy

@@ -19,7 +19,13 @@ SiteUpkeep::SiteUpkeep(const LinkContext& context, LinkTable& links)
     : context_(context),
       links_(links),
       purger_(context.keyspace(), context.trees, context.work,
-              {.post = [&context](auto job) { context.transport.post(std::move(job)); },
+              {.post =
+                   [&context](std::function<void()> job) {
+                     context.transport.post([&context, job = std::move(job)] {
+                       job();
+                       context.pump();
+                     });
+                   },
                .led_slots = [&context] { return context.store.home().slots().led; }}) {}
 
 void SiteUpkeep::reset(TimeMs now) {
@@ -58,17 +64,21 @@ void SiteUpkeep::drop_old_conflicts() {
                 [this](const Status&) { is_dropping_ = false; });  // the next tick finds it again
 }
 
-TimeMs SiteUpkeep::next_deadline() const {
+TimeMs SiteUpkeep::pump_purger(TimeMs now) {
   if (links_.reign().slots.empty()) return UINT64_MAX;
-  return std::min(round_at_, purger_.next_deadline());
+  purger_.set_options({.interval_ms = context_.options.purge_ms});
+  purger_.tick(now);
+  return purger_.next_deadline();
+}
+
+TimeMs SiteUpkeep::next_deadline() const {
+  return links_.reign().slots.empty() ? UINT64_MAX : round_at_;
 }
 
 void SiteUpkeep::tick(const SiteList& list, TimeMs now) {
   context_.store.home().announce(context_.options.address, now);
   if (context_.store.home().is_alone()) set_aside_.look();
   if (links_.reign().slots.empty()) return;
-  purger_.set_options({.interval_ms = context_.options.purge_ms});
-  purger_.tick(now);
   Keyspace& keyspace = context_.keyspace();
   if (has_excess_conflicts(keyspace.set_aside(), keyspace.clock().wall_ms())) drop_old_conflicts();
   // A program may close its edge soon after the link. A mark from before that has promised nothing.

@@ -27,6 +27,10 @@ class SiteUpkeep {
   /// To be called often.
   void tick(const SiteList& list, TimeMs now);
 
+  /// Takes the purge a step further, if one is due. Returns when the next one is; UINT64_MAX: a step is under way,
+  /// or this node leads no slot. Steps follow each other far more quickly than ticks.
+  TimeMs pump_purger(TimeMs now);
+
   /// When tick() has something to do, unless a link or a commit brings work sooner.
   TimeMs next_deadline() const;
   /// Of a site of one node: a core site holds its writes up to this stamp. 0: none has said so since the start.

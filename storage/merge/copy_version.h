@@ -1,7 +1,7 @@
 // Copy versions: how a store takes a row of another history that is too old for it.
 //
 // A flush, a purge or a dead row may stand above the version of a row that a repair brings. The row
-// then gets a new stamp, so that the store and its replicas accept it. It keeps its old stamp in the
+// then gets a new stamp, so that the store and other sites accept it. It keeps its old stamp in the
 // place of the writer, so that a later repair doesn't take the copy for a newer write.
 //
 //   copy version := stamp: a new one, whose counter is FFFE

@@ -26,7 +26,7 @@ ElementMerger::ElementMerger(TickStore& store, CopyStamps& stamps, StoredKey& ou
       stamps_(stamps),
       ours_(ours),
       kind_(kind),
-      is_replicated_(store.shared().keeps_dead_rows()),
+      is_merged_(store.shared().keeps_dead_rows()),
       continues_(ours.value() && ours.value()->kind == kind),
       was_spread_(continues_ && is_spread(*ours.value())),
       floor_(store.write_floor(ours.place())) {
@@ -42,8 +42,8 @@ ElementMerger::ElementMerger(TickStore& store, CopyStamps& stamps, StoredKey& ou
   if (flushed != 0) head_.cleared = std::max(head_.cleared, all_up_to(flushed));
   ElementReader reader(view.elements);
   for (ElementView element; reader.next(&element);) {
-    // Replicas have the expired ones too, and their merge would keep them.
-    const bool stays = is_replicated_ && element.row().version > head_.cleared;
+    // Other sites have the expired ones too, and their merge would keep them.
+    const bool stays = is_merged_ && element.row().version > head_.cleared;
     if (stays || ours.counts(element.row())) kept_.emplace(element.name, element.value);
   }
 }
@@ -61,7 +61,7 @@ ValueChange ElementMerger::merge(const ValueImage& image) {
   if (spreads && !was_spread_) clear_leftovers(parts.summary());
   set_versions(image, expiry);
   if (!spreads) return write_row();
-  if (!is_replicated_ && !copied_ && !image.first.empty()) {
+  if (!is_merged_ && !copied_ && !image.first.empty()) {
     head_.spread = std::max(head_.spread, parse_collection(*decode_row(image.first))->head.spread);
   }
   if (head_.spread == 0) head_.spread = version_.stamp;
@@ -145,7 +145,7 @@ ElementMerger::Expiry ElementMerger::decide_expiry(const ValueImage& image) cons
 
 void ElementMerger::begin_head(const PartSummary& left, const ValueImage& image) {
   const Version dead = std::max({store_.death_at(ours_.place()), left.newest, left.floor});
-  if (dead == Version{} && !is_replicated_) {
+  if (dead == Version{} && !is_merged_) {
     head_ = parse_collection(*decode_row(image.first))->head;
     head_.expiry_version = {};
     head_.expires_at_ms = 0;
@@ -156,7 +156,7 @@ void ElementMerger::begin_head(const PartSummary& left, const ValueImage& image)
   // A deletion that has kept some elements out must go on doing so.
   const bool keeps_deletion = deletion_.up_to != 0 && dead == ours_.stored()->version;
   if (dead != Version{}) head_.cleared = keeps_deletion ? dead : floor_of_repair(dead);
-  if (is_replicated_) head_.purged = store_.purge_floor(ours_.place());
+  if (is_merged_) head_.purged = store_.purge_floor(ours_.place());
 }
 
 bool ElementMerger::must_spread(const ValueImage& image) const {
@@ -189,7 +189,7 @@ void ElementMerger::clear_leftovers(const PartSummary& left) {
 Version ElementMerger::to_store(Version original) {
   const bool is_too_old =
       original <= head_.cleared || original.stamp <= store_.write_floor(ours_.place());
-  if (!is_replicated_ && !is_too_old) return original;
+  if (!is_merged_ && !is_too_old) return original;
   copied_ = true;
   return copy_version(stamps_.above(floor_), original);
 }
@@ -221,7 +221,7 @@ void ElementMerger::set_versions(const ValueImage& image, Expiry expiry) {
     copied_ = true;
     version_ = copy_version(stamps_.above(floor_), {last_change, kUnknownWriter});
   }
-  if (is_replicated_ && continues_) head_.see(ours);
+  if (is_merged_ && continues_) head_.see(ours);
 }
 
 ValueChange ElementMerger::write_row() {
@@ -232,9 +232,9 @@ ValueChange ElementMerger::write_row() {
     const RowView row = *decode_row(encoded);
     const bool is_tombstone = row.kind == RowKind::kTombstone;
     is_live = is_live || (!is_tombstone && !row.expired(store_.expiry().now_ms()));
-    if (is_replicated_ || !is_tombstone) builder.add(name, encoded, row);
+    if (is_merged_ || !is_tombstone) builder.add(name, encoded, row);
   }
-  if (!is_live && !is_replicated_) return write_tombstone();
+  if (!is_live && !is_merged_) return write_tombstone();
   std::string row;
   builder.finish(kind_, version_, head_, &row);
   store_.write_encoded(ours_.place(), row);
@@ -257,7 +257,7 @@ ValueChange ElementMerger::write_parts() {
   for (const auto& [name, row] : changes_) {
     RowPlace at = parts.find(name);
     if (!at.known) continue;
-    if (is_replicated_ || !is_tombstone_row(row)) {
+    if (is_merged_ || !is_tombstone_row(row)) {
       parts.write(at, name, row);
     } else if (at.row) {
       parts.remove(at, name, std::max(floor_, version_.stamp));
@@ -265,7 +265,7 @@ ValueChange ElementMerger::write_parts() {
   }
   parts.save();
   if (parts.summary().listed != 0) return ValueChange::kTaken;
-  return is_replicated_ ? ValueChange::kDeleted : write_tombstone();
+  return is_merged_ ? ValueChange::kDeleted : write_tombstone();
 }
 
 ValueChange ElementMerger::write_tombstone() {

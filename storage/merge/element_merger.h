@@ -2,8 +2,8 @@
 // It first decides about every element, and then writes the changes.
 //
 // A standalone store takes the elements with their own versions if it can. Then both sides end with
-// the same rows, and their trees prove it. A replicated store always gives them copy versions: its
-// replicas would drop an old element that the collection has seen, or that is below the purge watermark.
+// the same rows, and their trees prove it. A site always gives them copy versions: the
+// other sites would drop an old element that the collection has seen, or that is below the purge watermark.
 //
 // Thread safety: as the tick, which has begun to write.
 #pragma once
@@ -48,7 +48,7 @@ class ElementMerger {
   CopyStamps& stamps_;
   StoredKey& ours_;
   const RowKind kind_;
-  const bool is_replicated_;
+  const bool is_merged_;   // other sites merge the rows of this store
   const bool continues_;   // the key has a collection of that kind
   const bool was_spread_;  // and that has parts
   KeyDeletion deletion_;   // ours, if it bears on this collection

@@ -138,4 +138,16 @@ Result<PurgeScan> scan_rows(Keyspace& keyspace, uint16_t first_slot, uint16_t la
   return scan(keyspace, first_slot, last_slot, from, max_rows, keyspace.freeze({}), {}, wanted);
 }
 
+Result<PurgeScan> scan_dead_keys(Keyspace& keyspace, SlotRange slots, std::string_view from,
+                                 uint64_t max_rows) {
+  const FrozenRows frozen = keyspace.freeze({});
+  const auto is_dead = [&](const RowKeyView& key, std::string_view row_key, const RowView& row,
+                           HlcStamp) {
+    const bool stays = is_library_row(row_key) || frozen.coverage.is_live(key, row, row_key, 0);
+    return stays ? Verdict::kStays : Verdict::kWanted;
+  };
+  return scan(keyspace, slots.first, slots.last, from, max_rows, frozen,
+              {.slots = {}, .parts = SlotRanges::all()}, is_dead);
+}
+
 }  // namespace syntropy

@@ -60,4 +60,8 @@ Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16
 Result<PurgeScan> scan_rows(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
                             HlcStamp newest_version, std::string_view from, uint64_t max_rows);
 
+/// As scan_purgeable(), of the first rows that are deleted or drained, however new they are.
+Result<PurgeScan> scan_dead_keys(Keyspace& keyspace, SlotRange slots, std::string_view from,
+                                 uint64_t max_rows);
+
 }  // namespace syntropy

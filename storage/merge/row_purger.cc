@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <iterator>
 #include <string>
 #include <vector>
 
@@ -123,41 +122,6 @@ bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& p
   parts.remove(at, name_of(key), stamp);
   parts.save();
   return true;
-}
-
-Result<bool> RowPurger::remove_value(std::string_view row_key, HlcStamp stamp) {
-  Result<bool> removed = purge_row(row_key, stamp, LiveRow::kRemove);
-  if (!removed.ok() || !*removed) return removed;
-  const RowKeyView key = *decode_row_key(row_key);
-  if (!has_stored_parts(key)) return true;
-  if (const Status purged = purge_listed_parts(key, stamp); !purged.ok()) return purged;
-  if (!has_stored_parts(key)) return true;
-  // No directory lists dead parts.
-  rows_.walk(parts_begin(key.slot), parts_end(key.slot),
-             [&](std::string_view part_key, std::string_view) {
-               const Result<RowKeyView> part = decode_row_key(part_key);
-               if (part.ok() && part->db == key.db && part->key == key.key)
-                 removed = purge_row(part_key, stamp, LiveRow::kRemove);
-               return removed.ok();
-             });
-  if (!removed.ok()) return removed;
-  return rows_.ok() ? Result<bool>(true) : rows_.outcome();
-}
-
-Status RowPurger::purge_listed_parts(const RowKeyView& key, HlcStamp stamp) {
-  for (size_t number = 0; number < kKindEntries.size(); ++number) {
-    const PartOwner owner{key.db, key.key, static_cast<RowKind>(number)};
-    if (!may_have_parts(owner.kind)) continue;
-    const Parts parts(store_, owner);
-    std::vector<std::string> names;
-    for (uint64_t position = 0; position < PartDirectory::kEnd && rows_.ok();)
-      std::ranges::move(parts.names_from(&position), std::back_inserter(names));
-    for (const std::string& name : names) {
-      const Result<bool> purged = purge_row(owner.part_key(name), stamp, LiveRow::kRemove);
-      if (!purged.ok()) return purged.status();
-    }
-  }
-  return rows_.outcome();
 }
 
 bool RowPurger::has_stored_parts(const RowKeyView& key) {

@@ -43,8 +43,6 @@ class RowPurger {
   /// alive as of now_ms(), unless `alive` says that it goes. Counts and expiry index follow.
   /// What is written in its place is stamped above `stamp`.
   Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep);
-  /// The same for a first row, alive or not, and all parts of its key: the value has gone to another node.
-  Result<bool> remove_value(std::string_view row_key, HlcStamp stamp);
   /// Writes what is alive there anew, with a version above `floor`: as it is, but that a counter
   /// begins again from its sum. Parts go with their head, some at a time. False: more are left, for
   /// the next tick.
@@ -61,7 +59,6 @@ class RowPurger {
                   LiveRow alive);
   void note_spreading_settled(const PartOwner& owner, const RowView& row);
   bool has_stored_parts(const RowKeyView& key);
-  Status purge_listed_parts(const RowKeyView& key, HlcStamp stamp);
   bool restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor, Version version);
 
   TickStore& store_;

@@ -94,7 +94,7 @@ class StreamMerge {
     return names;
   }
 
-  // At equal versions the greater bytes win, here and on the replicas.
+  // At equal versions the greater bytes win, here and at other sites.
   void merge(std::string_view name, const RowView& row) {
     std::string encoded;
     encode_row(row, &encoded);

@@ -24,7 +24,7 @@ namespace syntropy {
 /// A client has deleted the key, or replaced its whole value.
 struct KeyDeletion {
   HlcStamp up_to = 0;  // 0: no deletion is known
-  /// True: it is a tombstone of a replicated store, which holds against every older write. False: it
+  /// True: it is a tombstone of a site, which holds against every older write. False: it
   /// holds only against what `writer` and `node` wrote, because they certainly knew their own writes.
   bool is_general = false;
   WriterId writer = 0;  // of the deletion
@@ -60,7 +60,7 @@ struct ValueImage {
   /// It has only the parts that were asked for, so it can only add to a value of its kind.
   bool is_partial = false;
   KeyDeletion deletion;
-  std::vector<Element> elements;  // or pieces; tombstones only from a replicated store
+  std::vector<Element> elements;  // or pieces; tombstones only from a site
   uint64_t next = 0;              // the cursor of the next page; 0: this is the last page
   /// Sums up what is alive, with its original stamps. The digests of a value's pages add up.
   uint64_t digest = 0;
@@ -97,7 +97,7 @@ class StoredKey {
   bool is_broken() const { return is_broken_; }
   const KeyDeletion& deletion() const { return deletion_; }
 
-  /// Whether an element of value() is alive, or a tombstone that the store keeps for its replicas.
+  /// Whether an element of value() is alive, or a tombstone that the store keeps for other sites.
   bool counts(const RowView& element) const;
   /// The encoded part of value() with that name, if it counts.
   std::optional<std::string> part(const Parts& parts, std::string_view name) const;

@@ -155,7 +155,7 @@ ValueChange ValueMerger::write_single_row(StoredKey& ours, const RowView& row) {
   const std::optional<RowView>& old = ours.stored();
   HlcStamp floor = store_.write_floor(ours.place());
   bool is_too_old = row.version.stamp <= floor;
-  // Replicas merge the new row with the old one, and parts die only by a greater version.
+  // Other sites merge the new row with the old one, and parts die only by a greater version.
   if (old && (store_.shared().keeps_dead_rows() || has_parts(*old))) {
     std::string merged;
     syntropy::merge(*old, row, &merged);

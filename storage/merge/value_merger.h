@@ -14,7 +14,7 @@
 //   1. An image is merged whole or not at all, so every commit leaves a value that can be read.
 //   2. What is reported as taken is alive afterwards, whatever was flushed or purged here. A row that
 //      is too old for that gets a copy version (storage/merge/copy_version.h).
-//   3. In a replicated store each new row wins the merge with the row that it replaces, so replicas
+//   3. At a site each new row wins the merge with the row that it replaces, so other sites
 //      end with the same rows.
 //   4. After A has merged B's image and B has merged A's, their digests are equal.
 //

@@ -348,6 +348,25 @@ TEST_F(SiteStoreTest, ALateMarkDoesNotBringBackADeletedStream) {
   EXPECT_TRUE(eu_.rows().empty());
 }
 
+// The new primary still has a tombstone from before the shard joined, which its predecessor had compacted.
+TEST_F(SiteStoreTest, ADeletionFromBeforeTheJoinDeletesNoKeyOfTheGroup) {
+  struct ShardHome final : SiteHome {
+    bool is_alone() const override { return false; }
+    LedSlots slots() const override { return {SlotRanges::all(), SlotRanges::all()}; }
+  } shard;
+  us_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "of the group", 0); });
+  pass_time();
+  eu_.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "old", 0); });
+  eu_.run([](Tick& tick) { tick.erase(0, "key"); });
+  ASSERT_TRUE(SiteStore(*eu_.keyspace, shard).drop_deletions_of_unloaded_slots().ok());
+  ASSERT_EQ(eu_.rows().size(), 1U) << "the slot is loaded, so the deletion is the group's";
+
+  eu_.set_marks(0, 0);
+  ASSERT_TRUE(SiteStore(*eu_.keyspace, shard).drop_deletions_of_unloaded_slots().ok());
+  ASSERT_TRUE(eu_.merge(us_.rows()).ok());
+  EXPECT_EQ(eu_.rows(), us_.rows());
+}
+
 TEST_F(SiteStoreTest, MarksThatAMoveHandsOverCount) {
   const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
   us_.set_marks(now, now);

@@ -11,8 +11,6 @@ namespace {
 
 using UnreportedFlushes = std::map<uint16_t, SlotRanges>;
 
-std::string unreported_flushes_key() { return reported_expiry_key() + 'u'; }
-
 UnreportedFlushes read_unreported_flushes(TickStore& store) {
   UnreportedFlushes flushes;
   const std::optional<RowView> row = read_feed_row(store.rows(), unreported_flushes_key());

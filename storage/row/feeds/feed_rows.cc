@@ -130,8 +130,8 @@ std::string feed_key(FeedRow row, uint16_t db, std::string_view name) {
   return std::string(kFeedKeyPrefix).append(place.data(), place.size()).append(name);
 }
 
-std::string reported_expiry_key() {
-  return std::string(kFeedKeyPrefix) + static_cast<char>(FeedRow::kReportedExpiry);
+std::string unreported_flushes_key() {
+  return std::string(kFeedKeyPrefix) + static_cast<char>(FeedRow::kUnreportedFlushes);
 }
 
 std::optional<FeedRow> feed_row_of(std::string_view row_key) {

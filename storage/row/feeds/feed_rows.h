@@ -4,6 +4,7 @@
 //   name       := 00 "feed/d" db:u16 feed_name      a string: the definition
 //               | 00 "feed/l" db:u16 feed_name      a string: the listing
 //               | 00 "feed/s" db:u16 feed_name      the stream, with its parts
+//               | 00 "feed/u"                       a string: storage/merge/moves/unreported_flushes.h
 //               | 00 "feed/x"                       a string that only versions 1.x wrote; it is not read
 //               | 00 "feed/xf"                      the same
 //   definition := format:u8=1 db:varint feed_name:text events:varint flags:varint max_length:varint
@@ -97,13 +98,13 @@ enum class FeedRow : char {
   kDefinition = 'd',
   kListing = 'l',
   kStream = 's',
-  kReportedExpiry = 'x',
+  kUnreportedFlushes = 'u',
 };
 
 /// The key, in kLibraryDb, of one of a feed's three rows.
 std::string feed_key(FeedRow row, uint16_t db, std::string_view name);
-/// The key of the row kReportedExpiry, which all feeds share.
-std::string reported_expiry_key();
+/// The key of the row kUnreportedFlushes, which all feeds share.
+std::string unreported_flushes_key();
 /// Of a checked row key, also that of a part. Unset: it is no feed's.
 std::optional<FeedRow> feed_row_of(std::string_view row_key);
 /// Of a row for which is_library_row() holds: whether a backup has it among the shard's libraries. The stream

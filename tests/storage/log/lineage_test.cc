@@ -11,7 +11,14 @@ namespace {
 
 LineageId id(char letter) { return *LineageId::from_bytes(std::string(LineageId::kBytes, letter)); }
 
-LogPosition at(History history, uint64_t offset) { return {std::move(history), offset, {}}; }
+LogPosition at(History history, uint64_t offset) { return {std::move(history), offset}; }
+
+// As a promotion does: the lineages that the node has never reached are forgotten.
+void promote(LogPosition* position, const LineageId& lineage) {
+  std::erase_if(position->history,
+                [&](const Lineage& known) { return known.start > position->offset; });
+  position->history.push_back({lineage, position->offset});
+}
 
 TEST(Lineage, IdsAreRandomAndWrittenAsHex) {
   SeededRandom random(1);
@@ -48,16 +55,6 @@ TEST(Lineage, DecodesWhatItEncodesAndNothingElse) {
   std::string none;
   encode_history({{LineageId(), 8}}, &none);
   EXPECT_FALSE(decode_history(none).ok());
-
-  LogPosition position{{}, 9, LogPoint{id('a'), 4}};
-  LogPosition again;
-  ASSERT_TRUE(decode_position(encode_position(position), &again).ok());
-  EXPECT_EQ(again, position);
-  position.owed.reset();
-  ASSERT_TRUE(decode_position(encode_position(position), &again).ok());
-  EXPECT_EQ(again, position);
-  EXPECT_FALSE(decode_position("1234567", &again).ok());
-  EXPECT_FALSE(decode_position("123456789", &again).ok());
 }
 
 TEST(Lineage, ReplicaBehindThePromotionHasItsWholeLogInCommon) {
@@ -91,30 +88,6 @@ TEST(Lineage, FollowerThatHasNotReachedItsPrimarysLineageCountsByItsOffset) {
   EXPECT_TRUE(follower.contains({id('a'), 40}));
 }
 
-TEST(Lineage, PromotionForgetsLineagesThatItNeverReached) {
-  LogPosition position = at({{id('a'), 0}, {id('b'), 100}}, 40);
-  position.begin_lineage(id('c'));
-  EXPECT_EQ(position.history, (History{{id('a'), 0}, {id('c'), 40}}));
-}
-
-TEST(Lineage, PromotionOfANodeThatOwesRowsLeavesItsAncestorsBehind) {
-  LogPosition position = at({{id('a'), 0}}, 40);
-  position.owed = LogPoint{id('x'), 50};
-  position.begin_lineage(id('c'));
-  EXPECT_EQ(position.history, (History{{id('c'), 40}}));
-  EXPECT_FALSE(position.owed);
-}
-
-TEST(Lineage, WhatIsOwedIsSettledWhereTheLogHasIt) {
-  LogPosition position = at({{id('a'), 0}}, 40);
-  position.owed = LogPoint{id('a'), 41};
-  position.drop_paid_debt();
-  EXPECT_TRUE(position.owed);
-  position.offset = 41;
-  position.drop_paid_debt();
-  EXPECT_FALSE(position.owed);
-}
-
 // Nodes that write, follow, are promoted and cut off, each with its log as the names of the
 // lineages that wrote its bytes: what positions say of each other is what these logs say.
 class Logs {
@@ -124,7 +97,7 @@ class Logs {
   void step() {
     Node& node = any();
     if (random_.one_in(4) && next_ <= 'a' + static_cast<int>(kMaxLineages) - 1) {
-      node.position.begin_lineage(id(next_));
+      promote(&node.position, id(next_));
       node.writes = next_++;
     } else if (node.writes != 0 && random_.one_in(2)) {
       node.log.append(random_.below(4), node.writes);
@@ -184,18 +157,15 @@ TEST(Lineage, PositionsHaveInCommonWhatTheirLogsHave) {
   }
 }
 
-TEST(Lineage, HistoryIsBounded) {
-  LogPosition position;
+TEST(Lineage, HistoryOfTooManyLineagesIsRefused) {
   SeededRandom random(1);
-  for (size_t i = 0; i < 2 * kMaxLineages; ++i) {
-    position.offset += 10;
-    position.begin_lineage(LineageId::random(random));
+  History history;
+  for (size_t count = 1; count <= kMaxLineages + 1; ++count) {
+    history.push_back({LineageId::random(random), 10 * count});
+    std::string bytes;
+    encode_history(history, &bytes);
+    EXPECT_EQ(decode_history(bytes).ok(), count <= kMaxLineages) << count;
   }
-  EXPECT_EQ(position.history.size(), kMaxLineages);
-  EXPECT_EQ(position.history.back().start, position.offset);
-  std::string bytes;
-  encode_history(position.history, &bytes);
-  EXPECT_TRUE(decode_history(bytes).ok());
 }
 
 }  // namespace

@@ -306,21 +306,6 @@ TEST_F(CostsTest, TheSweepTakesManyValuesOfOneSlot) {
   EXPECT_EQ(stored_parts("t"), 33U);
 }
 
-TEST_F(CostsTest, RemovingAMigratedValueDoesNotReadItsSlot) {
-  const auto reads_of_removal = [&] {
-    fill("{t}small", RowKind::kSet, 0, 200);
-    const std::string head = PartOwner{0, "{t}small", RowKind::kSet}.head_key();
-    return run([&](Tick& tick) {
-             EXPECT_TRUE(*RowPurger(tick).remove_value(head, tick.latest_stamp()));
-           })
-        .reads;
-  };
-  const uint64_t alone = reads_of_removal();
-  fill("{t}large", RowKind::kSet, 0, 2000);
-  EXPECT_LT(reads_of_removal(), alone + 100);
-  EXPECT_EQ(stored_parts("t"), 2000U);
-}
-
 // --- Algebra -------------------------------------------------------------------------------------
 
 std::vector<CollectionReader> two_sets(Tick& tick, std::string_view first,
