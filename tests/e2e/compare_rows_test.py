@@ -185,8 +185,8 @@ class TwoNodes(CompareRowsTest):
         code, _, error = cli("repair", node(outside), node(cluster[0].server))
         self.assertEqual(code, 2)
         self.assertIn("--slots", error)
-        self.repair(node(outside), node(cluster[0].server), "--slots", "0-8191")
-        self.repair(node(outside), node(cluster[1].server), "--slots", "8192-16383")
+        for member, slots in ((cluster[0], "0-8191"), (cluster[1], "8192-16383")):
+            self.repair(node(outside), node(member.server), "--slots", slots, "--direction", "push")
         self.assertEqual(cluster[0].keys() + cluster[1].keys(), 100)
 
     def test_what_cannot_be_compared_ends_with_2(self):

@@ -85,7 +85,8 @@ class WholeClusters(BackupCase):
         self.assertEqual(self.found(self.compare(*sides, "--cluster")[1]),
                          {"missing_here": ["a", "b"],
                           "missing_there": [*map(key, range(300)), "lib"]})
-        self.assertIn("mended: 303 keys", self.tool("repair", *sides, "--cluster"))
+        self.assertIn("mended: 303 keys",
+                      self.tool("repair", *sides, "--cluster", "--direction", "both"))
         self.assert_equal(*sides, "--cluster")
         self.assert_equal(*(f"redis://{side}" for side in sides))
 

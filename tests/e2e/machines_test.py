@@ -142,8 +142,8 @@ class ThreeMachines(MachinesCase):
         other = self.start_server()
         self.connect(other).text("SET", "extra", "value")
         both = (first.address, f"127.0.0.1:{other.port}")
-        self.assertEqual([cli(verb, *both)[0] for verb in ("compare", "repair", "compare")],
-                         [1, 0, 0])
+        runs = (["compare"], ["repair"], ["repair", "--direction", "both"], ["compare"])
+        self.assertEqual([cli(*words, *both)[0] for words in runs], [1, 1, 0, 0])
         self.assertEqual(self.connect(other).integer("DBSIZE"), 301)
         self.assertEqual(first.text("GET", "extra"), "value")
         self.assertIn("front of a machine, which has no keys", first.cli("snapshot")[2])

@@ -115,6 +115,22 @@ class SeparateHistories(RepairCase):
         self.assertIn("A is a snapshot", text)
         self.assertTrue(files_of(snapshot) == files, "the snapshot was changed")
 
+    def test_a_key_that_a_cluster_has_deleted_comes_back_only_with_a_direction(self):
+        member, other = Cluster(self, 1).create(1)[0], self.start_server()
+        sides = node(member.server), node(other)
+        member.text("SET", "gone", "v")
+        self.repair(*sides)
+        member.text("DEL", "gone")
+        member.text("SET", "new", "v")
+        for flags in (["--dry-run"], []):
+            code, report = self.compare(*sides, *flags, command="repair")
+            counts = [report["repair"][name] for name in ("copied_to_a", "copied_to_b", "withheld")]
+            self.assertEqual((code, counts), (1, [0, 1, 1]))
+        self.assertIn("1 kept from B", cli("repair", *reversed(sides))[1])
+        self.assertEqual(member.keys(), 1)
+        self.repair(*sides, "--direction", "both")
+        self.assertEqual(member.text("GET", "gone"), "v")
+
     def test_two_clusters_keep_all_writes_and_their_replicas_follow(self):
         options = ["--anti-entropy-interval", "1"]
         clusters = [Cluster(self, 2, options=options).create(1) for _ in range(2)]

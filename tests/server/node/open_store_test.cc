@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "server/cluster/replication/migrate/old_history.h"
 #include "server/cluster/replication/term_lineage.h"
 #include "server/cluster/state_store.h"
 #include "storage/engine/commit_log.h"
@@ -76,18 +77,40 @@ class OpenStore : public ::testing::Test {
     ASSERT_TRUE(StateStore(engine()).save(state, StateStore::Keep::kLog).ok());
   }
   bool has_identity() { return StateStore(engine()).load()->has_value(); }
-  // What a member of version 1.x has left, in term kOldTerm at kOldOffset. Returns its last lineage.
-  LineageId store_old_member(std::optional<uint64_t> owed_offset = std::nullopt) {
-    const LineageId lineage = make_lineage(LineageId::random(random_), kOldTerm, false);
+  LineageId new_lineage(Term term, bool is_reset = false) {
+    return make_lineage(LineageId::random(random_), term, is_reset);
+  }
+  // What a member of version 1.x has left.
+  void store_old_log(const LogPosition& position, uint64_t committed,
+                     std::optional<uint64_t> owed_offset = std::nullopt) {
+    const LineageId lineage = position.history.back().id;
     std::string history;
-    encode_history({{LineageId::random(random_), 0}, {lineage, 100}}, &history);
-    std::string offset = encode_u64(kOldOffset);
+    encode_history(position.history, &history);
+    std::string offset = encode_u64(position.offset);
     if (owed_offset) offset += std::string(lineage.bytes()) + encode_u64(*owed_offset);
+    std::string point;
+    put_log_point({lineage, committed}, &point);
     EXPECT_TRUE(put(engine(), meta_key("replication/history"), history).ok());
     EXPECT_TRUE(put(engine(), meta_key("replication/offset"), offset).ok());
+    EXPECT_TRUE(put(engine(), meta_key("replication/committed"), point).ok());
     store_identity(SlotRanges::all());
     EXPECT_TRUE(engine().put_own("cluster/ships-log", std::nullopt).ok());
+  }
+  // In term kOldTerm at kOldOffset. Returns its last lineage.
+  LineageId store_old_member(std::optional<uint64_t> owed_offset = std::nullopt) {
+    const LineageId lineage = new_lineage(kOldTerm);
+    store_old_log({{{LineageId::random(random_), 0}, {lineage, 100}}, kOldOffset}, 0, owed_offset);
     return lineage;
+  }
+  // The verdict on this store's tail, if a member with that old log is elected.
+  std::optional<TailFilter> judge_against(const LogPosition& old) {
+    History primary = rename_old_history(old, random_);
+    primary.push_back({new_lineage(kOldTerm + 2), old.offset});
+    EXPECT_EQ(log().position().common_offset({primary, old.offset}), std::nullopt);
+    const Result<std::optional<TailFilter>> verdict = judge_unrelated_tail(
+        engine(), {.position = log().position(), .committed = log().state().committed}, primary);
+    EXPECT_TRUE(verdict.ok());
+    return verdict.ok() ? *verdict : std::nullopt;
   }
 
   ManualClock clock_;
@@ -205,6 +228,46 @@ TEST_F(OpenStore, AnOldMemberThatWasSalvagedIsBehindAllOthers) {
   EXPECT_EQ(term_of(log().position()), 0U);
   EXPECT_EQ(log().position().offset, 0U);
   EXPECT_FALSE(log().state().is_installing);
+}
+
+TEST_F(OpenStore, AnOldMemberThatIsMerelyBehindHasNoTail) {
+  for (const bool merges : {false, true}) {
+    ASSERT_TRUE(open(/*is_member=*/false, IfMember::kLeave).ok());
+    const History old{{merges ? LineageId::random(random_) : new_lineage(kOldTerm), 0}};
+    store_old_log({old, kOldOffset}, /*committed=*/kOldOffset);
+    start(/*is_member=*/true);
+    EXPECT_EQ(judge_against({old, kOldOffset + 50}), std::nullopt);
+  }
+}
+
+TEST_F(OpenStore, AnOldMembersTailIsARollbackOnlyIfItWasCommitted) {
+  const History old{{new_lineage(kOldTerm), 0}};
+  for (const uint64_t committed : {kOldOffset - 50, kOldOffset - 49}) {
+    ASSERT_TRUE(open(/*is_member=*/false, IfMember::kLeave).ok());
+    store_old_log({old, kOldOffset}, committed);
+    start(/*is_member=*/true);
+    const std::optional<TailFilter> verdict = judge_against({old, kOldOffset - 50});
+    EXPECT_EQ(verdict.has_value(), committed > kOldOffset - 50);
+    EXPECT_EQ(verdict && verdict->is_rollback, verdict.has_value());
+  }
+}
+
+TEST_F(OpenStore, AnOldMemberSetsItsTailAsideOnlyIfItHasMissedTheReset) {
+  const Lineage first{new_lineage(kOldTerm), 0};
+  const Lineage reset{new_lineage(kOldTerm + 1, /*is_reset=*/true), 100};
+  for (const History& own : {History{first}, History{first, reset}}) {
+    ASSERT_TRUE(open(/*is_member=*/false, IfMember::kLeave).ok());
+    store_old_log({own, 200}, /*committed=*/0);
+    start(/*is_member=*/true);
+    EXPECT_EQ(judge_against({{first, reset}, kOldOffset}).has_value(), own.size() == 1);
+  }
+}
+
+TEST_F(OpenStore, TheReplacedPrimaryOfAMergingShardSetsItsNewerRowsAside) {
+  const Lineage first{LineageId::random(random_), 0};
+  store_old_log({{first}, 200}, /*committed=*/0);
+  start(/*is_member=*/true);
+  EXPECT_EQ(judge_against({{first, {LineageId::random(random_), 100}}, kOldOffset}), TailFilter());
 }
 
 TEST_F(OpenStore, ANodeThatNeverJoinedServesAlone) {

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <memory>
 #include <thread>
+#include <utility>
 
 #include "storage/base/clock.h"
 #include "tools/cli/compare.h"
@@ -166,8 +167,8 @@ class RowRun {
     RepairCounts repair = found.repair;
     if (options_.repair->dry_run) {
       const ComparisonCounts counts{.differences = found.counts};
-      if (plan_.pull) repair.copied_to_a = counts.of(Difference::Kind::kMissingHere);
-      if (plan_.push) repair.copied_to_b = counts.of(Difference::Kind::kMissingThere);
+      if (plan_.pull) repair.copied_to_a = counts.of(Difference::Kind::kMissingHere) - repair.withheld_from_a;
+      if (plan_.push) repair.copied_to_b = counts.of(Difference::Kind::kMissingThere) - repair.withheld_from_b;
       repair.by_version = counts.of(Difference::Kind::kDifferent);
     }
     if (!report->repair) report->repair.emplace();
@@ -213,13 +214,29 @@ Result<Topology> shards_of(const Endpoint& endpoint, const CompareOptions& optio
                              " has slots that no node serves");
 }
 
+/// A replica set or a cluster keeps no record of a deletion. So it gets a key that it lacks only if the
+/// operator has said which way keys go, or has named a snapshot to copy from.
+Status spare_members(const Side& a, const Side& b, const CompareOptions& options,
+                     ValueRepairPlan* plan) {
+  if (options.direction_chosen || !plan->explained_sides.a || !plan->explained_sides.b) return {};
+  for (const auto& [node, takes] : {std::pair(a.node, &plan->takes_absent_keys.a),
+                                    std::pair(b.node, &plan->takes_absent_keys.b)}) {
+    if (node == nullptr) continue;
+    const Result<bool> is_member = node->is_member();
+    if (!is_member.ok()) return is_member.status();
+    *takes = !*is_member;
+  }
+  return {};
+}
+
 Status compare_shards(const Endpoint& a, const Endpoint& b, const CompareOptions& options,
-                      const ValueRepairPlan& plan, ComparisonReport* report) {
+                      ValueRepairPlan plan, ComparisonReport* report) {
   const bool dry = options.repair && options.repair->dry_run;
   Result<Side> side_a = open_side(a, plan, plan.pull && !dry);
   if (!side_a.ok()) return side_a.status();
   Result<Side> side_b = open_side(b, plan, plan.push && !dry);
   if (!side_b.ok()) return side_b.status();
+  if (Status spared = spare_members(*side_a, *side_b, options, &plan); !spared.ok()) return spared;
   return explained(RowRun(options, plan, *side_a, *side_b).run(report), plan);
 }
 
@@ -254,7 +271,7 @@ Status compare_rows(const Endpoint& a, const Endpoint& b, const CompareOptions& 
       if (part.slots.empty()) continue;
       const Status compared =
           compare_shards({a.kind, shard_a.primary, {}, a.directory},
-                         {b.kind, shard_b.primary, {}, b.directory}, options, part, report);
+                         {b.kind, shard_b.primary, {}, b.directory}, options, std::move(part), report);
       if (!compared.ok()) return compared;
     }
   }

@@ -89,6 +89,16 @@ void add_repair(const RepairCounts& repair, bool dry_run, bool by_rows, std::str
   add(repair.erased_at_a, "deleted at A");
   add(repair.erased_at_b, "deleted at B");
   add(repair.by_version, "set to the newer version");
+  const auto add_withheld = [&](uint64_t count, std::string_view side) {
+    if (count == 0) return;
+    add_line("repair",
+             fmt::format("{0} {1}kept from {2}, because {2} may have deleted them: --direction both "
+                         "copies them, and --delete makes one side a copy of the other",
+                         with_separators(count), would, side),
+             out);
+  };
+  add_withheld(repair.withheld_from_a, "A");
+  add_withheld(repair.withheld_from_b, "B");
   if (repair.left != 0 && by_rows) {
     add_line("repair", with_separators(repair.left) + " still differ", out);
   } else if (repair.left != 0) {
@@ -288,6 +298,7 @@ nlohmann::json report_json(const ComparisonReport& report) {
                       {"deleted_at_a", repair.erased_at_a},
                       {"deleted_at_b", repair.erased_at_b},
                       {"by_version", repair.by_version},
+                      {"withheld", repair.withheld_from_a + repair.withheld_from_b},
                       {"left", repair.left},
                       {"failed", repair.failed},
                       {"failures", repair.failures}};

@@ -134,6 +134,8 @@ void RepairCounts::add(const RepairCounts& more, const std::string& place) {
   erased_at_b += more.erased_at_b;
   by_version += more.by_version;
   left += more.left;
+  withheld_from_a += more.withheld_from_a;
+  withheld_from_b += more.withheld_from_b;
   failed += more.failed;
   for (const std::string& failure : more.failures) {
     if (failures.size() == kMaxFailuresTold) break;

@@ -113,6 +113,12 @@ Result<InfoFields> NodeSide::info(const std::string& section) {
   return parse_info(*text);
 }
 
+Result<bool> NodeSide::is_member() {
+  const Result<InfoFields> replication = info("replication");
+  if (!replication.ok()) return replication.status();
+  return replication->contains("shard_consistency");
+}
+
 Status NodeSide::check_writable(const SlotRanges& slots) {
   const Result<InfoFields> replication = info("replication");
   if (!replication.ok()) return replication.status();

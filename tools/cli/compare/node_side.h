@@ -38,6 +38,8 @@ class NodeSide final : public ReconcileSide {
   /// Whether rows of these slots may be written to it. kInvalidArgument says why not: it follows
   /// another node, or is one of a cluster that doesn't serve them.
   Status check_writable(const SlotRanges& slots);
+  /// Whether it belongs to a replica set or a cluster.
+  Result<bool> is_member();
   /// Holds its rows against its trees.
   Result<NodeVerdict> verify(const SlotRange& range);
 

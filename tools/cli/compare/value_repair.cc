@@ -186,10 +186,16 @@ Status ValueRepair::examine(std::vector<Suspect> suspects, bool skips_keys_of_a)
       ++outcome_.equal_by_value;
       continue;
     }
+    const bool is_withheld = withholds(a, b);
     const Status told =
         report(query, kind_between(a, b),
-               a.is_broken ? "unreadable at A" : (b.is_broken ? "unreadable at B" : ""));
+               a.is_broken ? "unreadable at A" : (b.is_broken ? "unreadable at B" : ""),
+               is_withheld ? WrittenSides{false, false} : plan_.explained_sides);
     if (!told.ok()) return told;
+    if (is_withheld) {
+      ++(a.is_live ? outcome_.repair.withheld_from_b : outcome_.repair.withheld_from_a);
+      continue;
+    }
     // A broken string is named as a failure, unless the other side can replace it.
     if (plan_.push && (!a.is_blank || (a.is_broken && !b.is_live))) to_b.push_back(query);
     if (plan_.pull && (!b.is_blank || (b.is_broken && !a.is_live))) to_a.push_back(query);
@@ -198,7 +204,14 @@ Status ValueRepair::examine(std::vector<Suspect> suspects, bool skips_keys_of_a)
   return pushed.ok() ? copy(b_, a_, std::move(to_a)) : pushed;
 }
 
-Status ValueRepair::report(const ValueQuery& key, Difference::Kind kind, std::string_view why) {
+bool ValueRepair::withholds(const ValueDigest& a, const ValueDigest& b) const {
+  const Difference::Kind kind = kind_between(a, b);
+  return (kind == Difference::Kind::kMissingHere && b.is_live && !plan_.takes_absent_keys.a) ||
+         (kind == Difference::Kind::kMissingThere && a.is_live && !plan_.takes_absent_keys.b);
+}
+
+Status ValueRepair::report(const ValueQuery& key, Difference::Kind kind, std::string_view why,
+                           WrittenSides written) {
   ++outcome_.counts[static_cast<size_t>(kind)];
   Difference difference{kind, key.key, in_database(key.db, why)};
   if (key.db == kLibraryDb && key.key.starts_with(kLibraryPrefix))
@@ -207,7 +220,7 @@ Status ValueRepair::report(const ValueQuery& key, Difference::Kind kind, std::st
   if (to_explain != 0 && why.empty()) {
     --to_explain;
     Result<KeyExplanation> explanation =
-        explain_rows(a_.values, b_.values, key, plan_.explained_sides, plan_.explained_elements);
+        explain_rows(a_.values, b_.values, key, written, plan_.explained_elements);
     if (!explanation.ok()) return explanation.status();
     difference.explanation = *std::move(explanation);
   }

@@ -38,6 +38,8 @@ struct ValueRepairPlan {
   std::array<size_t, Difference::kKinds> explained_keys{};
   size_t explained_elements = 0;
   WrittenSides explained_sides = {};  // of the repair that an explanation tells of
+  /// The sides that get a key which they lack. Such a side may have deleted that key.
+  WrittenSides takes_absent_keys = {};
 
   bool mends() const { return pull || push; }
 };
@@ -45,7 +47,7 @@ struct ValueRepairPlan {
 struct ValueOutcome {
   std::array<uint64_t, Difference::kKinds> counts{};  // of the keys that differed
   uint64_t equal_by_value = 0;                        // keys whose rows differ, and values don't
-  RepairCounts repair;                                // what has arrived; `left` stays 0
+  RepairCounts repair;  // what has arrived, or is withheld; `left` stays 0
   /// The figures of all comparisons of rows together, without their differences.
   RowOutcome rows;
 
@@ -86,7 +88,9 @@ class ValueRepair {
 
   Status examine(std::vector<Suspect> suspects, bool skips_keys_of_a);
   Status ask_digests(End& end, ValueDigest Suspect::*digest, std::span<Suspect* const> suspects);
-  Status report(const ValueQuery& key, Difference::Kind kind, std::string_view why);
+  bool withholds(const ValueDigest& a, const ValueDigest& b) const;
+  Status report(const ValueQuery& key, Difference::Kind kind, std::string_view why,
+                WrittenSides written);
   Status copy(End& from, End& to, std::vector<ValueQuery> queries);
   Result<ValueChange> copy_later_pages(End& from, End& to, ValueQuery query, ValueChange so_far);
   void count(const ValueImage& image, ValueChange change, const End& from, const End& to);

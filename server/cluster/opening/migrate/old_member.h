@@ -1,17 +1,14 @@
 // The first start of a member whose shard has sent rows, and not the write-ahead log, as versions 1.x did.
 //
-// Such a store has its position in two meta records. That position names a log which no longer exists:
-//
-//   replication/history := history                                (storage/engine/lineage.h)
-//   replication/offset  := offset:u64 (lineage:20 offset:u64)?    the second part: it owes rows up to that point
-//
-// The store's write-ahead log starts over at that offset, in a lineage of the same term that no other store has.
+// Such a store has its position in meta records (replication/migrate/old_history.h), and that position names a log
+// which no longer exists. The store's write-ahead log starts over there, under lineage ids that no other store has.
 // So the members elect the one that had most of the old log, and a witness's mark still holds. The others share no
 // lineage with that one, and install a snapshot. They must, because each member has built its own indexes.
 //
 //   what the store had                      what it gets
 //   no history                              an empty history: it has never had a copy
 //   any row owed, as after a salvage        StateStore::disown_log()
+//   a merge that had not ended              the same
 //   a copy that had not ended               its position, and it is installing: it votes, and is not elected
 //   else                                    its position
 //
