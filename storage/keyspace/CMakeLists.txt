@@ -49,6 +49,7 @@ syntropy_library(
           follow/member_keyspace.cc
           follow/replay_watch.cc
           follow/replayed_changes.cc
+          follow/replayed_sizes.cc
           keyspace.cc
           libraries.cc
           memo/score_ranks.cc

@@ -18,7 +18,8 @@
 // The others were drained before their time. Clients were told that they have expired, so they stay dead, and
 // expire_due() writes that they are. At a linked site it counts them again instead, because one wrong clock must
 // not delete keys at all sites. The leader of a shard that is no site writes nothing, and keeps the overrun until
-// the clock has passed it: its own compaction may have dropped rows that a follower still has.
+// the clock has passed it: its own compaction may have dropped rows that a follower still has. Only the rows from
+// before the overrun cost a look into the index.
 //
 // Purging. At a site, dead rows stay until the layer above has proved that all sites hold them; then
 // RowPurger::purge_row() removes them for good. The *purge watermark* is a stamp: rows that died at or before it
@@ -201,6 +202,10 @@ class Keyspace {
 
   KeyspaceStats stats() const;
   void set_row_cache_bytes(size_t bytes) { shared_.cache.set_capacity(bytes); }
+  /// Empties the row cache, which may hold rows that a compaction has dropped. The caller doesn't hold the lock.
+  void forget_cached_rows() {
+    between_commits([this] { shared_.cache.clear(); });
+  }
   Engine& engine() { return shared_.engine; }
   Clock& clock() const { return shared_.clock; }
   FeedBoard& feeds() { return shared_.feeds; }

@@ -61,8 +61,11 @@ std::unique_ptr<EngineSnapshot> SharedState::take_snapshot() {
 }
 
 void SharedState::set_watermark(ExpiryWatermark to) {
+  // Before readers see a watermark that was set back.
+  if (!to.covers(expiry.watermark.expires_at_ms, expiry.watermark.row_key))
+    expiry.set_back_stamp = versions.highest();
   expiry.watermark = std::move(to);
-  expiry.watermark_ms.store(expiry.watermark.expires_at_ms, std::memory_order_relaxed);
+  expiry.watermark_ms.store(expiry.watermark.expires_at_ms, std::memory_order_release);
   unsettled.note_watermark(expiry.watermark.expires_at_ms);
 }
 

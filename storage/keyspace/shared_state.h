@@ -80,7 +80,9 @@ struct CommittedExpiry {
   std::atomic<uint64_t> watermark_ms{0};     // watermark.expires_at_ms, without the lock
   std::atomic<uint64_t> overrun_ms{0};       // overrun.until_ms, and...
   std::atomic<bool> overrun_returns{false};  // ...overrun.returns, without the lock
-  std::atomic<uint64_t> expired_keys{0};     // since the start
+  /// A row with a later version was written after the watermark last went back, so no overrun concerns it.
+  std::atomic<HlcStamp> set_back_stamp{UINT64_MAX};
+  std::atomic<uint64_t> expired_keys{0};  // since the start
 };
 
 /// When a value is kept in parts (storage/row/part.h). Nodes need not agree on these.

@@ -127,26 +127,29 @@ Status load_database_map(SharedState& shared) {
   return {};
 }
 
-Status load_expiry(SharedState& shared) {
-  const Result<Overrun> overrun = read_decoded(shared.engine, overrun_record_key(), decode_overrun);
-  if (!overrun.ok()) return overrun.status();
-  Result<ExpiryWatermark> watermark =
-      read_decoded(shared.engine, watermark_record_key(), decode_watermark);
-  if (!watermark.ok()) return watermark.status();
-  // Keys may count again without a write of their rows.
-  if (*overrun != shared.expiry.overrun) shared.slots->forget();
-  shared.expiry.set_overrun(*overrun);  // before readers see a watermark that was set back
-  if (watermark->expires_at_ms != 0 || shared.expiry.watermark.expires_at_ms != 0)
-    shared.set_watermark(*std::move(watermark));
-  return {};
-}
-
 Status load_clock(SharedState& shared) {
   const Result<uint64_t> bound = read_number(shared.engine, clock_record_key());
   if (!bound.ok()) return bound.status();
   const Result<uint64_t> ahead = read_number(shared.engine, ahead_record_key());
   if (ahead.ok()) shared.versions.load(*bound, *ahead);
   return ahead.status();
+}
+
+Status load_expiry(SharedState& shared) {
+  const Result<Overrun> overrun = read_decoded(shared.engine, overrun_record_key(), decode_overrun);
+  if (!overrun.ok()) return overrun.status();
+  Result<ExpiryWatermark> watermark =
+      read_decoded(shared.engine, watermark_record_key(), decode_watermark);
+  if (!watermark.ok()) return watermark.status();
+  // A replay loads the clock only at its end, but a watermark that goes back needs the stamps of all rows so far.
+  if (Status loaded = overrun->until_ms != 0 ? load_clock(shared) : Status(); !loaded.ok())
+    return loaded;
+  // Keys may count again without a write of their rows.
+  if (*overrun != shared.expiry.overrun) shared.slots->forget();
+  shared.expiry.set_overrun(*overrun);  // before readers see a watermark that was set back
+  if (watermark->expires_at_ms != 0 || shared.expiry.watermark.expires_at_ms != 0)
+    shared.set_watermark(*std::move(watermark));
+  return {};
 }
 
 Status load_purged(SharedState& shared) {
@@ -198,6 +201,7 @@ Status load_spools(SharedState& shared) { return shared.spools->load(shared.engi
 // All that is only in memory, and that the commits of a writer keep up to date.
 void forget_what_commits_told(SharedState& shared) {
   shared.expiry.settled_to.clear();
+  shared.expiry.set_back_stamp = shared.versions.highest();
   shared.expiry.keys_due_from_ms = 0;
   shared.expiry.fields_due_from_ms = 0;
   shared.parts.unswept = true;

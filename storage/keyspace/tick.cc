@@ -212,12 +212,6 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   // Without the lock, the row, the mapping and the flush stamps aren't of one moment by themselves.
   while (true) {
     const uint64_t epoch = shared_.databases.epoch.load();
-    if (shared_.expiry.overrun_ms.load() != 0) {
-      begin_shared();  // nor are the row and its record in the expiry index
-      std::optional<RowView> row = get_once(db, key);
-      if (!row || !has_parts(*row)) end_shared();
-      return row;
-    }
     if (epoch % 2 == 0) {
       std::optional<RowView> row = get_once(db, key);
       if (holds_lock() || shared_.databases.epoch.load() == epoch) return row;
@@ -273,6 +267,12 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
     begin_shared();  // a head and its parts must be of one moment
     return get_once(db, key);
   }
+  if (row->expires_at_ms != 0 && !lock_.is_held() && !rows_.is_frozen() && expiry_.is_in_doubt(*row)) {
+    begin_shared();  // a row and its record in the expiry index must be of one moment
+    const std::optional<RowView> locked = get_once(db, key);
+    if (!locked || !has_parts(*locked)) end_shared();
+    return locked;
+  }
   // Handlers take the payload for well-formed.
   if (const Status checked = check_payload(*at.row.get(), *row); !checked.ok()) {
     rows_.fail_at(key, checked);
@@ -305,7 +305,7 @@ Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, u
   if (has_writes()) rows_.note_uncommitted();
   const uint16_t physical_db = databases_.physical(db);
   const TickRows::UseDisk disk(rows_);
-  // As in get().
+  // During an overrun, a row and its record in the expiry index must be of one moment.
   const bool shared = !lock_.is_held() && shared_.expiry.overrun_ms.load() != 0;
   if (shared) begin_shared();
   Result<std::optional<ScanPosition>> next =

@@ -27,7 +27,7 @@ void TickExpiry::begin_command(uint64_t now_ms) {
   asked_ms_ = now_ms;
   now_ms_ = std::max(now_ms, has_watermark_
                                  ? watermark_.expires_at_ms
-                                 : shared_.expiry.watermark_ms.load(std::memory_order_relaxed));
+                                 : shared_.expiry.watermark_ms.load(std::memory_order_acquire));
 }
 
 void TickExpiry::follow_clock_back() {
@@ -59,14 +59,19 @@ bool TickExpiry::is_indexed(uint64_t expires_at_ms, std::string_view row_key) {
   return read.ok();
 }
 
+bool TickExpiry::is_in_doubt(const RowView& row) const {
+  if (row.expires_at_ms == 0 || row.expires_at_ms > overrun().until_ms) return false;
+  // The tick may have set the watermark back itself, which `set_back_stamp` shows only after its commit.
+  return has_watermark_ || row.version.stamp <= shared_.expiry.set_back_stamp.load();
+}
+
 bool TickExpiry::drained_early(const RowView& row, std::string_view row_key) {
-  return row.expires_at_ms != 0 && row.expires_at_ms <= overrun().until_ms &&
-         !watermark().covers(row.expires_at_ms, row_key) && !is_indexed(row.expires_at_ms, row_key);
+  return is_in_doubt(row) && !watermark().covers(row.expires_at_ms, row_key) &&
+         !is_indexed(row.expires_at_ms, row_key);
 }
 
 bool TickExpiry::stays_dead(const RowView& row, std::string_view row_key) {
-  if (row.expires_at_ms == 0 || row.expires_at_ms > overrun().until_ms) return false;
-  if (overrun().returns) return false;
+  if (!is_in_doubt(row) || overrun().returns) return false;
   const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
   return rows_.overlay().find(hash, row_key) == nullptr && !is_indexed(row.expires_at_ms, row_key);
 }
@@ -99,8 +104,12 @@ Status TickExpiry::drain_due(uint64_t limit) {
   const bool all = index->status().ok() && limit > 0;
   // If the tick has drained something, its commit may fail and leave those records.
   if (all && !has_watermark_) due_from_ms = std::max(due_from_ms, now_ms_ + 1);
-  if (all && overrun().until_ms != 0 && now_ms_ > watermark().expires_at_ms) {
-    // What was drained before its time has no record that would move the watermark over it.
+  // What was drained before its time has no record that would move the watermark over it. An overrun may last
+  // for years, so that is worth a commit only now and then.
+  constexpr uint64_t kOverrunStepMs = 10'000;
+  const uint64_t drained_ms = watermark().expires_at_ms;
+  const bool is_step_due = now_ms_ > std::min(overrun().until_ms, drained_ms + kOverrunStepMs);
+  if (all && overrun().until_ms != 0 && now_ms_ > drained_ms && is_step_due) {
     move_watermark({now_ms_, {}});
     if (now_ms_ > overrun_.until_ms) overrun_ = {};
   }

@@ -49,6 +49,8 @@ class TickExpiry {
   Overrun overrun() const;
   /// Whether the store has the record of the expiry index that belongs to a counted row.
   bool is_indexed(uint64_t expires_at_ms, std::string_view row_key);
+  /// Whether only the expiry index can tell if a committed row was drained before its time. It needs no lock.
+  bool is_in_doubt(const RowView& row) const;
   /// Whether a committed row was drained before its time...
   bool drained_early(const RowView& row, std::string_view row_key);
   /// ...and clients were told so.

@@ -87,8 +87,8 @@ SizeCensus::~SizeCensus() = default;
 
 Result<bool> SizeCensus::advance(uint64_t rows) {
   SizeLedger& ledger = *keyspace_.shared().sizes;
-  // A follower's commits tell the ledger nothing, so its counts would be wrong at once.
-  if (keyspace_.is_follower()) {
+  // The count begins again when a follower has all records of its snapshot.
+  if (keyspace_.shared().records != RecordsState::kLoaded) {
     open_.reset();
     return false;
   }

@@ -236,13 +236,6 @@ bool RowCache::has_ghost(uint64_t hash, std::string_view key) {
   return false;
 }
 
-void RowCache::drop_ghosts() {
-  for (size_t i = 0; i < kShards; ++i) {
-    const std::lock_guard lock(shards_[i].mutex);
-    shards_[i].ghosts.clear();
-  }
-}
-
 RowRef RowCache::peek(uint64_t hash, std::string_view key) {
   Shard& shard = shard_of(hash);
   std::lock_guard lock(shard.mutex);

@@ -102,8 +102,6 @@ class RowCache {
   Lookup lookup(uint64_t hash, std::string_view key, const BlindWrite* write = nullptr);
   /// For a write that will soon look the key up.
   bool has_ghost(uint64_t hash, std::string_view key);
-  /// For when rows may be gone from the engine without a commit.
-  void drop_ghosts();
 
   /// Asks the processor for the memory in which the rows lie, so that lookups soon after don't wait
   /// for one line after the other. Returns whether one of the rows seems to have room for a memo.

@@ -45,7 +45,8 @@ bool ChangeReport::was_covered(const Overlay::Entry& entry) {
   if (!row.ok() || !covers(*row, entry.db, entry.base->key(), shared_.expiry.watermark))
     return false;
   const bool in_doubt = !has_subkey(entry.base->key()) && row->expires_at_ms != 0 &&
-                        row->expires_at_ms <= shared_.expiry.overrun.until_ms;
+                        row->expires_at_ms <= shared_.expiry.overrun.until_ms &&
+                        row->version.stamp <= shared_.expiry.set_back_stamp;
   return shared_.keeps_dead_rows() || !in_doubt ||
          expiry_.is_indexed(row->expires_at_ms, entry.base->key());
 }

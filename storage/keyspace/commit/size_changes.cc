@@ -100,15 +100,6 @@ class SizeMeter {
            (at.written || !store.expiry().drained_early(head, at.row_key));
   }
 
-  static void add_if_listed(const Parts& parts, HlcStamp flushed, const RowRef& part,
-                            PartSizes* sum) {
-    if (!part || part->value_bytes() == 0) return;
-    const Result<RowView> row = decode_row(part->leading_bytes());
-    if (!row.ok() || row->version.stamp <= flushed) return;
-    if (parts.life(*row, part->key()) != Life::kCounted) return;
-    *sum = {sum->parts + 1, sum->bytes + size_of_row(part)};
-  }
-
   void measure_value(const ChangedValue& value) {
     const PartOwner& owner = value.owner;
     const HlcStamp flushed = after_.databases().flush_stamp(owner.db);
@@ -139,6 +130,14 @@ class SizeMeter {
 uint64_t id_of_value(const PartOwner& owner) {
   return XXH3_64bits_withSeed(owner.key.data(), owner.key.size(),
                               static_cast<uint64_t>(owner.kind));
+}
+
+void add_if_listed(const Parts& parts, HlcStamp flushed, const RowRef& part, PartSizes* sum) {
+  if (!part || part->value_bytes() == 0) return;
+  const Result<RowView> row = decode_row(part->leading_bytes());
+  if (!row.ok() || row->version.stamp <= flushed) return;
+  if (parts.life(*row, part->key()) != Life::kCounted) return;
+  *sum = {sum->parts + 1, sum->bytes + size_of_row(part)};
 }
 
 SizeChanges measure_size_changes(TickStore& store) { return SizeMeter(store).run(); }

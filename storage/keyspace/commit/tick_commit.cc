@@ -277,8 +277,9 @@ void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
         absent_if(is_new));
   }
   if (entry.base && entry.base->value_bytes() >= RowBlock::kMinPartialBytes) {
-    // During an overrun, the cache may hold rows that compaction has removed.
-    entry.is_base_kept = entry.base_counted && shared_.expiry.overrun_ms.load() == 0;
+    // The cache may hold a row that compaction has removed, if that row expires within an overrun.
+    const bool may_be_gone = old_expiry != 0 && old_expiry <= shared_.expiry.overrun_ms.load();
+    entry.is_base_kept = entry.base_counted && !may_be_gone;
     entry.is_base_cold =
         entry.base->log_sequence() == 0 && !shared_.cache.is_half_empty(entry.base->hash());
   }

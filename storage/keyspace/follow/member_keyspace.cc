@@ -219,11 +219,11 @@ Status MemberKeyspace::write_to_tables(std::span<const TableRecord> records) {
   return written.ok() ? loaded : written;
 }
 
-Status MemberKeyspace::finish_install(const History& history, uint64_t offset) {
+Status MemberKeyspace::finish_install(const History& history, uint64_t offset, uint64_t committed) {
   if (!shared_.is_follower) return only_for_followers();
   const std::scoped_lock lock(shared_.lock);
   const OddEpoch odd(shared_.databases);
-  const Status finished = log_.finish_install(history, offset);
+  const Status finished = log_.finish_install(history, offset, committed);
   const Status loaded = reload();
   shared_.purge.dropped_keys().begin(shared_.versions.last());
   return finished.ok() ? loaded : finished;

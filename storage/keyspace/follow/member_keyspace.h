@@ -2,10 +2,11 @@
 // changes the role of that log, or the records that readers see, must go through this class. Its owner calls
 // append(), set_committed(), read() and Engine::sync() on the log itself.
 //
-// A follower's keyspace never writes. The engine replays, and this class does three things around that:
+// A follower's keyspace never writes. The engine replays, and this class does four things around that:
 //   1. It drops the changed rows from the row cache. A cache that nobody has filled costs nothing.
 //   2. It loads those parts of the keyspace's state whose records have changed (storage/keyspace/stored_state.h).
 //   3. While somebody listens, it tells the CommitListeners which keys have changed (replayed_changes.h).
+//   4. While the stored bytes are counted, it tells the SizeLedger what has changed (replayed_sizes.h).
 //
 // Invariants
 //   1. The keyspace is a follower exactly while the log is one.
@@ -66,7 +67,7 @@ class MemberKeyspace {
   Status begin_install();
   /// For a snapshot, and to mend a follower.
   Status write_to_tables(std::span<const TableRecord> records);
-  Status finish_install(const History& history, uint64_t offset);
+  Status finish_install(const History& history, uint64_t offset, uint64_t committed = UINT64_MAX);
 
  private:
   explicit MemberKeyspace(Keyspace& keyspace);

@@ -24,6 +24,8 @@ Status ReplayWatch::end() {
   assert(is_replaying_);
   // The engine has failed in the middle of a commit, if any of these is left.
   key_changes_.reset();
+  if (sizes_) shared_.sizes->count_again();
+  sizes_.reset();
   end_changes();
   load_late_records();
   if (const HlcStamp clock = std::exchange(leader_clock_, 0); clock != 0) {
@@ -95,6 +97,7 @@ void ReplayWatch::load_late_records() {
 void ReplayWatch::applying(const AppliedCommit& commit) {
   if (!is_replaying_) return;
   if (shared_.interest.in_events != 0) key_changes_.emplace(shared_, commit);
+  if (shared_.sizes->state() != SizeLedger::State::kOff) sizes_.emplace(shared_, commit.changes);
   begin_changes(commit.changes);
 }
 
@@ -106,6 +109,10 @@ void ReplayWatch::applied(const AppliedCommit& commit) {
   if (note) {
     leader_clock_ = note->clock;
     if (note->deleted_bytes != 0) shared_.dead_space.note_deleted(note->deleted_bytes);
+  }
+  if (sizes_) {
+    shared_.sizes->apply(sizes_->finish());
+    sizes_.reset();
   }
   if (key_changes_) {
     key_changes_->publish(commit, rearranges_);

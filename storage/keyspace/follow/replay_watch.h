@@ -21,6 +21,7 @@
 
 #include "storage/engine/commit_log.h"
 #include "storage/keyspace/follow/replayed_changes.h"
+#include "storage/keyspace/follow/replayed_sizes.h"
 #include "storage/keyspace/shared_state.h"
 
 namespace syntropy {
@@ -62,6 +63,7 @@ class ReplayWatch final : public LogListener {
   bool holds_epoch_ = false;  // it has made the epoch odd
   bool rearranges_ = false;   // it flushes or swaps databases
   std::optional<ReplayedChanges> key_changes_;  // unset: nobody wanted events when it began
+  std::optional<ReplayedSizes> sizes_;          // unset: the SizeLedger was off when it began
 };
 
 }  // namespace syntropy

@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "storage/keyspace/large/field_counts.h"
+#include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/local_keys.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
+#include "storage/upkeep/size_census.h"
 #include "tests/server/follow/member_node.h"
 #include "tests/support/engine_helpers.h"
 
@@ -198,6 +200,73 @@ TEST_F(MemberKeyspaceTest, KeyThatALeadersWrongClockHasKilledStaysDeadOnAFollowe
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(expire_due(leader_.keyspace(), now_ms, 100).ok());
   follower_.catch_up(leader_);
   EXPECT_EQ(follower_.ask({"GET", "k"}), kNull);
+}
+
+TEST_F(MemberKeyspaceTest, LastingOverrunConcernsOnlyTheRowsFromBeforeIt) {
+  const uint64_t now_ms = leader_.clock().wall_ms();
+  const auto run_ahead_and_back = [&](uint64_t ahead_ms) {
+    leader_.clock().set_wall_ms(now_ms + ahead_ms);
+    for (int i = 0; i < 2; ++i) replicate({"DBSIZE"});
+    leader_.clock().set_wall_ms(now_ms);
+    replicate({"DBSIZE"});
+  };
+  replicate({"SET", "old", "1", "EX", "1000"});
+  run_ahead_and_back(2'000'000);
+  // This is above the bound of the clock, which is all that a follower knows of the moment.
+  leader_.clock().set_wall_ms(now_ms + 3'000'000);
+  leader_.ask({"SET", "lasting", "1"});
+  leader_.clock().set_wall_ms(now_ms);
+  replicate({"SET", "new", "1", "EX", "100"});
+  for (MemberNode* const node : {&leader_, &follower_}) {
+    Tick tick(node->keyspace());
+    tick.begin_command(now_ms, ReadTier::kDisk);
+    const std::optional<RowView> row = tick.get(0, "new");
+    ASSERT_TRUE(row);
+    EXPECT_FALSE(tick.store().expiry().is_in_doubt(*row));
+    EXPECT_FALSE(tick.get(0, "old"));
+    EXPECT_FALSE(tick.holds_lock());
+  }
+
+  const uint64_t end = leader_.state().end;
+  advance_ms(100);
+  ASSERT_TRUE(expire_due(leader_.keyspace(), leader_.clock().wall_ms(), 100).ok());
+  EXPECT_EQ(leader_.state().end, end) << "an idle leader makes no commit in each round";
+
+  run_ahead_and_back(200'000);  // within the first overrun
+  EXPECT_EQ(leader_.ask({"GET", "new"}), kNull);
+  EXPECT_EQ(follower_.ask({"GET", "new"}), kNull);
+}
+
+TEST_F(MemberKeyspaceTest, FollowerCountsTheStoredBytesAsItsLeaderDoes) {
+  replicate({"SET", "early", "counted by the census"});
+  for (MemberNode* const node : {&leader_, &follower_}) {
+    node->keyspace().sizes().set_wanted(true);
+    for (SizeCensus census(node->keyspace()); *census.advance(100);) continue;
+  }
+  const SizeLedger& own = follower_.keyspace().sizes();
+  const SizeLedger& leaders = leader_.keyspace().sizes();
+  const std::vector<std::vector<std::string>> writes = {
+      {"SET", "k", "1", "PX", "10"},
+      {"APPEND", "early", "more"},
+      {"HSET", "h", "a", "1", "b", "2", "c", "3", "d", "4", "e", "5"},
+      {"HSET", "h", "a", "a longer value", "f", "6"},
+      {"HDEL", "h", "b"},
+      {"HPEXPIRE", "h", "10", "FIELDS", "1", "c"},
+      {"SADD", "s", "1", "2", "3", "4", "5"},
+      {"PEXPIRE", "s", "10"},
+      {"DBSIZE"},
+      {"DEL", "h"},
+      {"FLUSHDB"},
+      {"SET", "late", "1"}};
+  for (const std::vector<std::string>& words : writes) {
+    if (words.front() == "DBSIZE") advance_ms(20);
+    replicate(words);
+    ASSERT_EQ(own.state(), SizeLedger::State::kComplete) << words.front();
+    EXPECT_EQ(own.bytes(), leaders.bytes()) << words.front();
+    for (const bool expiring : {false, true})
+      EXPECT_EQ(own.keys(expiring), leaders.keys(expiring)) << words.front();
+  }
+  EXPECT_NE(own.bytes(), 0U);
 }
 
 TEST_F(MemberKeyspaceTest, PromotedFollowerWritesAboveALeaderWhoseClockWasAhead) {

@@ -12,9 +12,11 @@
 #include <string>
 #include <vector>
 
+#include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
+#include "storage/upkeep/size_census.h"
 #include "tests/server/dispatch/random_writes.h"
 #include "tests/server/follow/member_node.h"
 #include "tests/support/engine_helpers.h"
@@ -249,6 +251,15 @@ class MemberModel {
       ASSERT_EQ(answers.at(what), answer)
           << what.second << " in " << what.first << " at " << point->first;
     check_tracking(follower, answers);
+    if (listens_) check_sizes(node.keyspace());
+  }
+
+  // A census fills the ledger once, and replays keep it right from then on.
+  static void check_sizes(Keyspace& keyspace) {
+    keyspace.sizes().set_wanted(true);
+    for (SizeCensus census(keyspace); *census.advance(1000);) continue;
+    EXPECT_EQ(keyspace.sizes().keys(/*expiring=*/false),
+              keyspace.key_count(0) + keyspace.key_count(1));
   }
 
   // A client that caches has heard of each key that reads differently now.

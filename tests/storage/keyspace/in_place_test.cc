@@ -118,6 +118,9 @@ TEST(PatchChainsOfKeys, NoneBeginsAfterAClockThatWasAheadHasComeBack) {
     clock.advance_ms(was_ahead ? 60'000 : 0);
     ASSERT_TRUE(store.write([](Tick& tick) { tick.drain_expired(10); }));
     clock.set_wall_ms(now_ms);
+    write_each([&](Tick& tick, const std::string& key) { tick.set_expiry(0, key, now_ms + 500); });
+    EXPECT_NE(disk.chained_bytes(), 0U) << "no clock can have killed a row without an expiry";
+    ASSERT_TRUE(disk.engine().flush().ok());
     write_each([&](Tick& tick, const std::string& key) { tick.set_expiry(0, key, now_ms + 5000); });
     EXPECT_EQ(disk.chained_bytes() == 0, was_ahead);
   }

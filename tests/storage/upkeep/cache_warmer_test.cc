@@ -188,7 +188,7 @@ TEST_F(CacheWarmerGhostTest, ReadsBeginNoPass) {
 TEST_F(CacheWarmerGhostTest, NoPassFollowsOneThatHasFilledTheRoom) {
   cache_.set_capacity(size_t{256} << 10);
   look_up(CacheWarmer::kMinMisses, &write_);
-  cache_.drop_ghosts();
+  cache_.clear();
   ASSERT_TRUE(makes_pass());
   EXPECT_GT(look_up(kRows, &write_), CacheWarmer::kMinMisses);
   EXPECT_FALSE(makes_pass());
