@@ -132,6 +132,7 @@ Status ClusterNode::start() {
 
 void ClusterNode::stop() {
   transport_.stop();
+  started_ = false;  // no callback of a wait that ends below may begin another role
   relay_.stop();
   mover_.stop();
   replication_.stop();

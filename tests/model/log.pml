@@ -13,7 +13,7 @@
  *   2. What a member takes for committed is committed. Its readers see no more than that.
  *   3. A member's tables have only what is committed, so a leader's tail never needs a snapshot to be cut.
  * With EARLY, a snapshot needn't wait for its commit, as when the shard needs the replica for its majority. That
- * gives up properties 2 and 3, and must keep the first.
+ * gives up property 3, and must keep the others.
  *
  * TERMS   terms in all, up to 4          CRASHES   leaders that lose power      EARLY  see above
  * WRITES  commits of clients, in all     INSTALLS  snapshots that are begun     BUG    a deliberate bug; 0 is none
@@ -63,7 +63,7 @@ inline observe() {
     }
   }
   for (each : 0 .. NODES - 1) {
-    assert(EARLY || installing[each] || (IS_CHOSEN(each, committed[each]) && IS_CHOSEN(each, written_back[each])))
+    assert(installing[each] || (IS_CHOSEN(each, committed[each]) && (EARLY || IS_CHOSEN(each, written_back[each]))))
   }
   skip /* a loop must not end a d_step */
 }
@@ -126,19 +126,21 @@ inline tell_commit_point(v) {
 /* The leader freezes its records at the end of its log, once that is synced and committed. */
 #define MAY_FREEZE (synced[SELF] == LENGTH(logs[SELF]) && (committed[SELF] == synced[SELF] || EARLY || BUG == 6))
 
+/* The offer names the commit point, which the follower keeps for the end of the install. */
 inline begin_install(v) {
-  installs++; resign(v); installing[v] = true; committed[v] = 0; written_back[v] = 0;
+  installs++; resign(v); installing[v] = true; committed[v] = committed[SELF]; written_back[v] = 0;
   snapshot[v] = (BUG == 7 -> PREFIX(logs[SELF], written_back[SELF]) : logs[SELF])
 }
 
 inline finish_install() {
   logs[SELF] = snapshot[SELF]; snapshot[SELF] = 0; installing[SELF] = false;
-  committed[SELF] = LENGTH(logs[SELF]); written_back[SELF] = committed[SELF]
+  written_back[SELF] = LENGTH(logs[SELF]);
+  committed[SELF] = (BUG == 10 || committed[SELF] > written_back[SELF] -> written_back[SELF] : committed[SELF])
 }
 
 inline lose_power() {
   crashes++; logs[SELF] = PREFIX(logs[SELF], synced[SELF]); resign(SELF);
-  committed[SELF] = written_back[SELF]
+  committed[SELF] = (committed[SELF] < written_back[SELF] -> committed[SELF] : written_back[SELF])
 }
 
 #define STEP(guard, effect) :: d_step { guard -> effect; observe() }

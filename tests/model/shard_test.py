@@ -48,6 +48,7 @@ LOG_BUGS = {
     7: ("a snapshot is older than what its replica has acknowledged", (2, 0, 0, 1, 0)),
     8: ("a follower takes the commit point before it has truncated", (2, 1, 0, 0, 0)),
     9: ("a segment is written back before it is committed", (2, 0, 0, 0, 0)),
+    10: ("an uncommitted snapshot counts as committed", (2, 0, 0, 1, 1)),
 }
 LOG_QUICK_BUGS = (9,)
 

@@ -34,11 +34,11 @@ bool can_be_replaced(const Membership& membership) {
 }
 
 // How many replicas with rows the successor's commits would wait for, with the successor itself.
-// A member that only third nodes have heard within `silence_ms` can't be probed, and is taken for quick.
-size_t replicas_to_probe(const Membership& membership, const ReplicationStatus& status,
-                         TimeMs silence_ms) {
+// A member that only third nodes have heard within `silence_ms` can't be timed, and is taken for quick.
+size_t replicas_to_time(const Membership& membership, const ReplicationStatus& status,
+                        TimeMs silence_ms) {
   const ShardConfig& config = membership.group().state().config;
-  const auto needs_no_probe = [&](const KnownShard::Node& node) {
+  const auto is_untimed = [&](const KnownShard::Node& node) {
     if (node.is_witness) return config.contains(node.id);
     if (node.id == membership.self() || node.silent || !config.contains(node.id)) return false;
     const auto replica =
@@ -46,9 +46,9 @@ size_t replicas_to_probe(const Membership& membership, const ReplicationStatus& 
     return replica == status.replicas.end() || replica->lag_ms >= silence_ms;
   };
   const size_t majority = config.members.size() / 2 + 1;
-  const auto unprobed =
-      static_cast<size_t>(std::ranges::count_if(membership.group().known().nodes, needs_no_probe));
-  return majority - std::min(unprobed, majority - 1);
+  const auto untimed =
+      static_cast<size_t>(std::ranges::count_if(membership.group().known().nodes, is_untimed));
+  return majority - std::min(untimed, majority - 1);
 }
 
 // Whether the members would take writes that add data under `successor`. A witness keeps no rows.
@@ -89,24 +89,13 @@ void DiskWatch::measure(const DiskActivity& disk, TimeMs now) {
 
 bool DiskWatch::is_outpaced(const Membership& membership, const DiskActivity& disk,
                             TimeMs node_timeout_ms, TimeMs now) {
-  if (probe_ && probe_->is_met) {
-    const TimeMs took_ms = now - probe_->sent_at;
-    // The answer is seen only at the next look.
-    const TimeMs bound_ms =
-        std::max(disk.waiting_ms, disk.last_sync_ms) / kQuickerFactor + kDiskLookMs;
-    if (!*probe_->is_met || took_ms > bound_ms) behind_ms_ = 0;
-    probe_.reset();
-    if (behind_ms_ >= node_timeout_ms) return true;
-  }
-  // A probe that came late in a sync would time only the rest of the replicas' syncs.
-  const bool is_due = is_slow(disk) && disk.waiting_ms != 0;
-  if (probe_ || !is_due || !can_be_replaced(membership)) return false;
-  probe_ = Probe{now};
+  if (!is_slow(disk) || !can_be_replaced(membership)) return false;
   const size_t replicas =
-      replicas_to_probe(membership, replication_.board().status(now), node_timeout_ms);
-  replication_.wait(replication_.progress().offset, replicas, now + node_timeout_ms,
-                    [this](bool is_met, uint64_t) { probe_->is_met = is_met; });
-  return false;
+      replicas_to_time(membership, replication_.board().status(now), node_timeout_ms);
+  const shipping::Primary* const primary = replication_.primary();
+  const TimeMs theirs_ms = primary != nullptr ? primary->sync_ms_of(replicas, now) : UINT64_MAX;
+  if (theirs_ms > std::max(disk.waiting_ms, disk.last_sync_ms) / kQuickerFactor) behind_ms_ = 0;
+  return behind_ms_ >= node_timeout_ms;
 }
 
 void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Status& health,
@@ -116,7 +105,7 @@ void DiskWatch::tick(Membership& membership, const DiskActivity& disk, const Sta
   const bool is_hung = disk.waiting_ms >= node_timeout_ms;
   const bool is_slower = is_outpaced(membership, disk, node_timeout_ms, now);
   const bool is_outvoted = quorum_check_.tick(membership, duties.hands_over, node_timeout_ms, now);
-  const bool is_watching = probe_ || (is_slow(disk) && !membership.primary());
+  const bool is_watching = is_slow(disk) && !membership.primary();
   look_at_ = is_watching ? now + kDiskLookMs : UINT64_MAX;
   if (quorum_check_.is_counting())
     look_at_ = std::min(look_at_, now + 1 + node_timeout_ms / kLeaseLooksPerTimeout);

@@ -9,7 +9,7 @@
 //   has not answered one call for two node timeouts            it may be the reason why no replica follows
 //   has been failing for three seconds                         the engine's own recovery has had its time
 //
-// To compare, the primary times how long its replicas take to sync the end of its log, while it waits for a slow disk.
+// To compare, the primary times how long its replicas take to sync what it sends them (Primary::sync_ms_of()).
 //
 // A primary whose disk has been down to its reserve for a node timeout can still take part in a manual
 // failover. So it hands over in that way, if its successor could take writes that add data.
@@ -57,12 +57,6 @@ class DiskWatch {
   TimeMs next_deadline() const { return look_at_; }
 
  private:
-  /// A wait until the replicas have synced the log.
-  struct Probe {
-    TimeMs sent_at = 0;
-    std::optional<bool> is_met = {};  // unset: it is under way
-  };
-
   void measure(const DiskActivity& disk, TimeMs now);
   bool is_outpaced(const Membership& membership, const DiskActivity& disk, TimeMs node_timeout_ms,
                    TimeMs now);
@@ -75,7 +69,6 @@ class DiskWatch {
   uint64_t syncs_ = 0;        // DiskActivity::syncs at the last tick
   TimeMs counted_until_ = 0;  // in behind_ms_
   TimeMs behind_ms_ = 0;  // of slow calls, since a quick sync here or a slow one at the replicas
-  std::optional<Probe> probe_;
   std::optional<TimeMs> failing_since_;
   std::optional<TimeMs> full_since_;  // as a primary, and since its last attempt to hand over
   std::optional<TimeMs> unfit_at_;    // when the node became unfit last

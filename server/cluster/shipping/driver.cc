@@ -291,12 +291,8 @@ void Driver::carry_out(Primary::Ready ready, TimeMs now) {
 }
 
 void Driver::carry_out(Replica::Ready ready, TimeMs now) {
-  // Before the job, which may end the install.
-  if (replica_->awaits_commit_of_snapshot()) {
-    awaits_commit_of_snapshot_ = true;
-  } else if (replica_->state() == Replica::State::kFollowing) {
-    awaits_commit_of_snapshot_ = false;
-  }
+  // The trees may be as wrong as the rows, so the snapshot that follows must not rely on them.
+  if (ready.has_other_rows) snapshots_.suspect_damage();
   if (ready.has_failed_check) ++totals_.failed_checks;
   if (ready.disconnect) upstream_.close();
   if (ready.connect) {
@@ -331,7 +327,9 @@ void Driver::promote(const LineageId& lineage) {
     // An install may have begun since the election.
     if (store_.state().is_installing && !is_reset(lineage))
       return done(Status::unavailable("it has only a part of a copy"));
-    done(store_.lead(lineage, clock));
+    const Status led = store_.lead(lineage, clock);
+    recover_if_degraded();
+    done(led);
   });
 }
 
@@ -362,9 +360,10 @@ void Driver::run(StreamId stream, Downstream& replica, LinkJob job) {
 }
 
 void Driver::take_fingerprint(StreamId stream) {
-  const auto done = to_loop<Fingerprint>([this, stream](const Fingerprint& fingerprint, TimeMs) {
-    primary_->fingerprinted(stream, fingerprint);
-  });
+  const auto done =
+      to_loop<Fingerprint>([this, stream](const Fingerprint& fingerprint, TimeMs now) {
+        primary_->fingerprinted(stream, fingerprint, now);
+      });
   work_.read([this, done] { done(store_.fingerprint()); });
 }
 
@@ -380,10 +379,14 @@ void Driver::run(ReplicaJob job) {
     JobOutcome outcome = follower_jobs_.run(job);
     if (std::holds_alternative<AppendJob>(job) && outcome.status.ok())
       return work_.sync_in_job([done](const Status& synced) { done({.status = synced}); });
-    // No client writes here, so nothing else would have a degraded engine recovered.
-    if (!store_.engine().health().ok()) work_.sync_in_job([](const Status&) {});
+    recover_if_degraded();
     done(std::move(outcome));
   });
+}
+
+// On the lane of changes. No client writes here, so nothing else would have a degraded engine recovered.
+void Driver::recover_if_degraded() {
+  if (!store_.engine().health().ok()) work_.sync_in_job([](const Status&) {});
 }
 
 void Driver::show(TimeMs now) { board_.publish(primary(), replica(), promise_.term, totals_, now); }
@@ -440,7 +443,7 @@ void Driver::await_last_writes(TimeMs deadline, std::function<void(const LogPoin
 
 Readability Driver::readability() const {
   const LogState log = store_.state();
-  return awaits_commit_of_snapshot_ ? Readability::kUncommitted : readability_of(log, log.synced);
+  return readability_of(log, log.synced);
 }
 
 void Driver::await_read(std::function<void(Readability)> done) {

@@ -169,6 +169,7 @@ class Driver final : private LogListener {
   void promote(const LineageId& lineage);
   void run(StreamId stream, Downstream& replica, LinkJob job);
   void run(ReplicaJob job);
+  void recover_if_degraded();
   void take_fingerprint(StreamId stream);
   void release_snapshot(Downstream& replica);
   void close(StreamId stream);
@@ -206,7 +207,6 @@ class Driver final : private LogListener {
   NodeId upstream_node_;
   StreamPipe upstream_{transport_};
   std::deque<std::function<void(Readability)>> reads_;  // oldest first
-  std::atomic<bool> awaits_commit_of_snapshot_{false};
 };
 
 }  // namespace syntropy::shipping

@@ -26,7 +26,7 @@ std::string_view describe(SnapshotReason reason) {
     case SnapshotReason::kInstalling:
       return "an earlier copy has not ended";
     case SnapshotReason::kUnusableLog:
-      return "its data or a part of the log are damaged";
+      return "its data differ from the primary's, or a part of the log is damaged";
     case SnapshotReason::kNoSharedLineage:
       return "its log has nothing in common with the primary's";
     case SnapshotReason::kLogIsGone:

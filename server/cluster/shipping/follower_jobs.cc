@@ -51,7 +51,7 @@ Result<JobOutcome> FollowerJobs::perform(const SetAsideJob& job) {
 
 Result<JobOutcome> FollowerJobs::perform(const InstallJob& job) {
   assert(!tail_ && !comparison_);
-  comparison_ = snapshots_.install(job.snapshot);
+  comparison_ = snapshots_.install(job.snapshot.position, job.snapshot.committed);
   return compared(comparison_->begin());
 }
 

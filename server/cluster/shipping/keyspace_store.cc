@@ -4,12 +4,16 @@
 
 #include <vector>
 
+#include "server/cluster/replication/migrate/old_history.h"
 #include "server/cluster/replication/tail/tail_keeper.h"
 #include "server/cluster/replication/tail/tail_verdict.h"
 #include "server/cluster/shipping/changed_keys.h"
 #include "server/cluster/shipping/row_tail.h"
+#include "server/cluster/shipping/table_writer.h"
 #include "storage/base/coding.h"
 #include "storage/keyspace/stored_records.h"
+#include "storage/keyspace/tick.h"
+#include "storage/merge/set_aside.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 #include "storage/upkeep/derived_records.h"
@@ -29,6 +33,13 @@ bool may_have_rows(Engine& engine) {
   const std::unique_ptr<EngineIterator> at = engine.iterate({}, kRowKeysEnd, nullptr);
   at->seek({});
   return at->valid() || !at->status().ok();
+}
+
+bool may_have_entries(Keyspace& keyspace) {
+  Tick tick(keyspace);
+  tick.begin_command(0, ReadTier::kDisk);
+  const Result<std::vector<SetAsideSummary>> entries = list_set_aside(tick);
+  return !entries.ok() || !entries->empty();
 }
 
 bool is_lost_log(const Status& status) {
@@ -63,12 +74,14 @@ Status erase_records(MemberKeyspace& member, Engine& engine) {
 
 Status KeyspaceStore::lead(const LineageId& id, HlcStamp known_clock) {
   if (Status forgotten = forget_log_if_due(); !forgotten.ok()) return forgotten;
-  if (!state().is_installing) return member_.lead(id, known_clock);
-  // The counts and indexes are partly those of a snapshot, and partly older.
-  return member_.lead(id, known_clock, [this] {
-    const uint64_t wall_ms = keyspace_.clock().wall_ms();
-    return make_derived_records(engine(), wall_ms, HlcOptions().max_drift_ms, {}).status();
-  });
+  if (state().is_installing) {
+    // The counts and indexes are partly those of a snapshot, and partly older.
+    TableWriter tables(engine(), member_);
+    const Result<DerivedRecords> made =
+        make_derived_records(tables, keyspace_.clock().wall_ms(), HlcOptions().max_drift_ms, {});
+    if (!made.ok()) return made.status();
+  }
+  return member_.lead(id, known_clock);
 }
 
 Status KeyspaceStore::follow() {
@@ -112,16 +125,25 @@ Fingerprint KeyspaceStore::fingerprint() {
   return fingerprint;
 }
 
+// By the records that readers see now.
+Result<std::optional<TailFilter>> KeyspaceStore::judge(const History& primary,
+                                                       std::optional<uint64_t> common) {
+  const Result<LineageId> early = stored_early_reply_lineage(engine());
+  if (!early.ok()) return early.status();
+  const TailFacts facts{
+      .position = log().position(), .committed = state().committed, .early_reply_lineage = *early};
+  if (!common) return judge_unrelated_tail(engine(), facts, primary);
+  return judge_tail(facts, primary, common);
+}
+
 Result<std::unique_ptr<Tail>> KeyspaceStore::open_tail(const History& primary,
                                                        std::optional<uint64_t> common) {
   const LogState own = state();
   // The tail was set aside before the install began. Now the rows are partly a primary's.
   if (own.is_installing) return std::unique_ptr<Tail>();
-  const Result<LineageId> early = stored_early_reply_lineage(engine());
-  if (!early.ok()) return early.status();
-  const std::optional<TailFilter> verdict = judge_tail(
-      {.position = log().position(), .committed = own.committed, .early_reply_lineage = *early},
-      primary, common);
+  const Result<std::optional<TailFilter>> judged = judge(primary, common);
+  if (!judged.ok()) return judged.status();
+  const std::optional<TailFilter>& verdict = *judged;
 
   // Without a shared lineage or a verdict, the primary has had all that was committed.
   Result<ChangedKeys> changed = keys_changed_from(log(), common.value_or(own.committed));
@@ -129,9 +151,13 @@ Result<std::unique_ptr<Tail>> KeyspaceStore::open_tail(const History& primary,
   if (!changed.ok() || (!common && verdict)) {
     if (Status shown = member_.apply_uncommitted(); !shown.ok() && !is_lost_log(shown))
       return shown;
-    if (!common && !may_have_rows(engine())) return std::unique_ptr<Tail>();
-    return std::unique_ptr<Tail>(
-        std::make_unique<RowTail>(keyspace_, verdict.value_or(TailFilter())));
+    // The first early reply may lie in what has just been shown.
+    const Result<std::optional<TailFilter>> filter = judge(primary, common);
+    if (!filter.ok()) return filter.status();
+    const bool has_nothing =
+        filter->has_value() ? !common && !may_have_rows(engine()) : !may_have_entries(keyspace_);
+    if (has_nothing) return std::unique_ptr<Tail>();
+    return std::unique_ptr<Tail>(std::make_unique<RowTail>(keyspace_, *filter));
   }
 
   const bool may_be_acknowledged = verdict || changed->contains(early_reply_record_key());

@@ -5,6 +5,7 @@
 
 #include <optional>
 
+#include "server/cluster/replication/tail/tail_verdict.h"
 #include "server/cluster/shipping/member_store.h"
 #include "server/cluster/trees/row_trees.h"
 #include "storage/keyspace/follow/member_keyspace.h"
@@ -32,6 +33,7 @@ class KeyspaceStore final : public MemberStore {
 
   /// Of the root of the trees, and of the sums over the indexes.
   Fingerprint fingerprint() override;
+  bool keeps_dead_rows() const override { return keyspace_.covers_dead_rows(); }
 
   /// A client may rely on the tail if judge_tail() says so (server/cluster/replication/tail/tail_verdict.h), or if the
   /// tail has the first early reply of a lineage. Of any other tail, only the entries are passed on that this store has
@@ -46,6 +48,7 @@ class KeyspaceStore final : public MemberStore {
   };
 
   Status forget_log_if_due();
+  Result<std::optional<TailFilter>> judge(const History& primary, std::optional<uint64_t> common);
 
   Keyspace& keyspace_;
   MemberKeyspace& member_;

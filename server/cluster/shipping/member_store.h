@@ -1,8 +1,8 @@
 // MemberStore: the store of a shard's member, as log shipping sees it. A node has a KeyspaceStore
 // (keyspace_store.h). The simulation has one on a bare engine.
 //
-// Thread safety: engine(), log() and state() from any thread; they wait for no disk. fingerprint() from any lane. All else belongs to
-// the lane of changes (server/cluster/replication/store_work.h).
+// Thread safety: engine(), log(), state() and keeps_dead_rows() from any thread; they wait for no disk. fingerprint() from
+// any lane. All else belongs to the lane of changes (server/cluster/replication/store_work.h).
 #pragma once
 
 #include <cstdint>
@@ -52,6 +52,8 @@ class MemberStore {
 
   /// Of the records that readers see now. Two sound members have the same one at the same offset.
   virtual Fingerprint fingerprint() = 0;
+  /// Whether the fingerprint covers dead rows, as it does at a site. Otherwise each member drops them when it likes.
+  virtual bool keeps_dead_rows() const = 0;
 
   /// On a follower whose log leaves that of the primary with this history at `common`. nullopt: they share no
   /// lineage. Returns null if no client can rely on the tail. Otherwise the store may show the tail to its readers

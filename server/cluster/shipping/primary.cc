@@ -75,6 +75,8 @@ void Primary::step(LinkId link, const Message& message, TimeMs now) {
   const bool was_streaming = replica.state() == ReplicaLink::State::kStreaming;
   replica.step(message, now);
   if (replica.state() != ReplicaLink::State::kStreaming) return;
+  if (std::holds_alternative<CheckPassed>(message) && replica.node() == checked_)
+    checked_until_ = 0;
   if (!was_streaming) {
     ++(replica.has_copied() ? ready_.copied : ready_.continued);
     fit_segments_to(std::get<FollowRequest>(message).buffer_bytes);
@@ -97,8 +99,21 @@ void Primary::finished(LinkId link, LinkJobOutcome outcome, TimeMs now) {
     at->second.finished(std::move(outcome), now);
 }
 
-void Primary::fingerprinted(LinkId link, const Fingerprint& fingerprint) {
-  if (const auto at = links_.find(link); at != links_.end()) at->second.fingerprinted(fingerprint);
+// A replica that fails its check installs a snapshot. If all did so at once, none would count for a majority, and none
+// could be elected. They would all fail when the shard has become a site, or when this primary has the wrong rows.
+void Primary::fingerprinted(LinkId link, Fingerprint fingerprint, TimeMs now) {
+  const auto at = links_.find(link);
+  if (at == links_.end()) return;
+  const NodeId& node = at->second.node();
+  const bool is_another_checked = checked_ != node && now < checked_until_;
+  const bool is_another_copying =
+      std::ranges::any_of(links_, [](const auto& entry) { return entry.second.uses_snapshot(); });
+  if (is_another_checked || is_another_copying) fingerprint.sum.reset();
+  if (fingerprint.sum) {
+    checked_ = node;
+    checked_until_ = now + options_.read_timeout_ms + 2 * options_.backoff_max_ms;
+  }
+  at->second.fingerprinted(fingerprint);
 }
 
 void Primary::serve_links(const LogState& log, TimeMs now) {
@@ -250,6 +265,16 @@ bool Primary::is_followed_by(const NodeId& node) const {
   return std::ranges::any_of(links_, [&](const auto& entry) {
     return entry.second.node() == node && entry.second.state() == ReplicaLink::State::kStreaming;
   });
+}
+
+TimeMs Primary::sync_ms_of(size_t replicas, TimeMs now) const {
+  assert(replicas != 0);
+  std::vector<TimeMs> times;
+  for (const auto& [id, link] : links_) {
+    if (link.state() == ReplicaLink::State::kStreaming) times.push_back(link.sync_ms(now));
+  }
+  std::ranges::sort(times);
+  return replicas <= times.size() ? times[replicas - 1] : kNever;
 }
 
 void Primary::list_replicas(TimeMs now, std::vector<ReplicationStatus::Replica>* replicas) const {

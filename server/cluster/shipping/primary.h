@@ -81,7 +81,8 @@ class Primary {
   void disconnected(LinkId link);
   void step(LinkId link, const Message& message, TimeMs now);
   void finished(LinkId link, LinkJobOutcome outcome, TimeMs now);
-  void fingerprinted(LinkId link, const Fingerprint& fingerprint);
+  /// The replica gets no sum while another one installs a snapshot, or may be about to.
+  void fingerprinted(LinkId link, Fingerprint fingerprint, TimeMs now);
   /// Ends the link with that node, if there is one.
   void drop(const NodeId& node);
 
@@ -127,6 +128,8 @@ class Primary {
   bool is_followed_by(const NodeId& node) const;
   /// Whether the node is so far behind that a witness stands in for it (WitnessFeed::is_lagging()).
   bool is_lagging(const NodeId& node) const { return witnesses_.is_lagging(node); }
+  /// The time within which so many replicas sync what they are sent, by ReplicaLink::sync_ms(). kNever: fewer follow.
+  TimeMs sync_ms_of(size_t replicas, TimeMs now) const;
   /// Appends the replicas that are served, without their addresses.
   void list_replicas(TimeMs now, std::vector<ReplicationStatus::Replica>* replicas) const;
 
@@ -154,6 +157,8 @@ class Primary {
 
   std::map<LinkId, ReplicaLink> links_;
   uint64_t min_buffer_bytes_ = UINT64_MAX;  // of the replicas that have followed in this term
+  NodeId checked_;                          // the replica that has got the last sum of a check...
+  TimeMs checked_until_ = 0;  // ...and may ask for a snapshot until then; 0: it has passed
   WitnessFeed witnesses_;
   std::vector<NodeId> in_other_zones_;
   Leadership leadership_;

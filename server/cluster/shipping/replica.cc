@@ -128,10 +128,7 @@ void Replica::repair_log() {
   if (talk_.plan.action == FollowPlan::Action::kTruncate)
     return enter(State::kTruncating, TruncateJob{*talk_.plan.common});
   assert(talk_.plan.action == FollowPlan::Action::kInstall);
-  const SnapshotOffer& snapshot = *talk_.snapshot;
-  const bool is_committed = snapshot.committed >= snapshot.position.offset;
-  uncommitted_snapshot_ = is_committed ? 0 : snapshot.position.offset;
-  enter(State::kInstalling, InstallJob{snapshot.position});
+  enter(State::kInstalling, InstallJob{*talk_.snapshot});
 }
 
 void Replica::enter(State state, ReplicaJob first_job) {
@@ -192,7 +189,6 @@ void Replica::on(const Append& append, TimeMs now) {
 void Replica::learn_commit_point() {
   assert(state_ == State::kFollowing);
   store_.log().set_committed(talk_.committed);
-  if (talk_.committed >= uncommitted_snapshot_) uncommitted_snapshot_ = 0;
 }
 
 void Replica::appended() {
@@ -221,29 +217,58 @@ void Replica::acknowledge() {
 
 // --- equal rows ----------------------------------------------------------------------------------
 
+TimeMs Replica::next_check_at() const {
+  if (!talk_.has_caught_up || !talk_.check.is_idle()) return kNever;
+  const bool is_new_site = store_.keeps_dead_rows() && dead_rows_ != DeadRowCheck::kPassed;
+  if (is_new_site) return talk_.check_retry_ms == 0 ? 0 : talk_.check_at;
+  return options_.check_interval_ms != 0 ? talk_.check_at : kNever;
+}
+
 void Replica::ask_for_check(TimeMs now) {
   talk_.check.tick(now);
-  if (options_.check_interval_ms == 0 || !talk_.has_caught_up || !talk_.check.is_due(now)) return;
+  if (!store_.keeps_dead_rows()) dead_rows_ = DeadRowCheck::kDiffering;
+  if (now < next_check_at()) return;
   // A fingerprint holds this replica's appends up, so the replicas of a shard should not make theirs together.
   const TimeMs interval_ms = options_.check_interval_ms;
-  talk_.check.ask(now + options_.read_timeout_ms,
-                  now + interval_ms - random_.below(interval_ms / 4 + 1));
+  talk_.check_at = now + interval_ms - random_.below(interval_ms / 4 + 1);
+  talk_.check.ask(now + options_.read_timeout_ms);
   ready_.send.emplace_back(CheckRequest{});
 }
 
+// The check has ended without a verdict. Each one holds the replay up, so the pauses between the attempts grow.
+void Replica::put_check_off(TimeMs now) {
+  const TimeMs max_ms =
+      options_.check_interval_ms != 0 ? options_.check_interval_ms : options_.timeout_ms;
+  talk_.check_retry_ms = std::min(std::max(2 * talk_.check_retry_ms, options_.retry_ms), max_ms);
+  talk_.check_at = now + talk_.check_retry_ms;
+}
+
 void Replica::on(const Fingerprint& theirs, TimeMs now) {
-  if (state_ != State::kFollowing || !talk_.check.take(theirs)) fail(kPrimaryOutOfPlace, now);
+  if (state_ != State::kFollowing || !talk_.check.take(theirs))
+    return fail(kPrimaryOutOfPlace, now);
+  if (talk_.check.is_idle()) put_check_off(now);
 }
 
 void Replica::checked(const Fingerprint& own, TimeMs now) {
+  const bool is_site = store_.keeps_dead_rows();
   switch (talk_.check.finish(own)) {
     case RootCheck::Verdict::kUnknown:
-      return;
+      return put_check_off(now);
     case RootCheck::Verdict::kEqual:
+      if (is_site) dead_rows_ = DeadRowCheck::kPassed;
+      talk_.check_retry_ms = 0;
       ready_.send.emplace_back(CheckPassed{});
       return;
     case RootCheck::Verdict::kDifferent:
-      ready_.has_failed_check = has_unusable_log_ = true;
+      ready_.has_other_rows = has_unusable_log_ = true;
+      if (is_site && dead_rows_ == DeadRowCheck::kDiffering) {
+        dead_rows_ = DeadRowCheck::kUnchecked;
+        return fail(
+            "the shard has become a site, so this replica needs the primary's expired and deleted "
+            "keys",
+            now);
+      }
+      ready_.has_failed_check = true;
       return fail(
           fmt::format("this replica's rows differ from the primary's at offset {}", own.offset),
           now);
@@ -375,11 +400,8 @@ Replica::Ready Replica::take_ready(TimeMs now) {
       ready_.send.emplace_back(Heartbeat{});
     if (!ready_.send.empty()) talk_.sent_at = now;
   }
-  if (replay_.next_read_deadline() != kNever) {
-    LogState log = store_.state();
-    if (awaits_commit_of_snapshot()) log.committed = 0;
-    replay_.take_reads(log, /*may_commit=*/is_connected(), now, &ready_.reads);
-  }
+  if (replay_.next_read_deadline() != kNever)
+    replay_.take_reads(store_.state(), /*may_commit=*/is_connected(), now, &ready_.reads);
   return std::exchange(ready_, {});
 }
 
@@ -390,8 +412,7 @@ TimeMs Replica::next_deadline() const {
     deadline = std::min(deadline, retry_at_);
   if (is_idle && may_replay() && !talk_.check.holds_replay())
     deadline = std::min(deadline, replay_.next_batch_at());
-  if (options_.check_interval_ms != 0 && talk_.has_caught_up)
-    deadline = std::min(deadline, talk_.check.next_deadline());
+  deadline = std::min({deadline, next_check_at(), talk_.check.next_deadline()});
   if (!is_connected()) return deadline;
   return std::min(
       {deadline, heard_at_ + options_.timeout_ms, talk_.sent_at + options_.heartbeat_ms});

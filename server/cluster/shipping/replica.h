@@ -9,7 +9,7 @@
 // that (replay_schedule.h), also while the primary is away.
 //
 // It hands out its work on the store as jobs, one at a time; FollowerJobs (follower_jobs.h) runs them. It calls only
-// those functions of the store itself that never wait: state(), position() and set_committed().
+// those functions of the store itself that never wait, such as state() and set_committed().
 //
 // Invariants
 //   1. It acknowledges an offset only while its log is a prefix of its primary's, and is synced up to there.
@@ -59,7 +59,7 @@ struct SetAsideJob {
 };
 /// Begins the exchange that installs the snapshot.
 struct InstallJob {
-  LogPosition snapshot = {};
+  SnapshotOffer snapshot = {};
 };
 /// The next step of the exchange. Without a reply, it follows a step that was busy.
 struct ResumeJob {
@@ -109,7 +109,8 @@ class Replica {
     std::vector<Message> send = {};
     std::optional<ReplicaJob> job = {};   // finished() follows
     std::vector<Readability> reads = {};  // one for each await_read(), in the order of those calls
-    bool has_failed_check = false;        // its rows differ from the primary's
+    bool has_other_rows = false;          // than the primary, as a check has found
+    bool has_failed_check = false;        // ...and only a fault can explain that
     std::vector<std::string> notes = {};  // for the log of the node
   };
 
@@ -144,8 +145,6 @@ class Replica {
   TimeMs next_deadline() const;
 
   State state() const { return state_; }
-  /// From the install of a snapshot that was not committed, until the primary says that it is.
-  bool awaits_commit_of_snapshot() const { return uncommitted_snapshot_ != 0; }
   /// Without the address.
   ReplicationStatus::Link link_status(TimeMs now) const;
 
@@ -160,6 +159,14 @@ class Replica {
     kExchange,
     kAbandon,
     kFingerprint
+  };
+
+  /// The members of a shard that becomes a site hold different dead rows, and a site's fingerprint covers those. So
+  /// a site's replica is checked once, whatever the interval is.
+  enum class DeadRowCheck : uint8_t {
+    kUnchecked,
+    kDiffering,  // this replica has followed a store that was no site, so a difference is no fault
+    kPassed,     // as a site
   };
 
   /// What belongs to one stream.
@@ -178,6 +185,8 @@ class Replica {
     AppendAck sent_ack = {};
     TimeMs sent_at = 0;
     RootCheck check = {};
+    TimeMs check_at = 0;        // the first check comes as soon as the replica has caught up
+    TimeMs check_retry_ms = 0;  // the pause behind the last check; 0: that check had a verdict
   };
 
   void on(const LogOffer& offer, TimeMs now);
@@ -199,7 +208,9 @@ class Replica {
   void exchanged(const JobOutcome& outcome);
   std::optional<ReplicaJob> next_job(TimeMs now);
   void acknowledge();
+  TimeMs next_check_at() const;
   void ask_for_check(TimeMs now);
+  void put_check_off(TimeMs now);
   void checked(const Fingerprint& own, TimeMs now);
 
   void fail(std::string reason, TimeMs now);
@@ -224,9 +235,9 @@ class Replica {
   bool is_job_orphaned_ = false;  // its conversation has ended
   bool has_exchange_ = false;     // the runner of the jobs holds one that is not done
 
-  bool has_unusable_log_ = false;      // until a snapshot is installed
-  LineageId tail_is_with_;             // the lineage of the primary that has set the tail aside
-  uint64_t uncommitted_snapshot_ = 0;  // its offset; 0: there is none
+  bool has_unusable_log_ = false;  // until a snapshot is installed
+  LineageId tail_is_with_;         // the lineage of the primary that has set the tail aside
+  DeadRowCheck dead_rows_ = DeadRowCheck::kUnchecked;
 
   TimeMs heard_at_ = 0;     // or when the stream was opened
   TimeMs followed_at_ = 0;  // when it was in kFollowing last; 0: never

@@ -165,7 +165,22 @@ void ReplicaLink::on(const AppendAck& ack, TimeMs now) {
   if (ack.taken > ack_.taken || ack.synced > ack_.synced)
     progress_until_ = now + (ack.taken - ack.synced) / kMinStoredBytesPerMs;
   if (ack.synced > ack_.synced) hold_->move_to(ack.synced);
+  if (ack_.synced < timed_offset_ && ack.synced >= timed_offset_)
+    last_sync_ms_ = now - std::min(now, timed_since_);
   ack_ = ack;
+  time_sync(now);
+}
+
+// One sync is timed at a time.
+void ReplicaLink::time_sync(TimeMs now) {
+  if (ack_.synced < timed_offset_) return;
+  timed_offset_ = sent_;
+  timed_since_ = now;
+}
+
+TimeMs ReplicaLink::sync_ms(TimeMs now) const {
+  const TimeMs present_ms = ack_.synced < timed_offset_ ? now - std::min(now, timed_since_) : 0;
+  return std::max(last_sync_ms_, present_ms);
 }
 
 // A replica that stores a long commit still sends its heartbeats.
@@ -195,6 +210,7 @@ void ReplicaLink::send_piece(CommitLog::Piece piece, const LogState& log, TimeMs
     return refuse(Refusal::kLogUnreadable, "the log has a gap where the replica would go on", now);
   sent_ += piece.bytes.size();
   assert(sent_ <= log.end);
+  time_sync(now);
   sent_committed_ = log.committed;
   due_at_ = kNever;
   ready_.send.emplace_back(Append{piece.offset, log.end, log.committed, std::move(piece.bytes)});

@@ -96,6 +96,9 @@ class ReplicaLink {
   /// Up to when the replica counts as making progress with the oldest bytes that it hasn't synced. That is in the
   /// future while it may still be storing a long commit. 0: it has made none.
   TimeMs progress_until() const;
+  /// From the sending of bytes until the replica has acknowledged their sync: the last such time, or that of the
+  /// present bytes if it is longer already. 0: nothing has been sent.
+  TimeMs sync_ms(TimeMs now) const;
 
   /// Without the address.
   ReplicationStatus::Replica status(TimeMs now) const;
@@ -116,6 +119,7 @@ class ReplicaLink {
   void send_log(const LogState& log, TimeMs now);
   void send_piece(CommitLog::Piece piece, const LogState& log, TimeMs now);
   void send_commit_point(const LogState& log, TimeMs now);
+  void time_sync(TimeMs now);
   void begin_job(LinkJob job);
 
   CommitLog& log_;
@@ -143,6 +147,9 @@ class ReplicaLink {
   std::optional<uint64_t> sent_committed_;  // unset: no Append has been sent
   AppendAck ack_;                           // the latest
   TimeMs progress_until_ = 0;
+  uint64_t timed_offset_ = 0;  // its sync is being timed, unless the replica has acknowledged that
+  TimeMs timed_since_ = 0;
+  TimeMs last_sync_ms_ = 0;
   bool is_fingerprinting_ = false;
   std::optional<TimeMs> equal_at_;  // when the replica has passed a check last
 };

@@ -24,13 +24,13 @@ class RootCheck {
  public:
   enum class Verdict : uint8_t { kUnknown, kEqual, kDifferent };
 
-  bool is_due(TimeMs now) const { return phase_ == Phase::kIdle && now >= ask_at_; }
-  /// Step 1. The replay is held until `give_up_at` at most. The next check is due at `next_at`.
-  void ask(TimeMs give_up_at, TimeMs next_at) {
+  /// No check is under way.
+  bool is_idle() const { return phase_ == Phase::kIdle; }
+  /// Step 1. The replay is held until `give_up_at` at most.
+  void ask(TimeMs give_up_at) {
     assert(phase_ == Phase::kIdle);
     phase_ = Phase::kAsked;
     give_up_at_ = give_up_at;
-    ask_at_ = next_at;
   }
   void tick(TimeMs now) {
     if (phase_ == Phase::kAsked && now >= give_up_at_) phase_ = Phase::kGivenUp;
@@ -61,17 +61,13 @@ class RootCheck {
     return own.sum == theirs_.sum ? Verdict::kEqual : Verdict::kDifferent;
   }
 
-  TimeMs next_deadline() const {
-    if (phase_ == Phase::kIdle) return ask_at_;
-    return phase_ == Phase::kAsked ? give_up_at_ : kNever;
-  }
+  TimeMs next_deadline() const { return phase_ == Phase::kAsked ? give_up_at_ : kNever; }
 
  private:
   /// ask() leads to kAsked, tick() on to kGivenUp, take() to kReplaying or back, and finish() back.
   enum class Phase : uint8_t { kIdle, kAsked, kGivenUp, kReplaying };
 
   Phase phase_ = Phase::kIdle;
-  TimeMs ask_at_ = 0;  // the first check comes as soon as the replica has caught up
   TimeMs give_up_at_ = 0;
   Fingerprint theirs_;
 };

@@ -44,15 +44,24 @@ RowTail::RowTail(Keyspace& keyspace, bool is_rollback, ChangedKeys changed)
       is_in_log_(true),
       changed_(std::move(changed)) {}
 
+RowTail::RowTail(Keyspace& keyspace, const std::optional<TailFilter>& filter)
+    : keyspace_(keyspace),
+      filter_(filter.value_or(TailFilter())),
+      is_in_log_(false),
+      has_only_entries_(!filter) {
+  if (has_only_entries_) spool_cursor_.reset();
+}
+
 void RowTail::add_difference(std::string_view row_key, bool is_here) {
   assert(!is_in_log_);
+  if (has_only_entries_ && !is_set_aside_row(row_key)) return;
   // A key that only the primary has may be one that it has written since.
   if (is_here || has_subkey(row_key)) changed_.emplace(row_key, 0);
 }
 
 Result<std::optional<std::string>> RowTail::next_batch() {
   TailBatch batch{.filter = filter_};
-  if (!std::exchange(has_sent_flushes_, true) && filter_.is_of_shard) {
+  if (!std::exchange(has_sent_flushes_, true) && filter_.is_of_shard && !has_only_entries_) {
     std::vector<HlcStamp> stamps = keyspace_.coverage().flush_stamps;
     while (!stamps.empty() && stamps.back() == 0) stamps.pop_back();
     batch.flush_stamps = std::move(stamps);

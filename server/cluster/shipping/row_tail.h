@@ -32,9 +32,9 @@ class RowTail final : public Tail {
 
   /// A tail whose keys the log has named. The primary sets aside each row that it doesn't have as it is.
   RowTail(Keyspace& keyspace, bool is_rollback, ChangedKeys changed);
-  /// A tail that only a comparison can find. The primary judges the rows that differ by `filter`.
-  RowTail(Keyspace& keyspace, const TailFilter& filter)
-      : keyspace_(keyspace), filter_(filter), is_in_log_(false) {}
+  /// A tail that only a comparison can find. The primary judges the rows that differ by `filter`. Without one, no
+  /// client relies on the tail, and only the entries are passed on that this store has set aside for other nodes.
+  RowTail(Keyspace& keyspace, const std::optional<TailFilter>& filter);
 
   bool is_in_log() const override { return is_in_log_; }
   void add_difference(std::string_view row_key, bool is_here) override;
@@ -49,6 +49,7 @@ class RowTail final : public Tail {
   Keyspace& keyspace_;
   const TailFilter filter_;
   const bool is_in_log_;
+  const bool has_only_entries_ = false;
   ChangedKeys changed_;  // the rows that have been sent are gone from it
   bool has_sent_flushes_ = false;
   /// The next record of a spool to look at. Unset: all have been seen.

@@ -53,7 +53,7 @@ class PrimaryCore : public ::testing::Test {
     return refused != nullptr ? std::optional(refused->reason) : std::nullopt;
   }
   FollowRequest request_from(uint64_t offset) {
-    return {{log().position().history, offset, {}}, kKept};
+    return {{log().position().history, offset}, kKept};
   }
 
   SeededRandom random_{1};
@@ -171,6 +171,52 @@ TEST_F(PrimaryCore, ASnapshotWaitsForItsCommitAndItsRepliesArePaced) {
   EXPECT_TRUE(ready_.links.at(0).work.job.has_value());
 }
 
+TEST_F(PrimaryCore, AReplicasSyncsAreTimedThoughItHasAllOfTheLog) {
+  EXPECT_EQ(primary_.sync_ms_of(1, now_), kNever);
+  answers_to({request_from(0)});
+  now_ += 300;
+  EXPECT_EQ(primary_.sync_ms_of(1, now_), 300U) << "the sync is under way";
+  primary_.step(link_, AppendAck{end(), end(), kKept}, now_);
+  now_ += 500;
+  EXPECT_EQ(primary_.sync_ms_of(1, now_), 300U);
+  EXPECT_EQ(primary_.sync_ms_of(2, now_), kNever);
+  write();
+  take();
+  primary_.step(link_, AppendAck{end(), end(), kKept}, now_ += 2);
+  EXPECT_EQ(primary_.sync_ms_of(1, now_), 2U);
+}
+
+TEST_F(PrimaryCore, NoCheckSendsTwoReplicasToASnapshotAtOnce) {
+  const auto connect = [this](const NodeId& node, const Message& first) {
+    primary_.connected(++link_, node, {}, now_);
+    primary_.step(link_, first, now_);
+    take();
+    return link_;
+  };
+  const auto gets_sum = [this](LinkId link) {
+    primary_.step(link, CheckRequest{}, now_);
+    take();
+    primary_.fingerprinted(link, {end(), 7}, now_);
+    take();
+    const auto answered = std::ranges::find(ready_.links, link, &Primary::LinkReady::link);
+    return std::get<Fingerprint>(answered->work.send.at(0)).sum.has_value();
+  };
+  const LinkId one = connect(second_, request_from(end()));
+  const LinkId other = connect(third_, request_from(end()));
+  EXPECT_TRUE(gets_sum(one));
+  EXPECT_FALSE(gets_sum(other));
+  primary_.step(one, CheckPassed{}, now_);
+  EXPECT_TRUE(gets_sum(other));
+
+  primary_.disconnected(other);
+  EXPECT_FALSE(gets_sum(one)) << "the other replica is about to ask for a snapshot";
+  const LinkId copying = connect(third_, SnapshotRequest{});
+  now_ += options_.timeout_ms / 2;
+  EXPECT_FALSE(gets_sum(one));
+  primary_.disconnected(copying);
+  EXPECT_TRUE(gets_sum(one));
+}
+
 // A replica that has the primary's log up to its first write.
 class ReplicaCore : public PrimaryCore {
  protected:
@@ -268,6 +314,28 @@ TEST_F(ReplicaCore, ACheckHoldsTheReplayAndComparesAtThePrimarysOffset) {
   replica_.finished(own, now_);
   EXPECT_TRUE(replica_.take_ready(now_).has_failed_check);
   EXPECT_EQ(replica_.state(), Replica::State::kBackingOff);
+}
+
+TEST_F(ReplicaCore, ANewSiteIsCheckedWithoutAnIntervalUntilThereIsAVerdict) {
+  const auto asks = [this] {
+    return std::ranges::contains(replica_.take_ready(now_).send, Message(CheckRequest{}));
+  };
+  Append append = next_append();
+  append.committed = end();
+  tell(append);
+  now_ += options_.replay_delay_ms;
+  run();
+  EXPECT_FALSE(asks());
+  store_.is_site = true;
+  ASSERT_TRUE(asks());
+  tell(Fingerprint{end()});
+  EXPECT_FALSE(asks());
+  now_ += options_.retry_ms;
+  ASSERT_TRUE(asks());
+  tell(store_.fingerprint());
+  now_ += options_.timeout_ms / 2;
+  EXPECT_FALSE(asks());
+  EXPECT_EQ(replica_.state(), Replica::State::kFollowing);
 }
 
 TEST_F(ReplicaCore, AFingerprintWithoutARequestIsRefused) { expect_refused(Fingerprint{}); }

@@ -60,10 +60,12 @@ class WholeSource final : public SnapshotSource {
 class WholeInstaller final : public SnapshotInstaller {
  public:
   /// With a listener it only lists the keys that differ.
-  WholeInstaller(Engine& engine, LogPosition position, SnapshotStore::RowListener listener,
+  WholeInstaller(Engine& engine, LogPosition position, uint64_t committed,
+                 SnapshotStore::RowListener listener,
                  std::function<void(const LogPosition&)> on_install)
       : engine_(engine),
         position_(std::move(position)),
+        committed_(committed),
         listener_(std::move(listener)),
         on_install_(std::move(on_install)) {}
 
@@ -104,12 +106,14 @@ class WholeInstaller final : public SnapshotInstaller {
       if (listener_) listener_(key, /*is_here=*/true);
       if (Status erased = store({key, std::nullopt}); !erased.ok()) return erased;
     }
-    return listener_ ? Status()
-                     : engine_.log()->finish_install(position_.history, position_.offset);
+    return listener_
+               ? Status()
+               : engine_.log()->finish_install(position_.history, position_.offset, committed_);
   }
 
   Engine& engine_;
   const LogPosition position_;
+  const uint64_t committed_;
   const SnapshotStore::RowListener listener_;
   const std::function<void(const LogPosition&)> on_install_;
   int parts_ = 0;  // that have come
@@ -171,13 +175,14 @@ Result<std::unique_ptr<SnapshotSource>> WholeSnapshots::freeze() {
       std::make_unique<WholeSource>(std::move(position), std::move(records)));
 }
 
-std::unique_ptr<SnapshotInstaller> WholeSnapshots::install(const LogPosition& position) {
-  return std::make_unique<WholeInstaller>(engine_, position, nullptr, on_install);
+std::unique_ptr<SnapshotInstaller> WholeSnapshots::install(const LogPosition& position,
+                                                           uint64_t committed) {
+  return std::make_unique<WholeInstaller>(engine_, position, committed, nullptr, on_install);
 }
 
 std::unique_ptr<SnapshotInstaller> WholeSnapshots::list_differences(const LogPosition& position,
                                                                     RowListener listener) {
-  return std::make_unique<WholeInstaller>(engine_, position, std::move(listener), nullptr);
+  return std::make_unique<WholeInstaller>(engine_, position, 0, std::move(listener), nullptr);
 }
 
 }  // namespace syntropy::shipping

@@ -31,6 +31,7 @@ class EngineStore final : public MemberStore {
   Result<CommitLog::Applied> apply(uint64_t max_bytes) override { return log().apply(max_bytes); }
   Status truncate(uint64_t offset) override { return log().truncate(offset); }
   Fingerprint fingerprint() override;
+  bool keeps_dead_rows() const override { return is_site; }
   /// The batches name the keys that the tail has put.
   Result<std::unique_ptr<Tail>> open_tail(const History& primary,
                                           std::optional<uint64_t> common) override;
@@ -38,6 +39,7 @@ class EngineStore final : public MemberStore {
 
   /// Is told each key that this store sets aside as a primary. Empty: no client relies on a tail.
   std::function<Status(std::string_view key)> on_set_aside;
+  bool is_site = false;
 
  private:
   Engine& engine_;
@@ -48,7 +50,8 @@ class WholeSnapshots final : public SnapshotStore {
   explicit WholeSnapshots(Engine& engine) : engine_(engine) {}
 
   Result<std::unique_ptr<SnapshotSource>> freeze() override;
-  std::unique_ptr<SnapshotInstaller> install(const LogPosition& position) override;
+  std::unique_ptr<SnapshotInstaller> install(const LogPosition& position,
+                                             uint64_t committed) override;
   std::unique_ptr<SnapshotInstaller> list_differences(const LogPosition& position,
                                                       RowListener listener) override;
 

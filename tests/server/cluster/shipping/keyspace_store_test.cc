@@ -4,12 +4,15 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <array>
 #include <string>
 #include <vector>
 
 #include "membership/shard/lineage_mark.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/merge/set_aside.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
 #include "storage/row/part.h"
 #include "tests/server/follow/member_node.h"
 
@@ -178,6 +181,39 @@ TEST_F(KeyspaceStoreTest, AStoreThatIsEmptiedLeadsWithNothingOfItsPast) {
   ASSERT_TRUE(store.lead(make_lineage({}, 1, false), 0).ok());
   EXPECT_EQ(former_.ask({"DBSIZE"}), ":0\r\n");
   EXPECT_EQ(former_.log().position().history, (History{{make_lineage({}, 1, false), 0}}));
+}
+
+TEST_F(KeyspaceStoreTest, APartOfASnapshotIsCountedAnewBeforeItsLogBegins) {
+  replicate({"SET", "a", "one"});
+  replicate({"SET", "b", "two", "EX", "1000"});
+  replicate({"SADD", "s", "1", "2", "3", "4", "5", "6", "7", "8", "9"});
+  ASSERT_TRUE(successor_.member().begin_install().ok());
+  const std::string counts = count_record_key(0);
+  ASSERT_TRUE(
+      successor_.member().write_to_tables(std::array{TableRecord{counts, std::nullopt}}).ok());
+  lead(successor_, 2, /*is_reset=*/true);
+  EXPECT_EQ(successor_.ask({"DBSIZE"}), ":3\r\n");
+
+  // Nothing of the new lineage is synced or committed.
+  successor_.restart(/*loses_power=*/true);
+  lead(successor_, 3);
+  EXPECT_EQ(successor_.ask({"DBSIZE"}), ":3\r\n");
+  EXPECT_EQ(successor_.ask({"SCARD", "s"}), ":9\r\n");
+}
+
+TEST_F(KeyspaceStoreTest, AnUncommittedSnapshotThatTheNextPrimaryLacksIsNoRollback) {
+  replicate({"SET", "a", "one"});
+  const uint64_t committed = former_.state().committed;
+  former_.ask({"SET", "b", "untold"});
+  const uint64_t offset = former_.log().begin_segment()->offset;
+  MemberNode third(3);
+  ASSERT_TRUE(third.member().begin_install().ok());
+  third.copy_records(former_);
+  ASSERT_TRUE(
+      third.member().finish_install(former_.log().position().history, offset, committed).ok());
+  third.restart(/*loses_power=*/true);
+  fail_over();
+  EXPECT_EQ(open_tail(third, successor_), nullptr);
 }
 
 TEST_F(KeyspaceStoreTest, ARemovedElementIsSetAsideAndItsNeighborsAreNot) {

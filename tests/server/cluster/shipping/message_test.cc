@@ -15,8 +15,7 @@ LogPosition sample_position() {
   SeededRandom random(1);
   return {.history = {{make_lineage(LineageId::random(random), 3, false), 0},
                       {make_lineage(LineageId::random(random), 5, true), 900}},
-          .offset = 1000,
-          .owed = {}};
+          .offset = 1000};
 }
 
 Status decoding_of(const Message& message) {

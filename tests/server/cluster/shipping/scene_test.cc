@@ -274,6 +274,24 @@ TEST_F(ShippingScene, BeyondTheBacklogAReplicaInstallsASnapshotAndVotesWithItsOl
   level();
 }
 
+TEST_F(ShippingScene, AnUncommittedSnapshotDoesNotCountAsCommittedAfterARestart) {
+  SimShard& shard = begin();
+  shard.kill(1);
+  shard[2].process->drive([](Driver& driver) { driver.distrust_store(); });
+  const WriteId id = write(0);
+  ASSERT_TRUE(shard.run_until([&] { return shard[2].state().is_installing; }));
+  ASSERT_TRUE(shard.run_until([&] { return !shard[2].state().is_installing; }));
+  shard.lose_power(2);
+  shard.start(2);
+  ASSERT_TRUE(shard.shows(2, id));
+  EXPECT_EQ(shard[2].state().committed, shard[0].state().committed);
+  EXPECT_EQ(shard[2].driver().readability(), Readability::kUncommitted);
+  rejoin(1, 0);
+  rejoin(2, 0);
+  level();
+  EXPECT_EQ(shard[2].driver().readability(), Readability::kCurrent);
+}
+
 TEST_F(ShippingScene, AStoreWithAPartOfASnapshotLeadsOnlyInAReset) {
   SimShard& shard = begin();
   shard.kill(2);
@@ -417,7 +435,7 @@ TEST_F(ShippingScene, ChecksPassWhileWritesGoOn) {
   }
   const ReplicationStatus status = shard[0].driver().board().status(shard.network().now());
   for (const ReplicationStatus::Replica& replica : status.replicas)
-    EXPECT_LE(replica.equal_ms, 60U);
+    EXPECT_LE(replica.equal_ms, 120U) << "a check may have to wait for the other replica's";
   level();
   EXPECT_EQ(installs(), 0U);
 }

@@ -364,7 +364,8 @@ void SimShard::check_member(size_t index) {
       writes_[last].is_answered_early = writes_[last].end.offset <= state.synced;
     }
   } else if (member.driver().readability() != Readability::kUncommitted) {
-    expect(is_safe(last), "a read would see an uncommitted write", index);
+    expect(last == 0 || writes_[last].committed_in != 0, "a read would see an uncommitted write",
+           index);
     if (random().one_in(64)) {
       expect(records_of(member.disk->engine()) == records_after(last),
              "the records are not those of the last write", index);

@@ -121,6 +121,26 @@ TEST_F(WholeStore, CommittedWritesThatTheNextPrimaryLacksAreSetAside) {
   EXPECT_EQ(second_.process->driver().board().status(0).full_syncs, 0U) << notes_;
 }
 
+TEST_F(WholeStore, MembersWithDifferentDeadRowsBecomeOneSiteWithoutAnAlarm) {
+  lead(first_, 1);
+  follow(second_, first_);
+  expect_level(first_, second_);
+  for (const char* key : {"expired", "written again"}) first_.data.put(key, "old", 10);
+  first_.data.advance_ms(100);
+  ASSERT_TRUE(first_.data.log().begin_segment().ok());
+  ASSERT_TRUE(run_until([&] { return second_.store.state().applied == first_.store.state().end; }));
+  second_.data.compact();
+
+  const auto snapshots = [this] { return first_.process->driver().board().status(0).full_syncs; };
+  first_.data.keep_tombstones();
+  ASSERT_TRUE(run_until([&] { return second_.store.keeps_dead_rows(); }));
+  for (Node* node : {&first_, &second_}) ASSERT_TRUE(node->data.trees().make_ready().ok());
+  first_.data.put("written again", "new");
+  ASSERT_TRUE(run_until([&] { return snapshots() == 2; })) << notes_;
+  expect_level(first_, second_);
+  EXPECT_EQ(snapshots(), 2U) << notes_;
+}
+
 TEST_F(WholeStore, TheRowsOfAStoreFromElsewhereAreSetAsideBeforeItsSnapshot) {
   lead(first_, 1);
   first_.data.put_many(0, 100, "of the shard");
