@@ -39,6 +39,14 @@ bool holds_marked_records(Engine& engine) {
          holds_between(engine, kPartRecordsBegin, std::string(1, kPartExpiryPrefix));
 }
 
+bool is_rewriting_tables(const Engine& engine) {
+  return std::ranges::any_of(engine.stats().more, [](const auto& figure) {
+    const auto& [name, value] = figure;
+    return (name == "rocksdb_running_compactions" || name == "write_back_in_progress") &&
+           value != "0";
+  });
+}
+
 Status refuse_stale(uint64_t slots) {
   if (slots == 0) return {};
   return Status::unavailable(fmt::format(
@@ -384,6 +392,11 @@ Status RowTrees::make_ready() {
   }
 }
 
+void RowTrees::distrust() {
+  keyspace_.between_commits([this] { pending_.kill(KilledRows::kSome); });
+  wake();
+}
+
 Status RowTrees::read_slots(const SlotRange& range) {
   const std::lock_guard one(read_mutex_);
   return rebuild_slots(range);
@@ -578,6 +591,26 @@ Status RowTrees::save_if_due() {
 
 // --- upkeep --------------------------------------------------------------------------------------
 
+// A member becomes a site while it serves. A compaction or a write-back that was under way then may have chosen
+// dead rows to drop, and readers see those until it ends. The rebuild must not count them.
+bool RowTrees::may_still_lose_dead_rows() {
+  constexpr auto kMaxWait = std::chrono::minutes(5);  // a busy store may never be without a compaction
+  const auto now = std::chrono::steady_clock::now();
+  const bool covers = keyspace_.covers_dead_rows();
+  if (!std::exchange(dead_rows_at_upkeep_, covers) && covers) {
+    // Any other store has waited for its compactions before it became a site.
+    keyspace_.between_commits([&] {
+      if (keyspace_.is_member()) compactions_awaited_until_ = now + kMaxWait;
+    });
+  }
+  if (!compactions_awaited_until_) return false;
+  if (now < *compactions_awaited_until_ && is_rewriting_tables(keyspace_.engine())) return true;
+  compactions_awaited_until_.reset();
+  // A commit takes the mark of the row that it replaces from the cache, which may hold such a row.
+  keyspace_.forget_cached_rows();
+  return false;
+}
+
 // Returns how long to wait for the next one.
 std::chrono::milliseconds RowTrees::upkeep() {
   // The commit by which a store begins or ceases to cover dead rows may carry no marks. A follower's keyspace
@@ -603,7 +636,8 @@ std::chrono::milliseconds RowTrees::upkeep() {
   }
   const bool has_slots = slots_to_read().any() && !is_installing();
   // The leaves of an outgrown slot are coarse, but right. They can wait while writers have to.
-  const bool reads = has_slots && (pending_.stale().any() || !keyspace_.engine().is_behind());
+  const bool reads = !may_still_lose_dead_rows() && has_slots &&
+                     (pending_.stale().any() || !keyspace_.engine().is_behind());
   if (has_slots) idle_rounds_ = 0;
   Status done = reads ? read_next_slots() : Status();
   // Also between two steps, because the journal grows meanwhile.

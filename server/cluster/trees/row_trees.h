@@ -126,6 +126,9 @@ class RowTrees final : private CommitListener, private LogListener {
   /// Reads the rows of stale slots now, until none is left. kUnavailable while the store is installing.
   Status make_ready();
 
+  /// The sums may not be those of the rows: all slots become stale. The caller doesn't hold the keyspace's lock.
+  void distrust();
+
   /// How many keys each of the slots has, in their order, over all databases: as
   /// Keyspace::key_count() counts them, so with those expired that aren't drained. It hashes
   /// nothing, and waits for no reader. kUnavailable as access().
@@ -230,6 +233,7 @@ class RowTrees final : private CommitListener, private LogListener {
   Status save_if_due();
   void wake();
   void run();
+  bool may_still_lose_dead_rows();
   std::chrono::milliseconds upkeep();
 
   Keyspace& keyspace_;
@@ -262,6 +266,9 @@ class RowTrees final : private CommitListener, private LogListener {
   uint64_t changes_at_upkeep_ = 0;
   int idle_rounds_ = 0;
   uint64_t clears_at_upkeep_ = 0;
+  bool dead_rows_at_upkeep_ = keyspace_.covers_dead_rows();
+  /// Set while the rebuild waits for compactions that are older than the store's change to a site.
+  std::optional<std::chrono::steady_clock::time_point> compactions_awaited_until_;
   std::chrono::steady_clock::time_point shrunk_at_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point next_wanted_save_;
   std::chrono::steady_clock::time_point next_segment_cut_;

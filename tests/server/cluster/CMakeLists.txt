@@ -25,6 +25,7 @@ syntropy_test(
     long_write_in_a_set_test.cc
     element_removal_test.cc
     majority_test.cc
+    old_shard_test.cc
     promotion_clock_test.cc
     shard_roles_test.cc
     set_aside_test.cc

@@ -140,5 +140,35 @@ TEST_F(CatchUp, ReplicaThatInstallsASnapshotVotesForTheOneWithAllCommits) {
   EXPECT_EQ(set_nx(node(1), other_key_), Reply::kPresent);
 }
 
+// Each member compacts by itself. So they have other dead rows when the trees begin to cover these.
+TEST_F(CatchUp, MembersOfAShardThatBecomesASiteGetTheSameDeadRows) {
+  std::string tombstone;
+  encode_row({RowKind::kTombstone, {node(0).keyspace().latest_stamp(), 1}, 0, {}}, &tombstone);
+  for (const auto& member : nodes_) {
+    member->set_amendment(
+        [](ClusterNodeOptions* options) { options->replication.check_interval_ms = 0; });
+    member->configure();
+  }
+  run(100);
+  for (const auto& member : nodes_) {
+    const std::string row_key = row_key_of("deleted" + std::to_string(member->index()));
+    const TableRecord record{row_key, tombstone};
+    ASSERT_TRUE(member->log().write_to_tables({&record, 1}).ok());
+  }
+  ASSERT_TRUE(node(0).keyspace().become_site().ok());
+  ASSERT_TRUE(put(node(0), "deleted1").ok());
+  const auto are_equal = [&] {
+    EXPECT_FALSE(node(1).is_installing() && node(2).is_installing()) << "nobody could be elected";
+    return is_in_sync(node(1), node(0)) && has_row(node(1), "deleted0") &&
+           is_in_sync(node(2), node(0)) && has_row(node(2), "deleted0");
+  };
+  ASSERT_TRUE(run_until(are_equal, kFailoverMs));
+  for (const size_t replica : {1, 2}) {
+    EXPECT_TRUE(root_of(node(replica)) == root_of(node(0))) << replica;
+    EXPECT_FALSE(has_row(node(replica), "deleted2")) << replica;
+    EXPECT_EQ(node(replica).cluster().replication().failed_checks, 0U) << replica;
+  }
+}
+
 }  // namespace
 }  // namespace syntropy::testing

@@ -86,6 +86,24 @@ TEST_F(ShardRoles, PromotedReplicaBeginsALineageOfItsOwn) {
   EXPECT_TRUE(heir->log().position().lineage() != former);
 }
 
+// CLUSTER RESET.
+TEST_F(ShardRoles, AnEmptiedReplicaLeadsWithoutRows) {
+  SimNode& emptied = node(2);
+  ASSERT_TRUE(run_until([&] { return has_key(emptied, other_key_); }, kFailoverMs));
+  cut_off(2);
+  ASSERT_TRUE(emptied.cluster().reset(/*hard=*/false).ok());
+  ASSERT_TRUE(run_until([&] { return emptied.is_writer(); }, kFailoverMs));
+  EXPECT_FALSE(has_row(emptied, other_key_));
+  EXPECT_EQ(emptied.keyspace().key_count(0), 0U);
+  run(100);
+  ASSERT_TRUE(put(emptied, key_).ok());
+  emptied.kill();
+  emptied.start();
+  ASSERT_TRUE(run_until([&] { return emptied.is_writer(); }, kFailoverMs));
+  EXPECT_TRUE(has_key(emptied, key_)) << "only the first election empties the store";
+  EXPECT_FALSE(has_row(emptied, other_key_));
+}
+
 TEST_F(ShardRoles, NodeThatIsForgottenCountsNoMore) {
   ASSERT_EQ(node(0).cluster().good_replicas(kFailoverMs), 2U);
   cut_off(2);

@@ -2,8 +2,10 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <atomic>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -11,6 +13,7 @@
 #include "storage/keyspace/follow/member_keyspace.h"
 #include "storage/row/local_keys.h"
 #include "storage/types/hash.h"
+#include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
 #include "tests/server/cluster/trees/tree_node.h"
 #include "tests/support/engine_helpers.h"
@@ -19,10 +22,10 @@
 namespace syntropy::testing {
 namespace {
 
-class TreeMember {
+class TreeMember final : private PurgeFilter {
  public:
   TreeMember(uint64_t seed, ManualClock& clock)
-      : disk_(seed, nullptr,
+      : disk_(seed, this,
               {.buffer_bytes = 48 << 10,
                .is_member = true,
                .backlog_bytes = UINT32_MAX,
@@ -38,15 +41,29 @@ class TreeMember {
   MemberKeyspace& member() { return *member_; }
   RowTrees& trees() { return *trees_; }
 
+  void compact() {
+    ASSERT_TRUE(keyspace_->settle_purge().ok());
+    ASSERT_TRUE(disk_.tables().compact({}, {}).ok());
+  }
+  /// How many dead rows its compactions and write-backs have dropped.
+  uint64_t dropped() const { return dropped_; }
+
   void crash(bool loses_power) {
     member_.reset();
     trees_.reset();
     keyspace_.reset();
+    purge_.reset();
     loses_power ? disk_.lose_power() : disk_.kill();
     open();
   }
 
  private:
+  bool may_drop(std::string_view key, std::string_view value) const override {
+    const bool drops = purge_ != nullptr && purge_->may_drop(key, value);
+    dropped_ += drops ? 1 : 0;
+    return drops;
+  }
+
   void open() {
     ASSERT_TRUE(disk_.open().ok());
     KeyspaceOptions options;
@@ -60,10 +77,11 @@ class TreeMember {
   }
 
   TempDir dir_;
+  std::unique_ptr<PurgePolicy> purge_;
+  mutable uint64_t dropped_ = 0;
   MemoryDisk disk_;
   ManualClock& clock_;
   WriterId writer_;
-  std::unique_ptr<PurgePolicy> purge_;
   std::unique_ptr<Keyspace> keyspace_;
   std::unique_ptr<RowTrees> trees_;
   std::unique_ptr<MemberKeyspace> member_;
@@ -174,7 +192,36 @@ class TreeShard {
     }
   }
 
+  /// What lets rows die without a write, and what takes dead rows at other times on each member.
+  void take_step_of_time() {
+    const uint64_t draw = random_.below(100);
+    if (draw < 30) {
+      run([&](Tick& tick) { expire_part_of_hash(tick); });
+    } else if (draw < 60) {
+      const Status drained = expire_due(leader_->keyspace(), clock_.wall_ms(), 5).status();
+      EXPECT_TRUE(drained.ok() || drained.is(StatusCode::kUnavailable)) << drained.message();
+    } else if (draw < 96) {
+      (random_.one_in(2) ? leader_ : follower_)->compact();
+    } else if (draw < 98) {
+      clock_.advance_ms(random_.below(8000));
+    } else {
+      clock_.set_wall_ms(clock_.wall_ms() - random_.below(random_.one_in(2) ? 800 : 8000));
+    }
+  }
+
  private:
+  void expire_part_of_hash(Tick& tick) {
+    const auto db = static_cast<uint16_t>(random_.below(2));
+    const std::string hash = "hash" + std::to_string(random_.below(3));
+    const uint64_t later = tick.now_ms() + 1 + random_.below(600);
+    if (random_.one_in(8)) {
+      tick.set_expiry(db, hash, later);
+      return;
+    }
+    const std::string field = std::to_string(random_.below(200));
+    ElementChange change{field, ElementChange::What::kPut, "v", later};
+    tick.change_elements(db, hash, RowKind::kHash, {&change, 1});
+  }
   void change_keys(Tick& tick) {
     for (uint64_t left = 1 + random_.below(4); left != 0; --left) {
       const auto db = static_cast<uint16_t>(random_.below(2));
@@ -233,6 +280,20 @@ TEST(MemberTrees, StayRightWhenFlushesAreTakenBackToo) {
   }
 }
 
+TEST(MemberTrees, StayEqualThoughEachMemberCompactsByItselfAndTheClockJumps) {
+  for (uint64_t seed = 1; seed <= soak_rounds(3) && !HasFailure(); ++seed) {
+    TreeShard shard(2000 + seed);
+    for (int step = 0; step < 800 && !HasFailure(); ++step) {
+      SCOPED_TRACE("seed " + std::to_string(seed) + ", step " + std::to_string(step));
+      shard.take_random_step(/*flushes=*/seed % 2 == 0);
+      shard.take_step_of_time();
+    }
+    shard.expect_equal();
+    EXPECT_GT(shard.leader().dropped(), 0U);
+    EXPECT_GT(shard.follower().dropped(), 0U);
+  }
+}
+
 TEST(MemberTrees, AReaderSeesTheLastValueThatEachWaitingSegmentHasGivenARow) {
   TreeShard shard(1);
   for (int segments = 0; segments < 3; ++segments) {
@@ -284,6 +345,75 @@ TEST(MemberTrees, AFollowerCoversDeadRowsOnceItsLeaderIsASite) {
   shard.run([](Tick& tick) { tick.erase(0, "other"); });
   shard.expect_equal();
   EXPECT_GE(shard.follower().trees().stats().rows, 1U);
+}
+
+TEST(MemberTrees, AFollowerWithADeadRowOfItsOwnIsRightAgainOnceItDistrustsItsSums) {
+  TreeShard shard(1);
+  shard.put("other");
+  shard.expect_equal();
+  std::string row_key;
+  std::string tombstone;
+  encode_row_key(0, "deleted", {}, &row_key);
+  encode_row({RowKind::kTombstone, {1, 1}, 0, {}}, &tombstone);
+  TreeMember& follower = shard.follower();
+  ASSERT_TRUE(follower.log().write_to_tables(std::array{TableRecord{row_key, tombstone}}).ok());
+  ASSERT_TRUE(shard.leader().keyspace().become_site().ok());
+  const auto replay = [&] {
+    shard.ship();
+    ASSERT_TRUE(follower.member().apply(UINT32_MAX).ok());
+  };
+  replay();
+  expect_sums_of_records(follower.trees());
+  shard.put("deleted");
+  replay();
+  EXPECT_EQ(follower.trees().stats().rows, 3U) << "the commit has no mark of the tombstone";
+  follower.trees().distrust();
+  shard.expect_equal();
+  EXPECT_EQ(follower.trees().stats().rows, 2U);
+}
+
+class CompactingEngine final : public LoggedMemoryEngine {
+ public:
+  EngineStats stats() const override {
+    EngineStats figures = LoggedMemoryEngine::stats();
+    figures.more.emplace_back("rocksdb_running_compactions", is_compacting ? "1" : "0");
+    ++looks;
+    return figures;
+  }
+
+  std::atomic<bool> is_compacting{false};
+  mutable std::atomic<uint64_t> looks{0};
+};
+
+TEST(MemberTrees, CountNoDeadRowThatAnOlderCompactionDropsAtANewSite) {
+  CompactingEngine engine;
+  engine.disk().kill();
+  engine.disk().options().is_member = true;
+  ASSERT_TRUE(engine.disk().open().ok());
+  std::string row_key;
+  std::string tombstone;
+  encode_row_key(0, "deleted", {}, &row_key);
+  encode_row({RowKind::kTombstone, {1, 1}, 0, {}}, &tombstone);
+  ManualClock clock;
+  SeededRandom random(1);
+  PurgePolicy purge(PurgePolicy::Mode::kImmediate);
+  KeyspaceOptions options;
+  options.new_writer_id = 1;
+  const std::unique_ptr<Keyspace> keyspace = *Keyspace::open(engine, clock, purge, options);
+  const std::unique_ptr<RowTrees> trees = *RowTrees::open(*keyspace, {});
+  const std::unique_ptr<MemberKeyspace> member = *MemberKeyspace::open(*keyspace);
+  ASSERT_TRUE(member->lead(LineageId::random(random)).ok());
+  ASSERT_TRUE(engine.log()->write_to_tables(std::array{TableRecord{row_key, tombstone}}).ok());
+
+  engine.is_compacting = true;
+  ASSERT_TRUE(keyspace->become_site().ok());
+  const uint64_t looks = engine.looks;
+  while (engine.looks < looks + 2 && trees->stats().stale_slots != 0) std::this_thread::yield();
+  ASSERT_TRUE(engine.log()->write_to_tables(std::array{TableRecord{row_key, std::nullopt}}).ok());
+  engine.is_compacting = false;
+  while (trees->stats().stale_slots != 0) std::this_thread::yield();
+  EXPECT_EQ(trees->stats().rows, 0U);
+  expect_sums_of_records(*trees);
 }
 
 TEST(MemberTrees, AreTakenWithASnapshotAndGoOnFromItsOffset) {
