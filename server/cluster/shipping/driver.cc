@@ -291,6 +291,7 @@ void Driver::carry_out(Primary::Ready ready, TimeMs now) {
 }
 
 void Driver::carry_out(Replica::Ready ready, TimeMs now) {
+  if (ready.has_equal_rows) store_.note_equal_rows();
   // The trees may be as wrong as the rows, so the snapshot that follows must not rely on them.
   if (ready.has_other_rows) snapshots_.suspect_damage();
   if (ready.has_failed_check) ++totals_.failed_checks;

@@ -81,7 +81,18 @@ Status KeyspaceStore::lead(const LineageId& id, HlcStamp known_clock) {
         make_derived_records(tables, keyspace_.clock().wall_ms(), HlcOptions().max_drift_ms, {});
     if (!made.ok()) return made.status();
   }
-  return member_.lead(id, known_clock);
+  const bool was_site = keeps_dead_rows();
+  const Status led = member_.lead(id, known_clock);
+  if (!was_site && keeps_dead_rows()) has_foreign_marks_ = true;
+  if (led.ok() && has_foreign_marks_.exchange(false) && trees_ != nullptr) trees_->distrust();
+  return led;
+}
+
+Result<CommitLog::Applied> KeyspaceStore::apply(uint64_t max_bytes) {
+  const bool was_site = keeps_dead_rows();
+  Result<CommitLog::Applied> applied = member_.apply(max_bytes);
+  if (!was_site && keeps_dead_rows()) has_foreign_marks_ = true;
+  return applied;
 }
 
 Status KeyspaceStore::follow() {

@@ -3,6 +3,7 @@
 // Thread safety: as MemberStore.
 #pragma once
 
+#include <atomic>
 #include <optional>
 
 #include "server/cluster/replication/tail/tail_verdict.h"
@@ -28,12 +29,13 @@ class KeyspaceStore final : public MemberStore {
   LogState state() const override { return member_.state(); }
   Status lead(const LineageId& id, HlcStamp known_clock) override;
   Status follow() override;
-  Result<CommitLog::Applied> apply(uint64_t max_bytes) override { return member_.apply(max_bytes); }
+  Result<CommitLog::Applied> apply(uint64_t max_bytes) override;
   Status truncate(uint64_t offset) override { return member_.truncate(offset); }
 
   /// Of the root of the trees, and of the sums over the indexes.
   Fingerprint fingerprint() override;
   bool keeps_dead_rows() const override { return keyspace_.covers_dead_rows(); }
+  void note_equal_rows() override { has_foreign_marks_ = false; }
 
   /// A client may rely on the tail if judge_tail() says so (server/cluster/replication/tail/tail_verdict.h), or if the
   /// tail has the first early reply of a lineage. Of any other tail, only the entries are passed on that this store has
@@ -54,6 +56,9 @@ class KeyspaceStore final : public MemberStore {
   MemberKeyspace& member_;
   RowTrees* const trees_;
   std::optional<Forgetting> forgetting_;  // from forget_log() until that is done
+  /// The store has become a site while it followed. Its trees may since have taken out the marks of dead rows that only
+  /// the primary had. A check reveals that, and a leader has to rebuild its trees instead.
+  std::atomic<bool> has_foreign_marks_{false};
 };
 
 }  // namespace syntropy::shipping

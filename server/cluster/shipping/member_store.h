@@ -54,6 +54,8 @@ class MemberStore {
   virtual Fingerprint fingerprint() = 0;
   /// Whether the fingerprint covers dead rows, as it does at a site. Otherwise each member drops them when it likes.
   virtual bool keeps_dead_rows() const = 0;
+  /// The fingerprint of the present records has been found to be the primary's. Any thread, while no job changes them.
+  virtual void note_equal_rows() {}
 
   /// On a follower whose log leaves that of the primary with this history at `common`. nullopt: they share no
   /// lineage. Returns null if no client can rely on the tail. Otherwise the store may show the tail to its readers

@@ -257,6 +257,7 @@ void Replica::checked(const Fingerprint& own, TimeMs now) {
     case RootCheck::Verdict::kEqual:
       if (is_site) dead_rows_ = DeadRowCheck::kPassed;
       talk_.check_retry_ms = 0;
+      ready_.has_equal_rows = true;
       ready_.send.emplace_back(CheckPassed{});
       return;
     case RootCheck::Verdict::kDifferent:

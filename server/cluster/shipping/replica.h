@@ -109,6 +109,7 @@ class Replica {
     std::vector<Message> send = {};
     std::optional<ReplicaJob> job = {};   // finished() follows
     std::vector<Readability> reads = {};  // one for each await_read(), in the order of those calls
+    bool has_equal_rows = false;          // a check has found the primary's rows here
     bool has_other_rows = false;          // than the primary, as a check has found
     bool has_failed_check = false;        // ...and only a fault can explain that
     std::vector<std::string> notes = {};  // for the log of the node
