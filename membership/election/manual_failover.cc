@@ -60,7 +60,7 @@ void ManualHandshake::check_offset() {
   const OwnReplication own = view_.own_replication();
   // An older primary names the lineage that it writes, of which there may be no byte yet.
   const bool same_log = own.lineage == lineage_ || own.next_lineage == lineage_;
-  if (told_ && same_log && own.offset == offset_) may_ask_ = true;
+  if (told_ && same_log && own.offset >= offset_) may_ask_ = true;
 }
 
 void ManualHandshake::give_up() {

@@ -137,7 +137,7 @@ void StoreUpkeep::warm_cache() {
 
 // As apply_spools(), one step in each job.
 void StoreUpkeep::tend_evictor() {
-  if (stopping_ || server_.keyspace.is_follower() || evicting_.exchange(true)) return;
+  if (stopping_ || evicting_.exchange(true)) return;
   workers_.post([this](ThreadStats&) {
     const bool more = server_.evictor->tend(eviction_admission(server_));
     evicting_.store(false);

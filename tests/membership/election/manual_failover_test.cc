@@ -144,6 +144,17 @@ TEST(ManualFailover, PrimaryWritesWhileTheReplicaCopies) {
   EXPECT_EQ(requests(replica.step(1, paused, 410)), 3u);
 }
 
+// The log of a paused primary still grows by commits that change no row.
+TEST(ManualFailover, ReplicaThatHasPassedThePausedOffsetAsksForVotes) {
+  Node replica(11);
+  ASSERT_TRUE(replica.election.start_manual(FailoverMode::kDefault, 0).ok());
+  const ElectionReady started = replica.take();
+  const uint64_t attempt = only<MfStart>(started, 1)->attempt;
+  EXPECT_EQ(requests(replica.step(1, MfPaused{attempt, lineage(1), 60}, 10)), 0u);
+  replica.view.own.offset = 61;
+  EXPECT_EQ(requests(replica.tick(30)), 3u);
+}
+
 TEST(ManualFailover, OffsetOfAnotherLineageIsNotTheSame) {
   Node replica(11);
   ASSERT_TRUE(replica.election.start_manual(FailoverMode::kDefault, 0).ok());
