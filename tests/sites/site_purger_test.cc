@@ -9,6 +9,9 @@
 #include <utility>
 
 #include "storage/base/slot.h"
+#include "storage/keyspace/spool/spool_applier.h"
+#include "storage/keyspace/spool/spool_writer.h"
+#include "storage/types/element_writer.h"
 #include "tests/sites/lone_store.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
@@ -140,6 +143,30 @@ TEST_F(SitePurgerTest, ReadsTheDeadRowsBeforeItTakesTheLock) {
   pass(kPauseMs);
   EXPECT_EQ(purger_.purged_rows(), 50U);
   EXPECT_EQ(site_.keyspace->stats().row_cache.fills, fills);
+}
+
+// The rest of a long write has the version with which it began, and must stay above the watermark.
+TEST_F(SitePurgerTest, RemovesNothingThatHasDiedSinceAPendingLongWriteBegan) {
+  {
+    const std::string_view keys[] = {"set"};
+    Tick reader(*site_.keyspace);
+    SpoolWriter spool(*site_.keyspace);
+    reader.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+    ASSERT_TRUE(spool.begin(reader, keys));
+    ElementWriter writer(reader, {0, "set", RowKind::kSet, /*replaces=*/true});
+    for (size_t i = 0; i < 2 * PartLimits().tick_changes; ++i) writer.put(std::to_string(i));
+    writer.finish();
+    site_.run([&](Tick& tick) { EXPECT_EQ(spool.commit(tick), SpoolWriter::Outcome::kWritten); });
+  }
+  ASSERT_EQ(site_.keyspace->spools().pending_count(), 1U);
+  die("k");
+  settle();
+  pass(kIntervalMs);
+  EXPECT_TRUE(has("k"));
+  ASSERT_TRUE(SpoolApplier(*site_.keyspace).finish().ok());
+  settle();
+  pass(2 * kIntervalMs);
+  EXPECT_FALSE(has("k"));
 }
 
 TEST_F(SitePurgerTest, PassesOncePerInterval) {

@@ -176,7 +176,6 @@ SimSite& SiteWorld::add_site(const std::string& name, size_t shards, size_t copi
   site.shards = shards;
   SimSettings& settings = site.settings;
   settings.is_standalone = shards * copies == 1;
-  settings.is_site = true;
   settings.node_timeout = 500;
   // A member of a shard syncs each write.
   const bool syncs_later = settings.is_standalone && random_.one_in(2);

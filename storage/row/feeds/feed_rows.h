@@ -5,8 +5,8 @@
 //               | 00 "feed/l" db:u16 feed_name      a string: the listing
 //               | 00 "feed/s" db:u16 feed_name      the stream, with its parts
 //               | 00 "feed/u"                       a string: storage/merge/moves/unreported_flushes.h
-//               | 00 "feed/x"                       a string that only versions 1.x wrote; it is not read
-//               | 00 "feed/xf"                      the same
+//               | 00 "feed/x"                       a string of versions 1.x: storage/keyspace/feeds/old_expiry_report.h
+//               | 00 "feed/xf"                      a string of versions 1.x; it is not read
 //   definition := format:u8=1 db:varint feed_name:text events:varint flags:varint max_length:varint
 //                 n:varint prefix:text*n            flag 1: values, 2: snapshot
 //   listing    := format:u8=1 listed:slots slot:varint hash:varint is_open:varint cursor:varint

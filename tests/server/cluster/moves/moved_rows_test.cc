@@ -333,6 +333,24 @@ TEST_P(MovedRows, TheWalkKeepsUpWithClientsThatAddKeys) {
   }
 }
 
+// No tombstone tells the target that the key has come and gone.
+TEST(MovedRowsWithoutTombstones, LeaveAWatchOfAnAbsentKeyInDoubt) {
+  RowMove move(/*keeps_tombstones=*/false);
+  const HlcStamp watched_at = move.source.keyspace->freeze({}).clock;
+  move.source.put(moved_key(0), "v");
+  move.source.write([](Tick& tick) { tick.erase(0, moved_key(0)); });
+  move.begin();
+  move.finish();
+  const auto fate = [&](std::string_view key) {
+    std::string row_key;
+    encode_row_key(0, key, {}, &row_key);
+    return move.target.keyspace->shared().purge.dropped_keys().fate(row_key, watched_at, true);
+  };
+  EXPECT_EQ(fate(moved_key(0)), DroppedKeys::Fate::kUnknown);
+  EXPECT_EQ(fate("other slot"), DroppedKeys::Fate::kStayedAbsent);
+  EXPECT_GT(move.target.keyspace->purged_keys_up_to(), watched_at) << "for the next primary";
+}
+
 TEST_P(MovedRows, LeftoversGoAndOtherSlotsStay) {
   source_.put(moved_key(0), "source");
   move_.pass(1000);
