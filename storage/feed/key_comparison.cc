@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/feeds/old_expiry_report.h"
 #include "storage/row/life.h"
 #include "storage/row/long_string.h"
 #include "storage/row/part.h"
@@ -59,7 +60,9 @@ bool KeyComparison::has_expired() const {
   if (noted_.drained_ms != 0) return noted_.drained_ms == before_.expires_at_ms;
   // The write has taken the row's record out of the index, so no drain will find it.
   return after_.expires_at_ms != before_.expires_at_ms &&
-         !store_.expiry().watermark().covers(before_.expires_at_ms, place_.row_key);
+         !store_.expiry().watermark().covers(before_.expires_at_ms, place_.row_key) &&
+         !is_in_old_expiry_report(store_.rows(), before_.expires_at_ms, place_.row_key,
+                                  before_.version.stamp);
 }
 
 bool KeyComparison::is_rewritten() const {

@@ -45,6 +45,7 @@ syntropy_library(
           commit/row_patcher.cc
           commit/size_changes.cc
           feeds/feed_board.cc
+          feeds/old_expiry_report.cc
           feeds/tick_feeds.cc
           follow/member_keyspace.cc
           follow/replay_watch.cc

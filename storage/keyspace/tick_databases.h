@@ -88,11 +88,6 @@ class TickDatabases {
     }
     std::swap(changes_.physical[a], changes_.physical[b]);
   }
-  /// The physical number of each database.
-  void set_order(std::vector<uint16_t> physical) {
-    const bool is_new = !std::equal(physical.begin(), physical.end(), committed_.physical.begin());
-    changes_.physical = is_new ? std::move(physical) : std::vector<uint16_t>();
-  }
   void set_purged_up_to(HlcStamp stamp) { changes_.purged_up_to = stamp; }
 
   /// Whether the tick has flushed or exchanged databases.

@@ -364,8 +364,7 @@ void Tick::swap_dbs(uint16_t a, uint16_t b) {
   for (const uint16_t db : {a, b}) {
     if (a != b) feeds_.note_database(FeedNote::Kind::kReplaced, databases_.physical(db));
   }
-  // By this row a site sends the order, and a watch that goes on at another member learns of the swap.
-  if (shared_.keeps_dead_rows() || shared_.member_log != nullptr) write_database_order(store_);
+  if (shared_.member_log != nullptr) note_database_swap(store_);
   ++key_changes_;
   rows_.forget_located();
   rows_.note_uncommitted();

@@ -57,7 +57,7 @@ Status discard_rows(Keyspace& keyspace) {
   if (done.ok()) done = erase_range(shared, count_records_begin(), end_of(count_records_begin()));
   if (done.ok()) done = erase_range(shared, flush_records_begin(), end_of(flush_records_begin()));
   if (done.ok()) done = erase_range(shared, purged_record_key(), purged_record_key() + '\0');
-  // The order of the databases goes with its row (commit/database_order.h).
+  // All sites have their databases in the same order.
   const bool resets_order = shared.keeps_dead_rows();
   if (done.ok() && resets_order)
     done = erase_range(shared, databases_record_key(), databases_record_key() + '\0');

@@ -10,7 +10,6 @@
 #include "storage/base/coding.h"
 #include "storage/base/prefetch.h"
 #include "storage/base/stop_point.h"
-#include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/follow/leader_note.h"
@@ -90,7 +89,6 @@ Result<bool> TickCommit::write() {
   if (dead_rows_before != DeadRows::kKept && stores_site_list()) dead_rows_ = DeadRows::kKept;
   // Listeners must see this commit with the coverage that it stores. Compaction waits until it is written.
   if (dead_rows_ && dead_rows_ != DeadRows::kDropped) shared_.set_dead_rows(*dead_rows_);
-  Status written = shared_.keeps_dead_rows() ? apply_database_order(store_) : Status();
   archive_.begin(shared_.interest.in_archive != 0);
   fill_batch(*batch_);
   batch_->set_time_ms(shared_.clock.wall_ms());
@@ -99,7 +97,7 @@ Result<bool> TickCommit::write() {
     batch_->attach(AttachmentTag::kKeyspace,
                    [note](auto /*changes*/, std::string* out) { encode_leader_note(note, out); });
   }
-  if (written.ok() && needs_writer()) written = role.check(generation_);
+  Status written = needs_writer() ? role.check(generation_) : Status();
   if (written.ok() && shared_.site.is_linked()) {
     shared_.site_log.builder().clear();
     logger_.add_rows(sorted_, shared_.site_log.builder());

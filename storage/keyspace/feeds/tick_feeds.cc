@@ -4,6 +4,7 @@
 #include <cassert>
 #include <utility>
 
+#include "storage/keyspace/feeds/old_expiry_report.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/row/library_row.h"
 
@@ -88,6 +89,7 @@ void TickFeeds::note_expired_field(uint16_t physical_db, std::string_view key,
 bool TickFeeds::note_due(const ExpiryWatermark& record, HlcStamp stamp) {
   const uint16_t db = database_of_row(record.row_key);
   if (stamp <= databases_.flush_stamp(db) || !watches_row(db, record.row_key)) return true;
+  if (is_in_old_expiry_report(rows_, record.expires_at_ms, record.row_key, stamp)) return true;
   // A node that was just promoted may write before it has learned of its slots.
   if (!may_append() || table().slots.empty()) return false;
   notes_.push_back({FeedNote::Kind::kExpired, db, record.row_key, {}, record.expires_at_ms});

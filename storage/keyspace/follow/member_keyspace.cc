@@ -76,8 +76,7 @@ LogState MemberKeyspace::state() const {
   return state;
 }
 
-Status MemberKeyspace::lead(const LineageId& id, HlcStamp known_clock,
-                            const std::function<Status()>& before_load) {
+Status MemberKeyspace::lead(const LineageId& id, HlcStamp known_clock) {
   const std::scoped_lock lock(shared_.lock);
   const bool was_follower = shared_.is_follower;
   // The rest of the log is replayed as always, so the cache stays warm and listeners miss nothing.
@@ -88,10 +87,6 @@ Status MemberKeyspace::lead(const LineageId& id, HlcStamp known_clock,
   Status led = log_.lead(id);
   if (was_follower) (void)watch_->end();  // all is loaded below, or by the next call
   const OddEpoch odd(shared_.databases);
-  if (led.ok() && before_load) {
-    led = before_load();
-    shared_.cache.clear();
-  }
   if (led.ok()) led = begin_writing(id, known_clock);
   if (!led.ok() && log_.state().role != LogRole::kAlone) (void)stop_writing();
   check_role();

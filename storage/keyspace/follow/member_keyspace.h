@@ -18,7 +18,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <span>
 
@@ -48,9 +47,7 @@ class MemberKeyspace {
   /// The end of a start: CommitLog::lead(), then the state is loaded. All later writes are
   /// stamped above the stored ones, and above `known_clock`, which other members' clocks have reached. Nothing
   /// is synced. After an error the store is a follower, or still alone.
-  /// `before_load` may write to the engine, under the keyspace's lock. Its error fails the call.
-  Status lead(const LineageId& id, HlcStamp known_clock = 0,
-              const std::function<Status()>& before_load = {});
+  Status lead(const LineageId& id, HlcStamp known_clock = 0);
   /// Waits for the tick that is writing, and refuses all later ones. A long write that has not become
   /// pending fails. Nothing happens to a follower.
   Status follow();

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/keyspace/feeds/old_expiry_report.h"
 #include "storage/keyspace/large/field_counts.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -360,6 +361,23 @@ TEST_F(MemberKeyspaceTest, StoreThatKeptDeadRowsAndIsNoSiteLosesThemAll) {
     node->compact();
     EXPECT_EQ(stored_rows(*node), 0U);
   }
+}
+
+TEST_F(MemberKeyspaceTest, ExpiryThatAPrimaryOfVersion1HasReportedGetsNoSecondEntry) {
+  replicate({"SET", "drained", "1", "PX", "10"});
+  replicate({"SET", "replaced", "1", "PX", "10"});
+  replicate({"SET", "later", "1", "PX", "30"});
+  replicate({"FEED", "CREATE", "f", "PREFIX", "", "EVENTS", "expired", "MAXLEN", "10"});
+  Tick tick(leader_.keyspace());
+  tick.begin_command(leader_.clock().wall_ms(), ReadTier::kDisk);
+  tick.begin_write();
+  write_feed_row(tick.store_to_write(), old_expiry_report_key(),
+                 encode_watermark({leader_.clock().wall_ms() + 20, {}}));
+  ASSERT_TRUE(tick.commit().ok());
+  advance_ms(40);
+  replicate({"SET", "replaced", "2"});
+  EXPECT_EQ(leader_.ask({"DBSIZE"}), integer(1));
+  EXPECT_EQ(leader_.ask({"XLEN", "f"}), integer(1));
 }
 
 TEST_F(MemberKeyspaceTest, NewLeaderWritesAboveTheClockOfALostDisk) {
