@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "storage/base/random.h"
-#include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/row/local_keys.h"
@@ -62,22 +60,17 @@ std::ostream& operator<<(std::ostream& out, const SeenValue& value) {
   return out;
 }
 
-RepairNode::RepairNode(ManualClock& clock, WriterId writer, bool replicated, uint16_t databases)
-    : clock_(clock),
-      purge_(replicated ? PurgePolicy::Mode::kNever : PurgePolicy::Mode::kImmediate) {
+RepairNode::RepairNode(ManualClock& clock, WriterId writer, bool is_site, uint16_t databases)
+    : clock_(clock), purge_(is_site ? PurgePolicy::Mode::kNever : PurgePolicy::Mode::kImmediate) {
   KeyspaceOptions options;
   options.databases = databases;
   options.row_cache_bytes = size_t{1} << 20;
   options.new_writer_id = writer;
-  options.replicated = replicated;
+  options.is_site = is_site;
   options.part_limits.elements = options.part_limits.ordered_elements = kFewElements;
   options.part_limits.wide_elements = 0;
   options.part_limits.string_bytes = options.part_limits.changed_string_bytes = kShortString;
   keyspace_ = std::move(*Keyspace::open(engine_, clock_, purge_, options));
-  if (replicated) {
-    SeededRandom random(writer);
-    EXPECT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
-  }
   RowTreesOptions trees;
   trees.background = false;
   trees_ = std::move(*RowTrees::open(*keyspace_, trees));
@@ -205,7 +198,7 @@ Result<std::string> RepairNode::exchange(const std::string& request) {
   return reply;
 }
 
-// A replica merges each new row with the one that it has.
+// Another site merges each new row with the one that it has.
 void RepairNode::expect_replicas_follow(const std::map<std::string, std::string>& before) {
   const std::map<std::string, std::string> after = rows();
   const RowCoverage coverage = keyspace_->coverage();

@@ -38,7 +38,7 @@ class RepairNode final : public ReconcileSide {
   uint64_t bytes_exchanged = 0;
 
   /// `clock` outlives the node.
-  RepairNode(ManualClock& clock, WriterId writer, bool replicated, uint16_t databases = kDatabases);
+  RepairNode(ManualClock& clock, WriterId writer, bool is_site, uint16_t databases = kDatabases);
   ~RepairNode() override;
 
   Keyspace& keyspace() { return *keyspace_; }

@@ -16,7 +16,7 @@ namespace {
 const ValueRepairPlan kPushPlan{.push = true};
 const ValueRepairPlan kBothPlan{.pull = true, .push = true};
 
-/// The parameter: whether the stores are replicated.
+/// The parameter: whether the stores keep their dead rows, as sites do.
 class ValueRepairTest : public ::testing::TestWithParam<bool> {
  protected:
   ValueOutcome repair(const ValueRepairPlan& plan, const RowComparisonOptions& options = {}) {
@@ -80,7 +80,7 @@ TEST_P(ValueRepairTest, AFlushDoesNotTravelWithACopy) {
 }
 
 TEST_P(ValueRepairTest, AnElementThatTheTargetHasSeenReachesItsReplicas) {
-  RepairNode twin(clock_, 200, /*replicated=*/false);  // as B's snapshot, it has B's writer id
+  RepairNode twin(clock_, 200, /*is_site=*/false);  // as B's snapshot, it has B's writer id
   twin.hset("h", "lost");
   b_.hset("h", "kept");
   // The node checks that a merge of its old row with its new one gives the new one.
@@ -147,7 +147,7 @@ TEST_P(ValueRepairTest, CountersThatBeganApartAddUpWhateverWasFlushedOrPurged) {
 TEST_P(ValueRepairTest, KeysGoToTheDatabaseThatClientsSee) {
   a_.set("k", "v");
   repair(kPushPlan);
-  if (GetParam()) return;  // a replicated store refuses SWAPDB
+  if (GetParam()) return;  // a site refuses SWAPDB
   a_.run([](Tick& tick) { tick.swap_dbs(0, 1); });
   EXPECT_EQ(repair({}).total(), 2u) << "the rows are equal, and the databases are not";
   EXPECT_EQ(repair(kBothPlan).repair.mended(), 2u);
@@ -155,7 +155,7 @@ TEST_P(ValueRepairTest, KeysGoToTheDatabaseThatClientsSee) {
   expect_equal();
 }
 
-TEST_P(ValueRepairTest, OnlyAReplicatedStorePassesDeletedKeysOn) {
+TEST_P(ValueRepairTest, OnlyASitePassesDeletedKeysOn) {
   a_.set("k", "v");
   for (const char* field : {"1", "2", "3", "4", "5", "6"}) a_.hset("h", field);
   repair(kPushPlan);
@@ -164,6 +164,18 @@ TEST_P(ValueRepairTest, OnlyAReplicatedStorePassesDeletedKeysOn) {
   EXPECT_EQ(repair(kBothPlan).repair.erased_at_b, GetParam() ? 1u : 0u);
   EXPECT_EQ(fields(b_, "h"), "1 2 3 4 5 6 ") << "only a site keeps the deletion of an element";
   expect_equal();
+}
+
+TEST_P(ValueRepairTest, ASparedSideGetsNewerValuesAndNoKeyThatItLacks) {
+  a_.set("both", "old");
+  b_.set("both", "new");
+  a_.set("of-a", "v");
+  b_.set("of-b", "v");
+  const RepairCounts counts =
+      repair({.pull = true, .push = true, .takes_absent_keys = {.a = false}}).repair;
+  EXPECT_EQ(counts.withheld_from_a, 1u);
+  EXPECT_FALSE(a_.values().contains("0/of-b"));
+  EXPECT_EQ(text(a_, "both") + text(b_, "of-a"), "newv");
 }
 
 TEST_P(ValueRepairTest, ACollectionThatWasBegunAgainLosesItsOldElements) {
@@ -185,7 +197,7 @@ TEST_P(ValueRepairTest, OnlyThePartsThatDifferTravel) {
   repair(kBothPlan);
   EXPECT_EQ(text(a_, "long").substr(5 * kPieceBytes, 4), "of b");
   EXPECT_EQ(text(b_, "long").substr(0, 4), "of a");
-  // In a replicated store every piece of the copy has another version.
+  // At a site every piece of the copy has another version.
   if (!GetParam()) {
     EXPECT_LT(b_.bytes_exchanged, 5 * kPieceBytes);
   }
