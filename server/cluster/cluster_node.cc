@@ -25,6 +25,11 @@ Status no_guarantee(std::string_view why) {
       ": what the request wrote or read is on this node, and may or may not be on its replicas");
 }
 
+void log_replication(shipping::Severity severity, const std::string& note) {
+  if (severity == shipping::Severity::kWarning) return logger().warn("replication: {}", note);
+  logger().info("replication: {}", note);
+}
+
 }  // namespace
 
 Result<StateStore::Stored> ClusterNode::identity(Engine& engine, Random& random) {
@@ -54,7 +59,7 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                    options.replication,
                    {.locate = [this](const NodeId& node) { return locate(node); },
                     .name = [this](const NodeId& node) { return node_name(*membership_, node); },
-                    .note = [](const std::string& note) { logger().info("replication: {}", note); },
+                    .note = log_replication,
                     .settled = [this] { on_settled(); },
                     .pumped = [this] { obey_membership(); },
                     .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); },
