@@ -25,8 +25,8 @@ Status no_guarantee(std::string_view why) {
       ": what the request wrote or read is on this node, and may or may not be on its replicas");
 }
 
-void log_replication(shipping::Severity severity, const std::string& note) {
-  if (severity == shipping::Severity::kWarning) return logger().warn("replication: {}", note);
+void log_replication(shipping::NoteLevel level, const std::string& note) {
+  if (level == shipping::NoteLevel::kWarning) return logger().warn("replication: {}", note);
   logger().info("replication: {}", note);
 }
 

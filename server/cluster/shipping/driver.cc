@@ -269,7 +269,7 @@ void Driver::carry_out(Primary::Ready ready, TimeMs now) {
     if (link.work.fingerprint) take_fingerprint(link.link);
     for (const std::string& note : link.work.notes) {
       if (std::exchange(last_notes_[link.node], note) != note)
-        events_.note(Severity::kInfo, fmt::format("replica {} {}", events_.name(link.node), note));
+        events_.note(NoteLevel::kInfo, fmt::format("replica {} {}", events_.name(link.node), note));
     }
   }
   for (const LinkId link : ready.close) close(link);
@@ -306,7 +306,7 @@ void Driver::carry_out(Replica::Ready ready, TimeMs now) {
   for (const Message& message : ready.send) upstream_.push(message);
   flush(now);
   if (ready.job) run(std::move(*ready.job));
-  for (const auto& [severity, note] : ready.notes) events_.note(severity, note);
+  for (const auto& [level, note] : ready.notes) events_.note(level, note);
   // Each of these may begin another role.
   const uint64_t role = role_;
   for (const Readability outcome : ready.reads) {
@@ -321,7 +321,7 @@ void Driver::carry_out(Replica::Ready ready, TimeMs now) {
 void Driver::promote(const LineageId& lineage) {
   const auto done = to_loop<Status>([this](const Status& promoted, TimeMs now) {
     if (!promoted.ok()) {
-      events_.note(Severity::kWarning,
+      events_.note(NoteLevel::kWarning,
                    fmt::format("this node can't become the primary yet: {}", promoted.message()));
     }
     primary_->promoted(promoted, now);

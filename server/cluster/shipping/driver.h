@@ -60,7 +60,7 @@ class Driver final : private LogListener {
     /// What the log of the node calls that node.
     std::function<std::string(const NodeId&)> name = [](const NodeId& id) { return id.hex(); };
     /// A line for the log of the node.
-    std::function<void(Severity, const std::string&)> note = [](Severity, const std::string&) {};
+    std::function<void(NoteLevel, const std::string&)> note = [](NoteLevel, const std::string&) {};
     /// The store is what lead() or follow() has asked for.
     std::function<void()> settled = [] {};
     /// A job has ended, or the log has grown: progress() and next_deadline() may be others.

@@ -29,12 +29,12 @@ void Replica::connected(TimeMs now) {
 
 void Replica::disconnected(TimeMs now) {
   if (state_ >= State::kConnecting)
-    fail("there is no connection to the primary", now, Severity::kInfo);
+    fail("there is no connection to the primary", now, NoteLevel::kInfo);
 }
 
-void Replica::fail(std::string reason, TimeMs now, Severity severity) {
+void Replica::fail(std::string reason, TimeMs now, NoteLevel level) {
   assert(state_ >= State::kConnecting);
-  note(severity, std::move(reason));
+  note(level, std::move(reason));
   ready_.disconnect = true;
   ready_.send.clear();
   state_ = State::kBackingOff;
@@ -46,10 +46,10 @@ void Replica::fail(std::string reason, TimeMs now, Severity severity) {
 }
 
 // A failure that repeats with each attempt is logged once.
-void Replica::note(Severity severity, std::string text) {
+void Replica::note(NoteLevel level, std::string text) {
   if (text == last_note_) return;
   last_note_ = text;
-  ready_.notes.emplace_back(severity, std::move(text));
+  ready_.notes.emplace_back(level, std::move(text));
 }
 
 void Replica::step(const Message& message, TimeMs now) {
@@ -89,17 +89,17 @@ void Replica::make_plan(TimeMs now) {
                                                .has_unusable_log = has_unusable_log_});
   switch (talk_.plan.action) {
     case FollowPlan::Action::kRefuseStalePrimary:
-      return fail("this replica knows a later term than its primary's", now, Severity::kInfo);
+      return fail("this replica knows a later term than its primary's", now, NoteLevel::kInfo);
     case FollowPlan::Action::kInstall:
-      note(Severity::kInfo,
+      note(NoteLevel::kInfo,
            fmt::format("this replica compares its data with the primary's, because {}",
                        describe(*talk_.plan.reason)));
       state_ = State::kAwaitingSnapshot;
       ready_.send.emplace_back(SnapshotRequest{});
       return;
     case FollowPlan::Action::kTruncate:
-      note(Severity::kInfo, fmt::format("this replica truncates its log from offset {} to {}",
-                                        log.end, *talk_.plan.common));
+      note(NoteLevel::kInfo, fmt::format("this replica truncates its log from offset {} to {}",
+                                         log.end, *talk_.plan.common));
       return set_tail_aside();
     case FollowPlan::Action::kGoOn:
       return enter(State::kSyncing, AppendJob{});
@@ -269,7 +269,7 @@ void Replica::checked(const Fingerprint& own, TimeMs now) {
         return fail(
             "the shard has become a site, so this replica needs the primary's expired and deleted "
             "keys",
-            now, Severity::kInfo);
+            now, NoteLevel::kInfo);
       }
       ready_.has_failed_check = true;
       return fail(
@@ -319,7 +319,7 @@ void Replica::finished(const JobOutcome& outcome, TimeMs now) {
 void Replica::job_failed(JobKind kind, const Status& status, TimeMs now) {
   if (kind == JobKind::kDemote) {
     retry_at_ = now + options_.retry_ms;
-    return note(Severity::kWarning,
+    return note(NoteLevel::kWarning,
                 fmt::format("this node can't become a replica yet: {}", status.message()));
   }
   if (blames_log(status)) has_unusable_log_ = true;
@@ -329,7 +329,7 @@ void Replica::job_failed(JobKind kind, const Status& status, TimeMs now) {
     // Each attempt at a damaged log would degrade the engine again, and so fail the install that replaces it.
     replay_.replayed(blames_log(status) ? kNever : now + options_.retry_ms);
     // The log is sound, so the acknowledgements stay true while the replay waits for the disk.
-    if (!blames_log(status) || !is_connected()) return note(Severity::kWarning, std::move(reason));
+    if (!blames_log(status) || !is_connected()) return note(NoteLevel::kWarning, std::move(reason));
   }
   fail(std::move(reason), now);
 }

@@ -86,7 +86,7 @@ struct JobOutcome {
 };
 
 /// Of a line for the log of the node.
-enum class Severity : uint8_t { kInfo, kWarning };
+enum class NoteLevel : uint8_t { kInfo, kWarning };
 
 class Replica {
  public:
@@ -116,7 +116,7 @@ class Replica {
     bool has_equal_rows = false;          // a check has found the primary's rows here
     bool has_other_rows = false;          // than the primary, as a check has found
     bool has_failed_check = false;        // ...and only a fault can explain that
-    std::vector<std::pair<Severity, std::string>> notes = {};  // for the log of the node
+    std::vector<std::pair<NoteLevel, std::string>> notes = {};  // for the log of the node
   };
 
   /// The references outlive this. `options` may change between calls. `promise` is stored. Without a primary it only
@@ -218,8 +218,8 @@ class Replica {
   void put_check_off(TimeMs now);
   void checked(const Fingerprint& own, TimeMs now);
 
-  void fail(std::string reason, TimeMs now, Severity severity = Severity::kWarning);
-  void note(Severity severity, std::string text);
+  void fail(std::string reason, TimeMs now, NoteLevel level = NoteLevel::kWarning);
+  void note(NoteLevel level, std::string text);
   bool is_connected() const { return state_ >= State::kAwaitingOffer; }
   bool may_replay() const;
 

@@ -70,7 +70,7 @@ void SimShard::start(size_t index) {
   events.name = [this](const NodeId& node) {
     return std::to_string(std::ranges::find(members_, node, &Member::id) - members_.begin());
   };
-  events.note = [this, index](Severity, const std::string& note) {
+  events.note = [this, index](NoteLevel, const std::string& note) {
     notes_.push_back(fmt::format("{} ms, member {}: {}", network_.now(), index, note));
     if (std::getenv("SYNTROPY_TRACE") != nullptr) std::puts(notes_.back().c_str());
   };

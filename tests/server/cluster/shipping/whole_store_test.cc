@@ -30,7 +30,7 @@ class WholeStore : public ::testing::Test {
     events.locate = [this](const NodeId& id) {
       return Peer{id, {id == first_.id ? first_.host : second_.host, SimProcess::kPort}};
     };
-    events.note = [this](Severity, const std::string& note) { notes_ += note + "\n"; };
+    events.note = [this](NoteLevel, const std::string& note) { notes_ += note + "\n"; };
     node.process.emplace(
         network_, node.data.engine(), pace_,
         SimProcess::Setup{
