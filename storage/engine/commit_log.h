@@ -224,7 +224,11 @@ class CommitLog {
   virtual Status begin_install() = 0;
   /// The records are now those of a log with that history, at `offset`, where a segment of it begins. Durable
   /// when it returns. All offsets are `offset` then. After an error, state() says whether the install has ended.
-  virtual Status finish_install(const History& history, uint64_t offset) = 0;
+  /// The log counts as committed only up to `committed`, if that is lower, also after a restart.
+  virtual Status finish_install(const History& history, uint64_t offset, uint64_t committed) = 0;
+  Status finish_install(const History& history, uint64_t offset) {
+    return finish_install(history, offset, offset);
+  }
 };
 
 }  // namespace syntropy

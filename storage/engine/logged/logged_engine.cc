@@ -92,7 +92,7 @@ Status LoggedEngine::start() {
 }
 
 Status LoggedEngine::start_alone() {
-  Status done = is_installing_ ? end_install({}, log_.end()) : replay_up_to(log_.end());
+  Status done = is_installing_ ? end_install({}, log_.end(), log_.end()) : replay_up_to(log_.end());
   replayer_.release();
   const uint64_t file = log_.next_file();
   SeededRandom of_log(log_.end() ^ file << 40);
@@ -588,7 +588,8 @@ Status LoggedEngine::lead(const LineageId& id) {
   const std::lock_guard work(work_mutex_);
   Status done = check_open();
   if (done.ok()) done = sync();
-  if (done.ok()) done = is_installing_ ? end_install({}, log_.end()) : replay_up_to(log_.end());
+  if (done.ok())
+    done = is_installing_ ? end_install({}, log_.end(), log_.end()) : replay_up_to(log_.end());
   if (!done.ok()) return done;
   const std::lock_guard segment(segment_mutex_);
   // The file comes first, so that a failure leaves the role as it is.
@@ -740,7 +741,7 @@ Status LoggedEngine::begin_install() {
     replayer_.release();
     append_check_.reset(std::nullopt);
     // The store may have acknowledged all of its log, so it keeps that position for its votes.
-    log_.start_over(position().history, log_.end());
+    log_.start_over(position().history, log_.end(), log_.end());
     LogCheckpoint installing = checkpoint_without_log();
     installing.is_installing = true;
     // The checkpoint says so first, because the tables are about to get what may not be committed.
@@ -752,14 +753,14 @@ Status LoggedEngine::begin_install() {
   return done;
 }
 
-Status LoggedEngine::finish_install(const History& history, uint64_t offset) {
+Status LoggedEngine::finish_install(const History& history, uint64_t offset, uint64_t committed) {
   const std::lock_guard work(work_mutex_);
   if (!is_installing_) return Status::unavailable("the store is installing no snapshot");
   const Status may = check_open();
-  return may.ok() ? end_install(history, offset) : may;
+  return may.ok() ? end_install(history, offset, committed) : may;
 }
 
-Status LoggedEngine::end_install(const History& history, uint64_t offset) {
+Status LoggedEngine::end_install(const History& history, uint64_t offset, uint64_t committed) {
   Status done = health();
   if (done.ok()) done = degrade(write_back_frozen());
   if (done.ok()) done = degrade(tables_->sync());
@@ -767,8 +768,10 @@ Status LoggedEngine::end_install(const History& history, uint64_t offset) {
   const std::scoped_lock lock(segment_mutex_, write_mutex_);
   // The mark may name an offset that the new log has yet to reach.
   log_.save_mark(0);
-  log_.start_over(history, offset);
-  done = degrade(checkpointer_.store(checkpoint_without_log()));
+  log_.start_over(history, offset, std::min(committed, offset));
+  LogCheckpoint installed = checkpoint_without_log();
+  installed.uncommitted_bytes = offset - log_.committed();
+  done = degrade(checkpointer_.store(std::move(installed)));
   active_.set_applied(offset);
   is_installing_ = false;
   return done;

@@ -171,7 +171,7 @@ class LoggedEngine final : public Engine, private CommitLog {
   Status apply_uncommitted() override;
   Status truncate(uint64_t offset) override;
   Status begin_install() override;
-  Status finish_install(const History& history, uint64_t offset) override;
+  Status finish_install(const History& history, uint64_t offset, uint64_t committed) override;
 
   bool has_frozen() const { return checkpointer_.segments() != 0; }
   bool is_write_back_due() const { return writer_.fill() >= WritePacer::kFreezeFill; }
@@ -193,7 +193,7 @@ class LoggedEngine final : public Engine, private CommitLog {
 
   // Under work_mutex_.
   Status replay_up_to(uint64_t limit);
-  Status end_install(const History& history, uint64_t offset);
+  Status end_install(const History& history, uint64_t offset, uint64_t committed);
   bool may_step() const { return checkpointer_.has_work() && !awaits_listener_; }
   Status step_if_due();
   Status step_write_back();

@@ -252,6 +252,7 @@ std::string encode_checkpoint(const LogCheckpoint& checkpoint) {
   put_fixed64_le(&bytes, checkpoint.last_file);
   put_fixed64_le(&bytes, checkpoint.offset);
   put_fixed64_le(&bytes, checkpoint.begun_offset);
+  put_fixed64_le(&bytes, checkpoint.uncommitted_bytes);
   bytes.push_back(checkpoint.is_installing ? 1 : 0);
   encode_history(checkpoint.history, &bytes);
   return bytes;
@@ -265,12 +266,14 @@ std::optional<LogCheckpoint> decode_checkpoint(std::string_view bytes) {
   reader.read_fixed64_le(&checkpoint.last_file);
   reader.read_fixed64_le(&checkpoint.offset);
   reader.read_fixed64_le(&checkpoint.begun_offset);
+  reader.read_fixed64_le(&checkpoint.uncommitted_bytes);
   if (!reader.read_u8(&is_installing) || is_installing > 1) return std::nullopt;
   checkpoint.is_installing = is_installing != 0;
   Result<History> history = decode_history(reader.rest());
   const bool is_ordered = checkpoint.first_file != 0 &&
                           checkpoint.first_file - 1 <= checkpoint.last_file &&
-                          checkpoint.offset <= checkpoint.begun_offset;
+                          checkpoint.offset <= checkpoint.begun_offset &&
+                          checkpoint.uncommitted_bytes <= checkpoint.offset;
   if (!history.ok() || !is_ordered) return std::nullopt;
   checkpoint.history = *std::move(history);
   return checkpoint;

@@ -35,7 +35,8 @@
 // Each segment is a file. Files are numbered from 1 on, by each store for itself. The tables say where their
 // replay begins, in the meta record `checkpoint`:
 //
-//   checkpoint := first_file:u64 last_file:u64 offset:u64 begun_offset:u64 is_installing:u8 history
+//   checkpoint := first_file:u64 last_file:u64 offset:u64 begun_offset:u64 uncommitted_bytes:u64
+//                 is_installing:u8 history
 //
 // The meta record `damaged-logs` counts the starts that have dropped synced commits, as a u64. A file
 // beside the segments says how far the log was synced and committed; `check` is XXH3-64 of both numbers:
@@ -174,8 +175,9 @@ struct LogCheckpoint {
   uint64_t last_file = 0;     // the files from the first up to this one exist; later ones may
   uint64_t offset = 0;        // the tables hold the outcome of all commits up to here...
   uint64_t begun_offset = 0;  // ...and maybe a part of the outcome of those up to here
-  bool is_installing = false;  // LogState::is_installing
-  History history = {};        // of the log up to `offset`
+  uint64_t uncommitted_bytes = 0;  // before `offset`; only a snapshot leaves any
+  bool is_installing = false;      // LogState::is_installing
+  History history = {};            // of the log up to `offset`
 };
 
 std::string checkpoint_record_key();

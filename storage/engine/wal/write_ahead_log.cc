@@ -12,7 +12,7 @@ namespace syntropy {
 Result<LogSurvey> WriteAheadLog::load(const LogCheckpoint& checkpoint) {
   index_.reset(checkpoint.history, checkpoint.offset);
   next_file_ = first_loaded_file_ = checkpoint.first_file;
-  uint64_t committed = checkpoint.offset;
+  uint64_t committed = checkpoint.offset - checkpoint.uncommitted_bytes;
   uint64_t kept_end = checkpoint.offset;
   const auto note_commit = [&](LogPlace place, const LogCommit& commit) {
     const CommitHeader& header = commit.header;
@@ -423,7 +423,8 @@ Status WriteAheadLog::truncate(uint64_t offset) {
   return done;
 }
 
-void WriteAheadLog::start_over(History history, uint64_t offset) {
+void WriteAheadLog::start_over(History history, uint64_t offset, uint64_t committed) {
+  assert(committed <= offset);
   const std::lock_guard no_sync(sync_mutex_);
   newest_.reset();
   spare_.reset();
@@ -433,7 +434,8 @@ void WriteAheadLog::start_over(History history, uint64_t offset) {
   const std::lock_guard lock(mutex_);
   unsynced_.clear();
   before_newest_ = 0;
-  end_ = synced_ = committed_ = offset;
+  end_ = synced_ = offset;
+  committed_ = committed;
 }
 
 void WriteAheadLog::close() {

@@ -101,7 +101,7 @@ class WriteAheadLog {
   Status truncate(uint64_t offset);
   /// Forgets all segments. The log goes on at `offset`, in a file that is not next to the old ones, so that no
   /// start takes those for its past. They stay until remove_obsolete().
-  void start_over(History history, uint64_t offset);
+  void start_over(History history, uint64_t offset, uint64_t committed);
   /// Stores how far the log is synced and committed, durably. With `offset`: not beyond that.
   void save_mark(uint64_t offset = UINT64_MAX);
   /// After a store that is alone has written all back: leaves only the segments that are kept.
