@@ -146,8 +146,9 @@ void FeedClients::read_short_feed() {
 std::string FeedClients::unrest(SimNode& primary) {
   if (!primary.keyspace().feeds().has_feeds()) return {};
   // The checks drain keys too, and the replicas would lack those entries.
+  const uint64_t end = primary.log_end();
   const Result<uint64_t> drained = expire_due(primary.keyspace(), primary.clock().wall_ms(), 1);
-  if (!drained.ok() || *drained != 0) return primary.name() + " has expiries to report";
+  if (!drained.ok() || primary.log_end() != end) return primary.name() + " has expiries to report";
   // The short feed's group has no reader any more, and would keep the shard from giving its last slots away.
   if (!check_feeds_are_read(primary.keyspace()).ok()) {
     (void)primary.write(kSpoolGeneration,

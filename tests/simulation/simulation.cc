@@ -191,7 +191,8 @@ void Simulation::note_log(SimNode& node, Role* role) {
   const LogPoint end = std::exchange(role->log_end, {position.lineage(), position.offset});
   const bool has_same_begin = std::exchange(role->log_begin, state.begin) == state.begin;
   if (state.is_installing || node.is_witness()) return;
-  if (end.offset != 0 && has_same_begin && !position.contains(end))
+  // A new replica gives up a log of its own too, but keeps no part of that lineage.
+  if (has_same_begin && position.contains({end.lineage, 0}) && !position.contains(end))
     world_.reach(RareState::kTruncation);
   if (role->lagged_at != 0 && state.begin <= role->lagged_at && role->lagged_at < state.end)
     world_.reach(RareState::kCatchUpFromDisk);
