@@ -124,8 +124,10 @@ void Simulation::look_at_readers(SimNode& node) {
   // A start may find another disk. A snapshot replaces the log, and so does the way into another shard.
   if (std::exchange(role.began, node.began()) != node.began()) role.readable = {};
   const NodeId shard = node.membership().shard();
-  const bool is_same_log = std::exchange(role.shard, shard) == shard && !state.is_installing &&
+  const bool is_same_log = role.shard == shard && !state.is_installing &&
                            state.begin == role.log_begin && state.begin < role.readable.offset;
+  // Until the node has settled, its store may still have the log of its former shard.
+  if (node.cluster().settled()) role.shard = shard;
   const SlotRanges& slots = node.membership().group().slots().served;
   if (is_same_log && !position.contains(role.readable) && !slots.empty()) {
     world_.fail_unless_rolled_back({slots.ranges().front().first, 0, world_.now()},
