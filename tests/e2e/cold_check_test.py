@@ -5,7 +5,7 @@ import os
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
-from harness.table_files import await_compactions, damage_largest_table
+from harness.table_files import damage_largest_table, write_back
 
 KEYS = 5000
 
@@ -27,8 +27,6 @@ class ColdCheck(E2ETest):
     def damage(self, server):
         """Returns the file, which nothing has read since."""
         client = self.connect(server)
-        client.text("SAVE")  # a write-back
-        await_compactions(server)
         damaged = damage_largest_table(server, part=3)
         self.assertEqual(figure(client, "cold_check_rows_read"), 0)
         self.assertNotIn(os.path.basename(damaged), server.log_tail())
@@ -37,6 +35,7 @@ class ColdCheck(E2ETest):
     def test_each_member_finds_and_mends_a_block_that_nobody_reads(self):
         primary, replica = Cluster(self, 2, 20_000).create(1).nodes
         self.assertEqual(self.fill(primary.server).integer("WAIT", 1, 20_000), 1)
+        write_back(primary.server, replica.server)
         for node in (replica, primary):
             damaged = self.damage(node.server)
             client = self.connect(node.server)
@@ -53,6 +52,7 @@ class ColdCheck(E2ETest):
     def test_a_single_node_reports_the_damage(self):
         server = self.start_server()
         client = self.fill(server)
+        write_back(server)
         damaged = self.damage(server)
         client.text("CONFIG", "SET", "cold-check-interval", 1)
         server.await_log(os.path.basename(damaged))

@@ -9,7 +9,7 @@ from harness.cli import CLI, cli, node as address
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.replica_set import ReplicaSet
 from harness.sites import Site, await_links, await_writes
-from harness.table_files import await_compactions, damage_largest_table
+from harness.table_files import damage_largest_table, write_back
 from harness.waiting import WaitingCase
 
 FIELDS = [word for number in range(50) for word in (f"f{number}", os.urandom(50).hex())]
@@ -68,9 +68,8 @@ class Shard(E2ETest):
         for key in keys:
             self.primary.text("HSET", key, *FIELDS)
         self.wait_equal()
+        write_back(self.primary.server, self.replica.server)
         self.replica.disconnect()
-        self.replica.server.restart()  # its rows are in a table file then, and its trees are saved
-        await_compactions(self.replica.server)
         self.replica.server.stop()
         damaged = damage_largest_table(self.replica.server)
         for key in keys:

@@ -37,6 +37,24 @@ def await_compactions(server):
         wait_until(is_settled, SETTLE_TIMEOUT_S, "the table files have settled")
 
 
+def write_back(primary, *replicas):
+    """Puts all that these servers have into their table files. Only the primary can end a segment
+    of the log, so neither SAVE at a replica nor its restart does that."""
+    def offset(server):
+        with Connection(server.port) as connection:
+            info = connection.text("INFO", "replication")
+        return int(info.split("master_repl_offset:")[1].split()[0])
+
+    with Connection(primary.port) as connection:
+        connection.text("SAVE")
+    end = offset(primary)
+    for replica in replicas:
+        wait_until(lambda replica=replica: offset(replica) >= end, SETTLE_TIMEOUT_S,
+                   "the replica has the next segment")
+    for server in (primary, *replicas):
+        await_compactions(server)
+
+
 def outrun_the_log(primary, key):
     """For a primary with a small repl-backlog-size: it then lacks the log that an absent replica
     needs. The log goes by whole segments, once they are written back. `key` is absent afterwards.
