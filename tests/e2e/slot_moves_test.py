@@ -233,6 +233,8 @@ class SlotMoves(CompareCase):
         self.assertIn("CLUSTERDOWN", error(source.call("GET", key)))
         source.text("CLUSTER", "ADDSLOTS", slot)
         self.assertEqual(source.text("GET", key), "0")
+        wait_until(lambda: len({at.nodes()[source.id()]["epoch"] for at in (source, target)}) == 1,
+                   SETTLE_TIMEOUT_S, "the target has heard that the slot is back")
         for node in (target, source):
             node.text("CLUSTER", "DELSLOTS", slot)
         target.text("CLUSTER", "ADDSLOTS", slot)
