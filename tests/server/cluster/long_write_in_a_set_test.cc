@@ -248,17 +248,18 @@ TEST_F(LongWriteInASet, PrimaryThatReturnsWithUncommittedStepsGetsTheSpoolBack) 
   expect_members(0, kMembers);
 }
 
-TEST_F(LongWriteInASet, StepsWaitForTheSlowestReplicaUntilItStalls) {
+// A replica that falls behind reads on from the log on disk.
+TEST_F(LongWriteInASet, StepsWaitForAMajorityAndNotForAReplicaThatStalls) {
   spool();
   await_sync(2);
   run(100);
   node(2).stop();
   finish(0);
-  run(500);
-  ASSERT_TRUE(is_synced_member(1, 0));
   const SpoolApplier applier(node(0).keyspace());
   EXPECT_TRUE(applier.is_ahead_of_replicas());
-  EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 1000));
+  EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 500));
+  node(2).resume();
+  expect_members(0, kMembers);
 }
 
 // --- a long record ---------------------------------------------------------------------------------
