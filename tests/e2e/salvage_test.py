@@ -12,7 +12,8 @@ from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, node as address
 from harness.cluster import SETTLE_TIMEOUT_S, SLOTS, Cluster
 from harness.quick import heavy
-from harness.table_files import await_compactions, damage_largest_table, outrun_the_log, tables
+from harness.table_files import (await_compactions, damage_largest_table, outrun_the_log, tables,
+                                 write_back)
 
 KEYS = 8000
 BATCH = 500
@@ -25,6 +26,12 @@ def contents(path):
 
 def key(number):
     return f"{{t}}k{number}"
+
+
+def segments_with(server, text):
+    """The files of its write-ahead log that hold that text."""
+    paths = glob.glob(os.path.join(server.directory, "changes-*.log"))
+    return [path for path in paths if text.encode() in contents(path)]
 
 
 def send_all(node, commands):
@@ -63,8 +70,11 @@ class SalvageCase(E2ETest):
         print(report, flush=True)
         return report
 
-    def lose_and_salvage(self, server):
+    def lose_and_salvage(self, server, keeps_log=False):
+        """A member keeps the log of rows that are in its tables, until it has too much of it."""
         lost = self.lose_largest_table(server)
+        for path in [] if keeps_log else segments_with(server, "value"):
+            os.remove(path)
         self.assert_start_names(server, lost, f"syntropy salvage {server.directory}")
         code, report, error = cli("salvage", server.directory)
         self.assertEqual(code, 2, report)
@@ -144,29 +154,21 @@ class NodeAlone(SalvageCase):
 
 
 class NodeOfACluster(SalvageCase):
-    """The replica's rows lie in two table files, the records of the cluster in a third one: of the later
-    rows, which are lost, the earlier file has older versions."""
+    """The replica's rows lie in two table files: of the later rows, which are lost, the earlier
+    file has older versions."""
 
     def setUp(self):
         self.cluster = Cluster(self, 2, options=["--anti-entropy-interval", "1"]).create(1)
         self.primary, self.replica = self.cluster.nodes
-        self.restart_replica()
         self.write(range(KEYS // 4), "an older value")
         self.wait_copied(KEYS // 4)
-        self.restart_replica()
+        write_back(self.primary.server, self.replica.server)
         self.write(range(KEYS // 8, KEYS), "value" + "x" * 100)
         self.primary.text("DEL", *(key(number) for number in range(0, KEYS // 4, 2)))
         self.expected = KEYS - KEYS // 8
         self.wait_copied(self.expected)
-        self.restart_replica()
+        write_back(self.primary.server, self.replica.server)
         self.replica.kill()
-
-    def restart_replica(self):
-        """What was in its log is in a table file then."""
-        self.replica.kill()
-        self.replica.start()
-        wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows")
-        await_compactions(self.replica.server)
 
     def write(self, numbers, value):
         self.fill(self.primary.text, map(key, numbers), value)
@@ -187,6 +189,12 @@ class NodeOfACluster(SalvageCase):
         # A write-back during the later writes leaves some of them in a file that is not lost.
         left = int(re.search(r"db0 +([\d,]+) keys", report)[1].replace(",", ""))
         self.assertTrue(0 < left < self.expected, report)
+        self.replica.start()
+        self.wait_equal()
+
+    def test_rows_come_back_from_the_log_that_is_kept(self):
+        report = self.lose_and_salvage(self.replica.server, keeps_log=True)
+        self.assertIn(f"{self.expected:,} keys", report)
         self.replica.start()
         self.wait_equal()
 
@@ -215,10 +223,7 @@ class RunningNodeOfACluster(SalvageCase):
         send_all(self.cluster[0], (("SET", f"k{number}", f"value of {number} {'x' * 100}")
                                    for number in range(KEYS)))
         wait_until(lambda: self.cluster.nodes[1].keys() == KEYS, SETTLE_TIMEOUT_S, "the replica has all keys")
-        # Its rows are in a table file then. It also saves its trees, without which it can't mend.
-        self.node.server.shut_down()
-        self.node.start()
-        await_compactions(self.node.server)
+        write_back(*(node.server for node in self.cluster.nodes))
         self.node.kill()
         self.damaged = damage_largest_table(self.node.server)
 
@@ -251,9 +256,6 @@ class RunningNodeOfACluster(SalvageCase):
     def test_both(self):
         """Each has what the other one has lost."""
         self.begin(0)
-        self.other.server.shut_down()
-        self.other.start()
-        await_compactions(self.other.server)
         self.other.kill()
         damaged = damage_largest_table(self.other.server, part=4)
         self.other.start()
@@ -295,18 +297,13 @@ class LogOfAClusterNode(SalvageCase):
         options = ["--anti-entropy-interval", "1"]
         self.cluster = Cluster(self, 2, node_timeout_ms=1000, options=options).create(1)
         self.node = self.cluster.nodes[index]
-        self.node.server.shut_down()  # its id and its role are in a table file then
-        self.node.start()
-        self.cluster.wait_ok()
-        # The state is ok a moment before a restarted primary has taken up its log.
-        wait_until(lambda: self.cluster[0].call("EXISTS", key(0))[0] != "-", SETTLE_TIMEOUT_S,
-                   "the primary serves")
+        # The table files then name the segment that follows, so a start misses it.
+        write_back(*(node.server for node in self.cluster.nodes))
         for begin in range(0, KEYS, BATCH):
             self.fill(self.cluster[0].text, map(key, range(begin, begin + BATCH)), "value")
             self.assertEqual(int(self.cluster[0].text("WAIT", 1, 25000)), 1)
         self.node.kill()
-        segments = glob.glob(os.path.join(self.node.server.directory, "changes-*.log"))
-        return next(path for path in segments if key(KEYS // 2).encode() in contents(path))
+        return segments_with(self.node.server, key(KEYS // 2))[0]
 
     def damage(self, path):
         place = contents(path).index(key(KEYS // 2).encode())
@@ -350,10 +347,7 @@ class PrimaryOfACluster(SalvageCase):
         send_all(self.primary, (("SET", name, f"value of {name} {'x' * 100}") for name in names))
         self.keys = len(names)
         self.wait_all_keys(self.replica)
-        # A restart would write the rows to a table file too. But the witness may then hear of the
-        # primary's new term before the replica does, and would not vote for the replica.
-        self.primary.text("SAVE")
-        await_compactions(self.primary.server)
+        write_back(self.primary.server)
 
     def wait_all_keys(self, *nodes):
         for node in nodes:
@@ -361,7 +355,7 @@ class PrimaryOfACluster(SalvageCase):
 
     def salvage_primary(self):
         self.primary.kill()
-        self.lose_and_salvage(self.primary.server)
+        self.assertIn("none are left", self.lose_and_salvage(self.primary.server))
 
     def test_is_replaced_by_its_replica_and_mended_from_it(self):
         self.begin(node_timeout_ms=10_000)  # it is back before it would be FAIL
