@@ -33,6 +33,11 @@ def syncs(node):
     return int(stats["sync_full"]), int(stats["sync_partial_ok"])
 
 
+def processor_s(node):
+    used = node.fields("INFO", "cpu")
+    return float(used["used_cpu_user"]) + float(used["used_cpu_sys"])
+
+
 class OneLog(E2ETest):
     def form(self, *options):
         self.members = self.new_set(*options).start()
@@ -121,23 +126,22 @@ class OneLog(E2ETest):
         self.assertEqual(self.members.primary().keys(), KEYS + 100 * MEGABYTES + 1)
 
     @heavy
-    def test_a_long_script_takes_little_longer_than_on_a_single_node(self):
-        def run_script(client):
-            """Other writes wait until the script's commit has its majority."""
-            began = time.monotonic()
-            script = "for i = 1, ARGV[1] do redis.call('ZADD', KEYS[1], i, i) end return 1"
-            client.text("EVAL", script, 1, "board", ELEMENTS)
-            client.text("SET", "other", 1)
-            return time.monotonic() - began
-
-        options = ("--busy-reply-threshold", 300_000)
-        alone_s = run_script(self.connect(self.start_server(*options), timeout_s=300))
-        self.form(*options)
-        before = syncs(self.primary)
-        in_set_s = run_script(self.client)
-        print(f"{ELEMENTS} elements: {alone_s:.2f} s alone, {in_set_s:.2f} s in a set", flush=True)
-        self.assertLess(in_set_s, 2 * alone_s + 2)
-        self.assertEqual(syncs(self.primary), before)
+    def test_a_long_script_costs_a_replica_far_less_than_its_primary(self):
+        """Other writes wait until a replica has the script's commit. This compares processor time,
+        because the time on the clock follows the load of the machine."""
+        self.form("--busy-reply-threshold", 300_000)
+        nodes = (self.primary, self.first, self.second)
+        before_s, before_syncs = list(map(processor_s, nodes)), syncs(self.primary)
+        began = time.monotonic()
+        script = "for i = 1, ARGV[1] do redis.call('ZADD', KEYS[1], i, i) end return 1"
+        self.client.text("EVAL", script, 1, "board", ELEMENTS)
+        took_s = time.monotonic() - began
+        self.assertEqual(self.client.integer("WAIT", 2, 0), 2)
+        primary_s, *replicas_s = (processor_s(node) - s for node, s in zip(nodes, before_s))
+        print(f"{ELEMENTS} elements: no write for {took_s:.2f} s; processor time {primary_s:.2f} s "
+              f"at the primary, {max(replicas_s):.2f} s at a replica", flush=True)
+        self.assertLess(max(replicas_s), primary_s * 2 / 3)
+        self.assertEqual(syncs(self.primary), before_syncs)
 
 
 if __name__ == "__main__":
