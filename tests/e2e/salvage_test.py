@@ -297,6 +297,7 @@ class LogOfAClusterNode(SalvageCase):
         options = ["--anti-entropy-interval", "1"]
         self.cluster = Cluster(self, 2, node_timeout_ms=1000, options=options).create(1)
         self.node = self.cluster.nodes[index]
+        self.cluster[0].text("SET", key(0), "older")
         # The table files then name the segment that follows, so a start misses it.
         write_back(*(node.server for node in self.cluster.nodes))
         for begin in range(0, KEYS, BATCH):
