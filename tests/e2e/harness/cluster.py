@@ -99,7 +99,13 @@ class Node:
         wait_until(self.is_primary, SETTLE_TIMEOUT_S, f"port {self.port} has taken over")
 
     def keys(self):
-        return int(self.text("DBSIZE"))
+        """None while the node installs a snapshot."""
+        kind, content = self.call("DBSIZE")
+        if kind != "-":
+            return int(content)
+        if content.startswith(b"LOADING"):
+            return None
+        raise ServerFailure(f"port {self.port}: DBSIZE answered {content}")
 
     def kill(self):
         self.disconnect()
