@@ -12,10 +12,10 @@ using Action = FollowPlan::Action;
 Lineage lineage_in(Term term, uint64_t start) { return {make_lineage({}, term, false), start}; }
 
 // Term 3 has begun at 1000, and the log is kept from 500 on.
-LogOffer usual_offer() { return {{{lineage_in(1, 0), lineage_in(3, 1000)}, 1400, {}}, 500}; }
+LogOffer usual_offer() { return {{{lineage_in(1, 0), lineage_in(3, 1000)}, 1400}, 500}; }
 
 ReplicaStanding standing_at(History history, uint64_t end) {
-  return {.position = {std::move(history), end, {}}, .state = {.end = end}, .promised = 3};
+  return {.position = {std::move(history), end}, .state = {.end = end}, .promised = 3};
 }
 
 TEST(FollowPlan, APrefixGoesOn) {
