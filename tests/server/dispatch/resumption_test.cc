@@ -162,7 +162,7 @@ TEST_F(ResumptionTest, APopThatOvertakesEarlierRepliesIsNotRepeated) {
 }
 
 TEST_F(ResumptionTest, AMarkWaitsForItsMajorityAndStopsAtAnUnreportedCommit) {
-  const LogPosition log{{{former_.lineage, 0}, {next_.lineage, 10}}, 30, std::nullopt};
+  const LogPosition log{{{former_.lineage, 0}, {next_.lineage, 10}}, 30};
   Marker marker;
   ClusterGate gate;
   EXPECT_FALSE(marker.mark(log, gate));
