@@ -253,7 +253,8 @@ class LifeOfACluster(MachinesCase):
         late.kill()
         machines.settle()
         with redis.Redis(first.host, PORT) as client:
-            client.delete(*client.keys("key:0000*"))
+            for name in client.keys("key:0000*"):
+                client.delete(name)
             late.start()
             machines.settle()
             self.assertEqual((client.dbsize(), client.keys("key:0000*")), (1000, []))

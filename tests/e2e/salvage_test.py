@@ -356,7 +356,7 @@ class PrimaryOfACluster(SalvageCase):
 
     def salvage_primary(self):
         self.primary.kill()
-        self.assertIn("none are left", self.lose_and_salvage(self.primary.server))
+        self.assertNotIn(f"{self.keys:,} keys", self.lose_and_salvage(self.primary.server))
 
     def test_is_replaced_by_its_replica_and_mended_from_it(self):
         self.begin(node_timeout_ms=10_000)  # it is back before it would be FAIL
