@@ -109,6 +109,12 @@ void Operator::forget_former_ids() {
              (shard.config.contains(id) || shard.config.contains(witness_id(id, shard_id)));
     });
     if (is_needed || !node.membership().member(id)) continue;
+    // Whoever has not heard of that node's successor is told that its slots have no owner.
+    for (const auto& other : world_.nodes()) {
+      if (other->up() && node.membership().slots().owns_slots(id) &&
+          other->membership().slots().owns_slots(id))
+        world_.observer().left(*other);
+    }
     if (!node.membership().forget(id, node.now()).ok()) continue;
     world_.trace(node.name() + " forgets the former id " + id.hex().substr(0, 8));
     node.cluster().obey_membership();
