@@ -382,6 +382,16 @@ TreeSlots RowTrees::slots_to_read() {
 }
 
 Status RowTrees::make_ready() {
+  if (!options_.background) {
+    // No thread waits as may_still_lose_dead_rows() does. So a write-back that is half done has to end here.
+    const std::scoped_lock one(read_mutex_);
+    const bool covers = keyspace_.covers_dead_rows();
+    if (covers && !dead_rows_at_upkeep_ && is_rewriting_tables(keyspace_.engine())) {
+      if (Status flushed = keyspace_.engine().flush(); !flushed.ok()) return flushed;
+      keyspace_.forget_cached_rows();
+    }
+    dead_rows_at_upkeep_ = covers;
+  }
   while (true) {
     {
       const std::lock_guard lock(tree_mutex_);
