@@ -323,8 +323,13 @@ Status SiteService::link(SiteList list, const std::function<Status(const SiteLis
     return Status::invalid_argument("other sites must reach the founder: set 'site-port'");
   Status done;
   // A long command that is under way must not go on without tombstones. Members are linked while they serve.
-  if (store_ == &lone_store_ && !server_.keyspace.covers_dead_rows())
-    done = host_.run_exclusively([&] { return server_.keyspace.become_site(); });
+  if (store_ == &lone_store_ && !server_.keyspace.covers_dead_rows()) {
+    done = host_.run_exclusively([&keyspace = server_.keyspace] {
+      // A write-back that is under way may have dropped dead rows that readers, and so the trees, still see.
+      const Status flushed = keyspace.engine().flush();
+      return flushed.ok() ? keyspace.become_site() : flushed;
+    });
+  }
   if (done.ok()) done = store(list);
   if (done.ok()) done = start_links(std::move(*bus), list);
   return done.ok() ? await_copies(store_.load()->home()) : done;

@@ -13,6 +13,7 @@
 #include "storage/merge/row_purger.h"
 #include "storage/merge/sites/edge_scope.h"
 #include "storage/merge/sites/site_rows.h"
+#include "storage/merge/sites/unswept_parts.h"
 #include "storage/row/life.h"
 #include "storage/types/sites/offline_work.h"
 #include "storage/upkeep/discard.h"
@@ -141,7 +142,8 @@ Status SiteStore::check_join(const SiteList& list, bool keeps_keys) const {
 
 // Before the list is written, so that no deletion of a linked store lacks its tombstone.
 Status SiteStore::keep_dead_rows() {
-  return keyspace_.covers_dead_rows() ? Status() : keyspace_.become_site();
+  const Status kept = keyspace_.covers_dead_rows() ? Status() : keyspace_.become_site();
+  return kept.ok() ? remove_unswept_parts(keyspace_) : kept;
 }
 
 Status SiteStore::create(const SiteList& list) {

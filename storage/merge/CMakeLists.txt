@@ -19,6 +19,7 @@ syntropy_library(
           sites/late_writes.cc
           sites/site_merger.cc
           sites/site_rows.cc
+          sites/unswept_parts.cc
   LINK syntropy_keyspace
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_merge 20)

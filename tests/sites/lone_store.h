@@ -22,12 +22,12 @@ namespace syntropy::testing {
 
 // A standalone store that has all slots.
 struct LoneStore {
-  LoneStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
+  LoneStore(Clock& time, WriterId writer, size_t max_row_elements = 100, bool is_site = true)
       : clock(time), random(writer) {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = writer;
-    options.is_site = true;
+    options.is_site = is_site;
     options.part_limits.elements = max_row_elements;
     options.log.min_patch_saving = 1;
     keyspace = std::move(*Keyspace::open(engine, clock, purge, options));

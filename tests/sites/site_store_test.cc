@@ -15,6 +15,7 @@
 #include "storage/row/sites/history_format.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/hash.h"
 #include "storage/types/streams/stream.h"
 #include "storage/upkeep/part_sweeper.h"
 #include "tests/sites/lone_store.h"
@@ -365,6 +366,23 @@ TEST_F(SiteStoreTest, ADeletionFromBeforeTheJoinDeletesNoKeyOfTheGroup) {
   ASSERT_TRUE(SiteStore(*eu_.keyspace, shard).drop_deletions_of_unloaded_slots().ok());
   ASSERT_TRUE(eu_.merge(us_.rows()).ok());
   EXPECT_EQ(eu_.rows(), us_.rows());
+}
+
+TEST_F(SiteStoreTest, AValueThatWasDeletedBeforeTheGroupBeganLeavesNoPartsForOtherSites) {
+  LoneStore founder(clock_, 5, /*max_row_elements=*/1, /*is_site=*/false);
+  founder.purge.set_mode(PurgePolicy::Mode::kImmediate);
+  const std::string content(PartLimits().wide_bytes, 'v');
+  for (const char* const name : {"a", "b", "c"}) {
+    founder.run([&](Tick& tick) {
+      const std::string_view pair[] = {name, content};
+      set_fields(tick, 0, "key", pair);
+    });
+  }
+  founder.run([](Tick& tick) { tick.erase(0, "key"); });
+  ASSERT_TRUE(founder.engine.compact({}, {}).ok());
+  ASSERT_EQ(founder.rows().size(), 3U) << "the tombstone is gone, and the parts are not swept yet";
+  founder.link();
+  EXPECT_TRUE(founder.rows().empty());
 }
 
 TEST_F(SiteStoreTest, MarksThatAMoveHandsOverCount) {

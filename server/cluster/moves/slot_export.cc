@@ -176,7 +176,13 @@ void SlotExport::given(const Status& done, TimeMs now) {
   if (stage_ != Stage::kGiving) return;
   if (!done.ok()) {
     stage_ = Stage::kConfirming;
-    return break_off(std::string(done.message()), now);
+    if (!transfer_.has_begun) return break_off(std::string(done.message()), now);
+    // The obstacle may last, as a feed's slow reader does. The target keeps its rows meanwhile.
+    trouble_ = std::string(done.message());
+    release_writes();
+    settled_ = false;
+    stage_ = Stage::kCopying;
+    return begin_round(next_retry(now));
   }
   given_ = true;
   pause_until_ = std::min(pause_until_, now + options_.pause_ms);

@@ -129,6 +129,8 @@ void SlotMover::describe_export(const char* end) {
   const std::string state = end != nullptr ? end : name_of(session.stage());
   if (state != told.state) told.updated_s = wall_s();
   told.state = state;
+  if (told.message != session.trouble() && !session.trouble().empty() && !session.ended())
+    logger().info("the move of slots {} waits: {}", session.slots().text(), session.trouble());
   told.message = session.trouble();
   told.rows = session.rows_moved();
   told.rounds = session.rounds();
@@ -362,7 +364,8 @@ void SlotMover::pump_export(Export& moving, TimeMs now) {
     if (ready.give) give(moving, now);
     if (ready.send.empty()) break;
   }
-  if (!session.is_sending()) drop_rows(moving);
+  // If the slots can't be given, the rounds go on.
+  if (!session.is_sending() && session.stage() != SlotExport::Stage::kGiving) drop_rows(moving);
 }
 
 void SlotMover::end_export() {

@@ -93,7 +93,7 @@ class SlotMove : public ::testing::Test {
     }
     if (asked.give) {
       events.emplace_back("give");
-      owner->given(Status(), now);
+      owner->given(giving, now);
     }
   }
 
@@ -139,6 +139,7 @@ class SlotMove : public ::testing::Test {
   std::vector<size_t> arrived;                          // the bytes of each batch
   int beginnings = 0;
   std::vector<std::string> events;
+  Status giving;
   int grants = 0;
   TimeMs takes = 0;
   std::optional<OutgoingBatch> reading;
@@ -305,6 +306,19 @@ TEST_F(SlotMove, BeginsAgainFromTheOfferWhenTheConnectionEnds) {
   EXPECT_EQ(events, (std::vector<std::string>{"secure", "pause", "secure", "give"}))
       << "the new connection's target has settled nothing";
   EXPECT_EQ(beginnings, 2) << "and it may lack any row";
+}
+
+TEST_F(SlotMove, CopiesNothingAgainWhileTheSlotsCannotBeGiven) {
+  giving = Status::unavailable("a feed has unread entries");
+  begin();
+  run_for(5000);
+  EXPECT_GT(std::ranges::count(events, "give"), 3);
+  EXPECT_GE(std::ranges::count(events, "resume"), std::ranges::count(events, "give") - 1);
+  EXPECT_EQ(owner->trouble(), giving.message());
+  giving = {};
+  run_for(1000);
+  EXPECT_TRUE(owner->is_given());
+  EXPECT_EQ(beginnings, 1);
 }
 
 TEST_F(SlotMove, EndsWhenWhatWasGivenIsTakenBack) {
