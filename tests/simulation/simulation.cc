@@ -316,6 +316,11 @@ bool Simulation::has_strays(SimNode& node, SimNode& primary) {
 }
 
 std::string Simulation::unrest() {
+  // First, because it ends a group for which the move of a shard's last slots would wait for ever.
+  for (auto& node : world_.nodes()) {
+    if (!node->running() || node->membership().primary() || !node->is_writer()) continue;
+    if (std::string feeds = FeedClients::unrest(*node); !feeds.empty()) return feeds;
+  }
   for (auto& node : world_.nodes()) {
     if (!node->running()) return node->name() + " is down";
     const Membership& membership = node->membership();
@@ -339,9 +344,6 @@ std::string Simulation::unrest() {
     }
     if (node->has_parts_to_sweep()) return node->name() + " has dead parts to sweep";
     if (node->keyspace().spools().pending_count() != 0) return node->name() + " has a spool";
-    if (!membership.primary()) {
-      if (std::string feeds = FeedClients::unrest(*node); !feeds.empty()) return feeds;
-    }
     if (!node->cluster().mover().leaving().empty()) return node->name() + " moves slots";
     const OwnershipState& own = membership.epochs();
     if (!own.given.empty()) return node->name() + " has given slots that nobody took";
