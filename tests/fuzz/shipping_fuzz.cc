@@ -40,13 +40,14 @@ class BareStore final : public MemberStore, public SnapshotStore {
   }
   Status set_aside(std::string_view) override { return {}; }
   Fingerprint fingerprint() override { return {state().applied, 0}; }
+  bool keeps_dead_rows() const override { return false; }
 
   Result<std::unique_ptr<SnapshotSource>> freeze() override { return Status::unavailable("none"); }
-  std::unique_ptr<SnapshotInstaller> install(const LogPosition&) override {
+  std::unique_ptr<SnapshotInstaller> install(const LogPosition&, uint64_t) override {
     return std::make_unique<EndlessInstaller>();
   }
   std::unique_ptr<SnapshotInstaller> list_differences(const LogPosition& at, RowListener) override {
-    return install(at);
+    return install(at, 0);
   }
 
  private:
@@ -121,7 +122,7 @@ void check_primary(const std::vector<Message>& messages) {
   for (const Message& message : messages) {
     primary.step(link, message, now);
     for (Primary::LinkReady& ready : primary.take_ready(now += 600).links) {
-      if (ready.work.fingerprint) primary.fingerprinted(link, store.fingerprint());
+      if (ready.work.fingerprint) primary.fingerprinted(link, store.fingerprint(), now);
       if (!ready.work.job) continue;
       if (const auto* const answer = std::get_if<AnswerJob>(&*ready.work.job)) {
         primary.finished(link, answer->request, now);
