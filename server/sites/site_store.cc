@@ -206,7 +206,6 @@ Status SiteStore::drop_deletions_of_unloaded_slots() {
       Result<PurgeScan> scan = scan_dead_keys(keyspace_, range, from, kRemovedRowsPerCommit);
       if (!scan.ok()) return scan.status();
       const Status removed = commit(Reign{{}, lineage}, [&scan](Tick& tick) {
-        tick.store_to_write().take_foreign_rows();
         for (const PurgedRow& row : scan->rows) {
           const Result<bool> purged = RowPurger(tick).purge_row(row.row_key, row.stamp);
           if (!purged.ok()) return purged.status();
