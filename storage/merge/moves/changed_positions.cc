@@ -1,6 +1,8 @@
 #include "storage/merge/moves/changed_positions.h"
 
 #include <algorithm>
+#include <optional>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -19,9 +21,13 @@ ChangedPositions::ChangedPositions(const SlotRanges& slots, size_t max_ranges)
 void ChangedPositions::applied(const AppliedCommit& commit) {
   const std::lock_guard lock(mutex_);
   for (const CommitChange& change : commit.changes) {
-    if (!is_row_key(change.key) || change.key.size() < sizeof(RowPosition)) continue;
-    const RowPosition position = position_of_row(change.key);
-    if (!slots_[slot_at(position)] || is_library_row(change.key)) continue;
+    // A drain erases only the key's expiry record. The target must drop the key, or it would expire there again.
+    const std::optional<ExpiryKeyView> drained =
+        change.erases ? decode_expiry_key(change.key) : std::nullopt;
+    const std::string_view row_key = drained ? drained->row_key : change.key;
+    if (!is_row_key(row_key) || row_key.size() < sizeof(RowPosition)) continue;
+    const RowPosition position = position_of_row(row_key);
+    if (!slots_[slot_at(position)] || is_library_row(row_key)) continue;
     ranges_.insert(position >> shift_);
     if (ranges_.size() > max_ranges_ && shift_ < kBitsBelowSlot) widen();
   }

@@ -333,6 +333,20 @@ TEST_P(MovedRows, TheWalkKeepsUpWithClientsThatAddKeys) {
   }
 }
 
+// The target's clock is behind. Its feeds would report the expiry a second time.
+TEST(MovedRowsWithoutTombstones, LackAKeyThatHasExpiredAtTheSourceSinceItWasCopied) {
+  RowMove move(/*keeps_tombstones=*/false);
+  move.source.put(moved_key(0), "v", move.source.clock.wall_ms() + 100);
+  move.begin();
+  move.send_round();
+  ASSERT_EQ(move.target.keyspace->key_count(0), 1U);
+  move.source.clock.advance_ms(200);
+  move.source.tidy_up();
+  move.finish();
+  EXPECT_EQ(move.target.keyspace->key_count(0), 0U);
+  move.expect_equal();
+}
+
 // No tombstone tells the target that the key has come and gone.
 TEST(MovedRowsWithoutTombstones, LeaveAWatchOfAnAbsentKeyInDoubt) {
   RowMove move(/*keeps_tombstones=*/false);
