@@ -12,6 +12,7 @@
 #include "server/commands/server/backup_session.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/replica_feed.h"
+#include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/follow/member_keyspace.h"
 #include "storage/keyspace/spool/spool_writer.h"
 #include "storage/merge/row_merger.h"
@@ -123,6 +124,8 @@ class ArchivedNode : public SpoolingNode {
   RowMap stored_rows() {
     RowMap rows;
     for (const auto& [key, row] : scan(engine, {}, kRowKeysEnd)) rows[key] = unless_tombstone(row);
+    // A member writes this row at SWAPDB. An archive has the numbers of the databases as an item instead.
+    rows.erase(database_order_row_key());
     return rows;
   }
 
