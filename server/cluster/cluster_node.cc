@@ -483,9 +483,13 @@ bool ClusterNode::obey_group(TimeMs at) {
 
 Status ClusterNode::store() {
   // The loop would hang with the disk. It must go on to tell clients that this node has been replaced.
-  if (work_.disk_activity().waiting_ms >= node_timeout_ms())
-    return Status::io_error("the disk doesn't answer");
-  return states_.save(membership_->state(), joining_);
+  const DiskActivity before = work_.disk_activity();
+  if (before.waiting_ms >= node_timeout_ms()) return Status::io_error("the disk doesn't answer");
+  const Status saved = states_.save(membership_->state(), joining_);
+  // An unchanged state costs no sync. But a replica that has refused a failover needs a new measurement.
+  const bool is_too_slow = membership_->primary() && 2 * before.last_sync_ms >= node_timeout_ms();
+  if (!saved.ok() || !is_too_slow || work_.disk_activity().syncs != before.syncs) return saved;
+  return keyspace_.engine().put_own("cluster/disk-probe", std::to_string(now()));
 }
 
 // --- roles ---------------------------------------------------------------------------------------
