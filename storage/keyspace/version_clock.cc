@@ -100,7 +100,8 @@ void VersionClock::note_ahead(HlcStamp stamp) {
 
 // 0: no stamp has come.
 uint64_t VersionClock::remote_ms_by_now() const {
-  constexpr uint64_t kTransitMs = 20;  // from the other node's clock to this store, across zones
+  // From the leader's clock to the replay here, across zones: the commit, its acknowledgement and the commit point.
+  constexpr uint64_t kTransitMs = 60;
   if (newest_remote_ == 0) return 0;
   const uint64_t wall_ms = clock_.wall_ms();
   // Of time for which this machine was frozen the date alone knows (server/cluster/clock_watch.h).
