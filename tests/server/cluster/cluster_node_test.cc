@@ -320,8 +320,9 @@ TEST_F(ClusterNodeTest, DeletedKeyDoesNotComeBackWithAPrimaryThatWasReplaced) {
   ASSERT_TRUE(put(node(0), keys[0]).ok());
   ASSERT_TRUE(await(node(0), WriteAcks::kAll, 300).ok());
   node(0).kill();
-  ASSERT_TRUE(run_until([&] { return node(3).serves(0) || node(6).serves(0); }, 30'000));
-  SimNode& heir = node(3).serves(0) ? node(3) : node(6);
+  ASSERT_TRUE(run_until([&] { return node(3).is_writer() || node(6).is_writer(); }, 30'000));
+  SimNode& heir = node(3).is_writer() ? node(3) : node(6);
+  ASSERT_TRUE(has_key(heir, keys[0]));
   ASSERT_TRUE(erase(heir, keys[0]).ok());
   outrun_backlog(heir, keys[1]);
   node(0).start();

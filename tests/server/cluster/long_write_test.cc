@@ -72,8 +72,9 @@ TEST_F(LongWriteTest, ReplicaLocksTheKeyUntilItsPrimaryHasFinished) {
 
 TEST_F(LongWriteTest, PrimaryKnowsWhenItsStepsPileUpBeforeTheReplica) {
   spool();
-  await_replica();
   SpoolApplier applier(primary().keyspace());
+  ASSERT_TRUE(*applier.step());  // it only looks for garbage, and may commit nothing
+  await_replica();
   for (size_t steps = 0; steps <= SpoolTable::kMaxStepsAhead; ++steps) {
     EXPECT_FALSE(applier.is_ahead_of_replicas()) << steps;
     ASSERT_TRUE(*applier.step());

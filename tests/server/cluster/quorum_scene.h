@@ -48,12 +48,11 @@ class QuorumScene : public ClusterScene {
     network_.cut(node(a).host(), node(b).host());
     network_.cut(node(b).host(), node(a).host());
   }
-  /// Of the two nodes, the one that serves slot 0 within the time of a failover.
+  /// Of the two nodes, the one that serves slot 0 and takes writes within the time of a failover.
   SimNode* await_heir(size_t a, size_t b) {
-    if (!run_until([&] { return node(a).serves(0) || node(b).serves(0); }, kFailoverMs)) {
-      return nullptr;
-    }
-    return node(a).serves(0) ? &node(a) : &node(b);
+    const auto leads = [this](size_t at) { return node(at).serves(0) && node(at).is_writer(); };
+    if (!run_until([&] { return leads(a) || leads(b); }, kFailoverMs)) return nullptr;
+    return leads(a) ? &node(a) : &node(b);
   }
   /// The node that admits writes to the first shard within the time of a failover. Null: none does.
   SimNode* await_leader() {

@@ -69,7 +69,7 @@ TEST_F(SeededNodes, NodesThatLostTheirDisksFoundNoSecondSet) {
   node(0).start();
   run(20'000);
   EXPECT_FALSE(owns_slots(1) || owns_slots(2));
-  EXPECT_TRUE(has_row(node(0), key_));
+  EXPECT_TRUE(has_durable(node(0), key_));
 }
 
 TEST_F(SeededNodes, ANodeWithANewDiskTakesThePlaceOfItsFormerSelf) {
@@ -391,6 +391,7 @@ TEST_F(SlowLinks, APrimaryDoesNotWaitForACopyThatItsLeaseDoesNotNeed) {
     ASSERT_TRUE(node(0).write(node(0).generation(), write).ok());
   }
   ASSERT_TRUE(run_until([&] { return node(1).is_level_with(node(0)); }, kFailoverMs));
+  outrun_backlog(node(0), key_);
   run(2 * settings_.node_timeout);
   node(2).start();
   const auto copies = [&] {

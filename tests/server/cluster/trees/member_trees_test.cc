@@ -376,7 +376,7 @@ class CompactingEngine final : public LoggedMemoryEngine {
  public:
   EngineStats stats() const override {
     EngineStats figures = LoggedMemoryEngine::stats();
-    figures.more.emplace_back("rocksdb_running_compactions", is_compacting ? "1" : "0");
+    figures.more = {{"rocksdb_running_compactions", is_compacting ? "1" : "0"}};
     ++looks;
     return figures;
   }
@@ -392,7 +392,8 @@ TEST(MemberTrees, CountNoDeadRowThatAnOlderCompactionDropsAtANewSite) {
   ASSERT_TRUE(engine.disk().open().ok());
   std::string row_key;
   std::string tombstone;
-  encode_row_key(0, "deleted", {}, &row_key);
+  ASSERT_EQ(slot_of("{06S}"), 0) << "the thread rebuilds this slot first";
+  encode_row_key(0, "{06S}", {}, &row_key);
   encode_row({RowKind::kTombstone, {1, 1}, 0, {}}, &tombstone);
   ManualClock clock;
   SeededRandom random(1);
@@ -408,10 +409,12 @@ TEST(MemberTrees, CountNoDeadRowThatAnOlderCompactionDropsAtANewSite) {
   engine.is_compacting = true;
   ASSERT_TRUE(keyspace->become_site().ok());
   const uint64_t looks = engine.looks;
-  while (engine.looks < looks + 2 && trees->stats().stale_slots != 0) std::this_thread::yield();
+  const auto has_begun = [&] { return trees->stats().stale_slots != kSlotCount; };
+  while (engine.looks < looks + 2 && !has_begun()) std::this_thread::yield();
   ASSERT_TRUE(engine.log()->write_to_tables(std::array{TableRecord{row_key, std::nullopt}}).ok());
   engine.is_compacting = false;
-  while (trees->stats().stale_slots != 0) std::this_thread::yield();
+  while (!has_begun()) std::this_thread::yield();
+  ASSERT_TRUE(trees->make_ready().ok());
   EXPECT_EQ(trees->stats().rows, 0U);
   expect_sums_of_records(*trees);
 }
