@@ -482,7 +482,7 @@ TEST_F(LoneSlotMoverTest, KeysThatVersion1HadNotHandedOverAreSetAside) {
   });
   former.start();
   ASSERT_TRUE(former.trees().make_ready().ok());
-  ASSERT_TRUE(run_until([&] { return !has_row(former, key); }, kLongMs));
+  ASSERT_TRUE(run_until([&] { return former.is_writer() && !has_row(former, key); }, kLongMs));
   EXPECT_TRUE(former.keys_set_aside().contains(key));
   EXPECT_TRUE(
       run_until([&] { return former.membership().group().slots().orphaned.empty(); }, kLongMs));
