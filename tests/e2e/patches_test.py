@@ -92,7 +92,11 @@ class Notifications(WaitingCase):
         primary.text("HSET", "hash", *FIELDS)
         primary.text("RPUSH", "list", *range(5000))
         primary.text("WAIT", 2, 0)
-        listener = self.listener(members.replicas()[0].server, "KA")
+        # A replica publishes when it replays. A read waits for that, and WAIT doesn't.
+        replica = members.replicas()[0]
+        replica.text("READONLY")
+        self.assertEqual(int(replica.text("LLEN", "list")), 5000)
+        listener = self.listener(replica.server, "KA")
         for command, event in ((("HSET", "hash", "f25", "new"), "hset"),
                                (("HDEL", "hash", "f3"), "hdel"), (("LPOP", "list"), "lrem"),
                                (("LTRIM", "list", 2100, -1), "lrem")):

@@ -29,11 +29,16 @@ bool compare_slot(uint16_t slot, std::span<const Summary> leaves, std::span<cons
   for (size_t i = 0; i < leaves.size(); ++i) {
     if (sums[i] == leaves[i]) continue;
     agrees = false;
-    found->verdict.wrong_leaves.push_back({level, uint64_t{slot} * leaves.size() + i});
+    const TreeLeaf leaf{level, uint64_t{slot} * leaves.size() + i};
+    found->verdict.wrong_leaves.push_back(leaf);
     auto difference = sums[i].sketch;
     difference ^= leaves[i].sketch;
     const std::optional<Elements> elements = decode_sketch(difference.sums);
-    if (!elements) {
+    // The sums of many rows often decode by chance, but then to numbers that lie anywhere.
+    const auto is_in_leaf = [&](uint64_t number) {
+      return node_of(leaf.level, position_of(unscramble(number))) == leaf.index;
+    };
+    if (!elements || !std::all_of(elements->begin(), elements->end(), is_in_leaf)) {
       ++found->verdict.unnamed_leaves;
       continue;
     }

@@ -93,14 +93,14 @@ TEST_F(SnapshotInstall, RowsThatOnlyTheFollowersFlushHasKilledDoNotComeBack) {
 }
 
 TEST_F(SnapshotInstall, RowsThatOnlyTheFollowerHasDrainedDoNotComeBack) {
-  primary_.put("deleted", "v", 1000);
-  primary_.put("kept", "v", 1000);
+  primary_.put("deleted", "v", 30'000);
+  primary_.put("kept", "v", 30'000);
   diverge([&] {
-    follower_.advance_ms(5000);
+    follower_.advance_ms(40'000);
     ASSERT_TRUE(follower_.keyspace().settle_purge().ok());
   });
-  primary_.clock().advance_ms(
-      20'000);  // so that the follower's clock is not ahead; nothing is drained
+  // The follower's drain has stamped nothing, so only its watermark is ahead then.
+  primary_.clock().advance_ms(20'000);
   primary_.write([](Tick& tick) { tick.erase(0, "deleted"); });
   EXPECT_TRUE(install().has_swept);
   follower_.compact();
