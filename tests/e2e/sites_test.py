@@ -99,7 +99,8 @@ class Conflicts(SitesCase):
         self.assertEqual(eu.cli("site", "status")[0], 1)
         us.start()
         await_links(eu, us)
-        self.eventually(lambda: eu.is_purged() and us.is_purged(), "purged")
+        for site in (eu, us):
+            self.eventually(site.is_purged, f"{site.name} is purged")
         self.assertEqual((eu.text("DBSIZE"), us.text("DBSIZE")), ("0", "0"))
 
     def test_all_databases_are_linked_and_none_is_flushed(self):

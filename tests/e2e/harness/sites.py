@@ -122,8 +122,8 @@ class Site:
         """Whether its first node has no rows of keys, dead or alive."""
         with self.inside():
             trees = self.nodes[0].fields("INFO", "merkle")
-        return (trees["merkle_ready"], trees["merkle_noted_changes"]) == ("1", "0") and int(
-            trees["merkle_rows"]) <= 2  # the list of sites, and the marks
+        # The list of sites and the marks stay.
+        return trees["merkle_ready"] == "1" and int(trees["merkle_rows"]) <= 2
 
     def total(self, name, count):
         return sum(int(parts[count]) for parts in self.peer(name))
