@@ -349,10 +349,14 @@ TEST_F(PartsOfTwo, ADeletedElementStaysUntilAllHaveHeardOfTheSpreading) {
 }
 
 TEST_F(PartsOfTwo, ARowFromAnOlderDiskBringsNoPurgedElementBack) {
+  link();
   b_.merge(fill(a_, 0, 2));
   fill(a_, 2, 10);
   later(a_, [](Tick& tick) { drop_fields(tick, 0, 1); });
+  testing::link_in_memory(a_.keyspace(), a_.keyspace().latest_stamp());
+  const size_t rows = a_.rows().size();
   tidy_up(a_);
+  ASSERT_EQ(a_.rows().size(), rows - 1) << "the tombstone is purged";
   fill(b_, 20, 21);
   exchange(b_, a_);
   EXPECT_FALSE(fields_of(b_).contains("0"));
