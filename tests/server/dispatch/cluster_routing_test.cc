@@ -247,6 +247,7 @@ TEST_F(ClusterRoutingTest, WaitParksTheConnectionBehindWhatItWrote) {
 TEST_F(ClusterRoutingTest, WaitCountsNobodyForWhatIsNotCommittedYet) {
   ReplicationStatus::Replica replica;
   replica.state = ReplicationStatus::Replica::State::kOnline;
+  replica.offset = UINT64_MAX;  // it has each commit as soon as the log does
   cluster_->status.replicas = {replica};
   EXPECT_EQ(send("MULTI\r\nWAIT 1 0\r\nEXEC\r\n"), ok_ + queued_ + array({integer(1)}));
   EXPECT_EQ(send("MULTI\r\nSET b 1\r\nWAIT 1 0\r\nEXEC\r\n"),
