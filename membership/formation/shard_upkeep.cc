@@ -52,7 +52,13 @@ std::vector<NodeId> primaries_of_formed_shards(const Membership& membership,
   std::vector<NodeId> primaries = membership.slots().owners();
   std::set<NodeId> shards;
   for (const NodeId& owner : primaries) shards.insert(shard_id_of(membership, owner));
-  for (const MemberView& member : living) {
+  // A living primary stays one while its replicas are silent. A node that joins may suspect them for a moment.
+  std::vector<MemberView> members = living;
+  for (MemberView& silent : silent_members(membership)) {
+    if (membership.liveness(assigned_primary(silent, given)) == Liveness::kAlive)
+      members.push_back(std::move(silent));
+  }
+  for (const MemberView& member : members) {
     const std::optional<MemberView> primary = membership.member(assigned_primary(member, given));
     if (!primary || primary->role.primary || !primary->claim.slots.empty()) continue;
     // A primary that has just been replaced has the shard id of its successor.

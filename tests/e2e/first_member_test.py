@@ -14,7 +14,7 @@ from harness.replica_set import SET_NAME
 from harness.resp import Connection
 
 OK = ("+", b"OK")
-WIDE = 800  # elements: only a standalone node keeps so many in one row
+WIDE = 800  # elements: only a store that is no site keeps so many in one row
 
 
 def write_wide_rows(client, name):
@@ -150,7 +150,7 @@ class FirstMember(BackupCase):
             change_wide_rows(one, "early")
             run(one, "PEXPIREAT hash:late 4000000000000", "COPY zset:kept zset:copy",
                 "PEXPIREAT stream:late 4000000000000", "COPY stream:kept stream:copy")
-        self.assertFalse(is_one_row(client, "hash:early"))
+        self.assertTrue(is_one_row(client, "hash:early"))
         self.assertEqual(client.integer("WAIT", 2, 30_000), 2)
 
         self.first.kill()

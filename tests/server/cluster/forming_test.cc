@@ -187,6 +187,22 @@ TEST_F(DeclaredShards, ANodeWithANewDiskReturnsToItsOwnShard) {
   }
 }
 
+TEST_F(DeclaredShards, AShardWithoutSlotsKeepsItsPrimaryWhileItsReplicasAreSilent) {
+  form_declared(1);
+  settings_.formation.shape.shards = 2;
+  add_nodes(3);
+  start_all();
+  for (const size_t index : {3, 4, 5}) {
+    if (node(index).membership().primary()) node(index).kill();
+  }
+  run(4000);
+  add_nodes(3);
+  for (const size_t index : {6, 7, 8}) node(index).start();
+  run(4000);
+  start_all();
+  EXPECT_EQ(shard_sizes(), (ShardSizes{1, 1, 1, 3, 3}));
+}
+
 TEST_F(DeclaredShards, NewNodesMakeAShardWhenThereAreEnoughOfThem) {
   form_declared(1);
   settings_.formation.shape.shards = 2;

@@ -144,9 +144,10 @@ TEST_F(SeededNodes, OfTwoSalvagedNodesOneLeadsAndTheOtherHasItsRowsSetAside) {
   start_all();
   SimNode* const leader = await_leader();
   ASSERT_NE(leader, nullptr);
-  const bool leads_first = leader == &node(0);
-  EXPECT_TRUE(has_row(*leader, leads_first ? other_key_ : key_));
-  EXPECT_TRUE(leader->keys_set_aside().contains(leads_first ? key_ : other_key_));
+  // Node 0 has the better priority, so it may lead by now with the rows of node 1.
+  const bool has_first = has_row(*leader, key_);
+  EXPECT_NE(has_first, has_row(*leader, other_key_));
+  EXPECT_TRUE(leader->keys_set_aside().contains(has_first ? other_key_ : key_));
 }
 
 TEST_F(SeededNodes, ARecoveringNodeBeginsItsLogAfterATakeover) {

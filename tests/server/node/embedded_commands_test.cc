@@ -234,15 +234,20 @@ TEST_F(EmbeddedCommands, AMemberJoinsWithTheSecretForwardsAndReadsItsCopy) {
   ASSERT_TRUE(eventually([&] { return member.put("k", "v").ok(); }));
   expect_as_alone(member);
 
-  std::atomic<bool> has_heard = false;
+  std::atomic<bool> has_heard_of_copy = false;
+  std::atomic<bool> has_heard_of_write = false;
   ASSERT_TRUE(member
                   .on_change([&](const ChangedKeys& changed) {
-                    if (std::ranges::count(changed.keys, "k") != 0) has_heard = true;
+                    if (changed.any) has_heard_of_copy = true;
+                    if (std::ranges::count(changed.keys, "later") != 0) has_heard_of_write = true;
                   })
                   .ok());
   EXPECT_TRUE(
       member.execute({"CLUSTER", "REPLICATE", owner.execute({"CLUSTER", "MYID"})->text}).ok());
-  EXPECT_TRUE(eventually([&] { return has_heard && reports(member, "master_link_status:up"); }));
+  EXPECT_TRUE(
+      eventually([&] { return has_heard_of_copy && reports(member, "master_link_status:up"); }));
+  EXPECT_TRUE(eventually([&] { return owner.put("later", "v").ok(); }));
+  EXPECT_TRUE(eventually([&] { return has_heard_of_write.load(); }));
   EXPECT_TRUE(eventually([&] {
     const Result<KeyDifferences> differences = member.compare(address);
     return differences.ok() && differences->rows == 0;
