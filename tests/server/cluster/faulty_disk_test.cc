@@ -325,8 +325,12 @@ TEST_F(FaultyDisk, AReplicaRefusesAFailoverWhileItsSyncHangs) {
 TEST_F(FaultyDisk, AReplicaRefusesAFailoverWhileItsDiskIsSlow) {
   form_set();
   const auto fail_over = [&] {
-    Status begun = node(1).membership().fail_over(FailoverMode::kDefault, node(1).now());
-    node(1).cluster().obey_membership();
+    Status begun = Status::incomplete("the loop has not run");
+    // On the loop, because only there does a simulated sync take time and count as a measurement.
+    node(1).cluster().post([&] {
+      begun = node(1).membership().fail_over(FailoverMode::kDefault, node(1).now());
+      node(1).cluster().obey_membership();
+    });
     run(2 * settings_.node_timeout);
     return begun;
   };
