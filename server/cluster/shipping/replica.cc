@@ -280,8 +280,9 @@ void Replica::checked(const Fingerprint& own, TimeMs now) {
 
 void Replica::distrust_store(TimeMs now) {
   has_unusable_log_ = true;
-  if (is_connected() && talk_.plan.action != FollowPlan::Action::kInstall)
-    fail("this replica's files are damaged", now);
+  const bool is_at_install =
+      talk_.plan.action == FollowPlan::Action::kInstall && state_ <= State::kInstalling;
+  if (is_connected() && !is_at_install) fail("this replica's files are damaged", now);
 }
 
 // --- jobs ----------------------------------------------------------------------------------------

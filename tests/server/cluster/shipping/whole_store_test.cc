@@ -5,6 +5,7 @@
 
 #include "server/cluster/shipping/keyspace_store.h"
 #include "storage/merge/set_aside.h"
+#include "storage/row/local_keys.h"
 #include "tests/server/cluster/shipping/sim_member.h"
 #include "tests/server/cluster/snapshot/snapshot_member.h"
 
@@ -126,10 +127,16 @@ TEST_F(WholeStore, MembersWithDifferentDeadRowsBecomeOneSiteWithoutAnAlarm) {
   follow(second_, first_);
   expect_level(first_, second_);
   for (const char* key : {"expired", "written again"}) first_.data.put(key, "old", 10);
+  first_.data.put("last", "no compaction drops the rows of the last drained millisecond", 20);
+  first_.data.write_back();  // a later one would drop the rows at the primary too
   first_.data.advance_ms(100);
-  ASSERT_TRUE(first_.data.log().begin_segment().ok());
   ASSERT_TRUE(run_until([&] { return second_.store.state().applied == first_.store.state().end; }));
+  second_.data.clock().advance_ms(100);
   second_.data.compact();
+  const auto rows_of = [](Node& node) {
+    return testing::scan(node.data.engine(), {}, kRowKeysEnd).size();
+  };
+  ASSERT_EQ(rows_of(first_), rows_of(second_) + 2);
 
   const auto snapshots = [this] { return first_.process->driver().board().status(0).full_syncs; };
   first_.data.keep_tombstones();
