@@ -90,7 +90,8 @@ Status WriteBack::add_chain(const DirtyEntry& entry) {
 
 void WriteBack::add_value(const DirtyEntry& entry, std::optional<std::string_view> value) {
   if (plan_.on_value) plan_.on_value(entry, value);
-  const PurgeGuard* const purge = plan_.purge;
+  // To drop the outcome of a chain would take its base from the trees, and from a replay after a crash.
+  const PurgeGuard* const purge = entry.newest.is_chain != 0 ? nullptr : plan_.purge;
   if (value && (purge == nullptr || !purge->may_drop(entry.key(), *value, plan_.table.get()))) {
     batch_->put(entry.key(), *value);
   } else if (entry.was_absent == 0 || !plan_.trusts_absence) {
