@@ -1,6 +1,7 @@
 #include "tests/simulation/process_trouble.h"
 
 #include <algorithm>
+#include <functional>
 
 namespace syntropy::testing {
 namespace {
@@ -9,6 +10,16 @@ namespace {
 bool knows_only_contacts(const MembershipState& state) {
   return std::ranges::all_of(state.others,
                              [](const MemberRecordPtr& other) { return other->entries.empty(); });
+}
+
+// A snapshot lasts for a few round trips, so a fault at a random moment would hardly ever meet one.
+void hit_during_snapshot(World& world, SimNode& node, TimeMs began,
+                         const std::function<void()>& hit) {
+  constexpr TimeMs kPollMs = 10;
+  constexpr uint64_t kOneInPolls = 24;
+  if (!world.troubled() || world.over() || !node.up() || node.began() != began) return;
+  if (node.is_installing() && world.random().one_in(kOneInPolls)) return hit();
+  world.in(kPollMs, [&world, &node, began, hit] { hit_during_snapshot(world, node, began, hit); });
 }
 
 }  // namespace
@@ -32,6 +43,12 @@ void ProcessTrouble::start_again(SimNode& node) {
   if (node.is_installing()) world_.reach(RareState::kStartWhileInstalling);
   node.start();
   node.disk().options().on_damage = LogDamagePolicy::kRefuse;  // a salvage is for one start
+  const bool cuts_power = std::ranges::contains(world_.mix().troubles, Trouble::kLosePower);
+  if (!cuts_power && !std::ranges::contains(world_.mix().troubles, Trouble::kKill)) return;
+  hit_during_snapshot(world_, node, node.began(), [this, &node, cuts_power] {
+    constexpr TimeMs kMaxDowntimeMs = 300;
+    cuts_power ? lose_power_of({&node}, kMaxDowntimeMs) : kill_for(node, kMaxDowntimeMs);
+  });
 }
 
 void ProcessTrouble::start_in(TimeMs ms, SimNode& node) {

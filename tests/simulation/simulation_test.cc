@@ -122,6 +122,11 @@ TEST_F(ClusterSimulation, AReplicaThatReturnsReadsOnFromTheDisk) {
                     "--shard-size 3 --troubles kill");
 }
 
+TEST_F(ClusterSimulation, AReplicaIsKilledInTheMiddleOfASnapshot) {
+  run_until_reached(RareState::kStartWhileInstalling, {.shard_size = 3, .troubles = {Trouble::kKill}},
+                    "--shard-size 3 --troubles kill");
+}
+
 TEST_F(ClusterSimulation, AShardWithoutItsMajorityIsRecovered) {
   run_until_reached(RareState::kRecovery, {.shard_size = 3, .troubles = {Trouble::kRecover}},
                     "--shard-size 3 --troubles recover");
