@@ -218,6 +218,29 @@ TEST(RowTrees, KnowDeadRowsWhereOthersHaveToHearOfThem) {
   EXPECT_EQ(site.expect_right(), 1u);
 }
 
+// The first change leaves a partial block, which the second must not use after a look into the overlay has freed it.
+TEST(RowTrees, StayRightWhenALongRowExpiresTwiceInATickOfAnOverrun) {
+  TreeNode node(/*is_site=*/false);
+  const uint64_t now_ms = node.clock().wall_ms();
+  const std::string value(3000, 'v');
+  ASSERT_TRUE(node.run([&](Tick& tick) {
+    tick.put(0, "long", RowKind::kString, value, now_ms + 60'000);
+    tick.put(0, "drained", RowKind::kString, "v", now_ms + 20'000);
+  }));
+  node.clock().advance_ms(30'000);
+  ASSERT_TRUE(node.run([](Tick& tick) { tick.drain_expired(10); }));
+  node.clock().set_wall_ms(now_ms);
+  ASSERT_TRUE(node.run([&](Tick& tick) {
+    EXPECT_TRUE(tick.set_expiry(0, "long", now_ms + 5000));
+    EXPECT_TRUE(tick.set_expiry(0, "long", now_ms + 6000));
+  }));
+  ASSERT_TRUE(node.run([&](Tick& tick) {
+    const std::optional<RowView> row = tick.get(0, "long");
+    EXPECT_TRUE(row && row->payload == value && row->expires_at_ms == now_ms + 6000);
+  }));
+  EXPECT_EQ(node.expect_right(), 1U);
+}
+
 // A row changed below the keyspace, as a rotten disk does.
 TEST(RowTrees, NameTheRowThatIsRotten) {
   TreeNode node(/*is_site=*/false);
