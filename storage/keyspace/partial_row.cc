@@ -21,6 +21,8 @@ std::optional<PartialRow> PartialRow::find(TickStore& store, uint16_t db, std::s
   if (first.offset != 0) return std::nullopt;
   const Result<RowView> row = decode_row(first.added);
   if (!row.ok()) return std::nullopt;
+  // For such a row live() looks into the overlay, which would make the block whole and free it.
+  if (store.expiry().is_in_doubt(*row)) return std::nullopt;
   const bool has_head =
       is_collection(row->kind) ? parse_collection(*row).ok() : row->kind == RowKind::kString;
   if (!has_head || !store.live(*row, physical_db, block->key())) return std::nullopt;
