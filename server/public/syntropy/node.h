@@ -68,7 +68,8 @@ struct ServerAddress {
 /// What has changed since the last call of a Node::ChangeListener.
 struct ChangedKeys {
   std::vector<std::string> keys;  // of all databases, sorted; each may have another value now
-  /// Other keys may have changed too: after a flush or a swap, or if 16 MiB of keys were waiting.
+  /// Other keys may have changed too: after a flush, a swap or a copy of the primary's data, or if
+  /// 16 MiB of keys were waiting.
   bool any = false;
 };
 
