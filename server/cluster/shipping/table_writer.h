@@ -23,9 +23,10 @@ class TableWriter final : public Engine {
 
   std::unique_ptr<EngineBatch> new_batch() override { return std::make_unique<Batch>(); }
   Status write(EngineBatch& batch) override {
+    const Batch& given = static_cast<Batch&>(batch);
     std::vector<TableRecord> records;
-    for (const auto& [key, value] : static_cast<Batch&>(batch).records)
-      records.push_back({key, value});
+    records.reserve(given.records.size());
+    for (const auto& [key, value] : given.records) records.push_back({key, value});
     return records.empty() ? Status() : member_.write_to_tables(records);
   }
 
