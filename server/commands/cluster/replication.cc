@@ -62,7 +62,7 @@ const CommitLog* shard_log(const Call& call) {
   return call.server.cluster != nullptr ? call.server.keyspace.engine().log() : nullptr;
 }
 
-/// How far readers of this node see the log.
+/// How far this node has the log, for its readers.
 uint64_t log_offset(const Call& call) {
   if (is_redis_primary(call)) return feed_view(call).position.offset;
   if (call.server.cluster != nullptr && call.server.config.current()->cluster.is_witness) {
@@ -71,7 +71,11 @@ uint64_t log_offset(const Call& call) {
     return standing != nullptr && standing->log ? standing->log->offset : 0;
   }
   const CommitLog* const log = shard_log(call);
-  return log == nullptr ? 0 : log->state().applied;
+  if (log == nullptr) return 0;
+  // WAIT counts what a replica has synced, and a read there waits for its replay. A writer shows more than it
+  // has synced.
+  const LogState state = log->state();
+  return std::max(state.applied, state.synced);
 }
 
 std::string_view link_state(Link::State state) {

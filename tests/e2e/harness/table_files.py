@@ -2,6 +2,7 @@
 
 import glob
 import os
+import re
 
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.resp import Connection
@@ -40,17 +41,20 @@ def await_compactions(server):
 def write_back(primary, *replicas):
     """Puts all that these servers have into their table files. Only the primary can end a segment
     of the log, so neither SAVE at a replica nor its restart does that."""
-    def offset(server):
-        with Connection(server.port) as connection:
-            info = connection.text("INFO", "replication")
-        return int(info.split("master_repl_offset:")[1].split()[0])
-
     with Connection(primary.port) as connection:
+        def offset(pattern):
+            found = re.search(pattern, connection.text("INFO", "replication"))
+            return int(found[1]) if found else -1
+
         connection.text("SAVE")
-    end = offset(primary)
-    for replica in replicas:
-        wait_until(lambda replica=replica: offset(replica) >= end, SETTLE_TIMEOUT_S,
-                   "the replica has the next segment")
+        end = offset(r"master_repl_offset:(\d+)")
+        for replica in replicas:
+            acknowledged = rf"port={replica.port},state=online,offset=(\d+)"
+            wait_until(lambda pattern=acknowledged: offset(pattern) >= end, SETTLE_TIMEOUT_S,
+                       "the replica has the next segment")
+            with Connection(replica.port) as reader:
+                # A read waits until the replica has replayed what it has acknowledged.
+                reader.pipeline([("READONLY",), ("EXISTS", "any")])
     for server in (primary, *replicas):
         await_compactions(server)
 
