@@ -34,8 +34,12 @@ def count_up_under_watch(connection, key):
     while True:
         connection.text("WATCH", key)
         count = int(plain(connection.call("GET", key)) or 0) + 1
-        if plain(connection.pipeline([("MULTI",), ("SET", key, count), ("EXEC",)])[-1]):
+        outcome = plain(connection.pipeline([("MULTI",), ("SET", key, count), ("EXEC",)])[-1])
+        if outcome == ["OK"]:
             return count
+        # A member that has started since WATCH can't tell whether an absent key came and went.
+        is_in_doubt = count == 1 and "it is unknown whether it has changed" in str(outcome)
+        assert outcome is None or is_in_doubt, outcome
 
 
 def count_up_and_push(connection, key):
