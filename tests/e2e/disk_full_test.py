@@ -346,11 +346,6 @@ class Reserve(E2ETest):
             while other.write(bytes(4096)):
                 pass
         client = self.connect(server.start())
-        # The start may have freed files that the killed process had not yet removed.
-        if (reply := client.call("SET", "key0", self.values["key0"])) == self.OK:
-            reply = client.call("SET", "new", os.urandom(DISK_BYTES // 4))
-        self.assert_refused(reply)
-        self.assert_readable(client)
 
         # A compaction may take what the ballast has freed. It fails, and the node then recovers.
         def is_taken(*command):
@@ -358,6 +353,10 @@ class Reserve(E2ETest):
             if reply[0] == "-" and b"No space left on device" not in reply[1]:
                 self.assert_refused(reply)
             return reply[0] != "-"
+        # The start may have freed files that the killed process had not yet removed.
+        if is_taken("SET", "key0", self.values["key0"]):
+            self.assertFalse(is_taken("SET", "new", os.urandom(DISK_BYTES // 4)))
+        self.assert_readable(client)
         for key in self.values:
             wait_until(lambda key=key: is_taken("DEL", key), RESUME_TIMEOUT_S, "it deletes")
         self.assertEqual(client.integer("DBSIZE"), 0)

@@ -132,10 +132,11 @@ class Bus(SafeCase):
         self.assert_no_start(server, UNGUARDED)
 
     def test_a_node_with_a_password_becomes_a_member_only_with_a_secret(self):
+        bus_port = free_port()
         server = self.start_server("--bind", "127.0.0.1", OUTER, "--requirepass", PASSWORD,
-                                   "--cluster-port", free_port())
+                                   "--cluster-port", bus_port)
         client = self.assert_closed(server)
-        command = f"CONFIG SET replica-set shop seeds {OUTER}:{server.port}"
+        command = f"CONFIG SET replica-set shop seeds {OUTER}:{server.port}@{bus_port}"
         self.assert_refused(client, command, UNGUARDED)
         self.assert_reply(client, [*command.split(), "cluster-secret", "of-the-nodes"], OK)
 
