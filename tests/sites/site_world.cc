@@ -45,6 +45,9 @@ LinkedNode::~LinkedNode() { sim_.kill(); }
 
 bool LinkedNode::serves(uint16_t slot) {
   if (!leads(slot) || !(site_.settings.is_standalone || sim_.serves(slot))) return false;
+  // A restarted primary claims its slots before it is elected. Until then it admits no request, and shows its log
+  // only as far as it knows that to be committed.
+  if (!sim_.is_writer()) return false;
   const SiteState& state = sim_.keyspace().site();
   return state.is_linked() && !state.is_loading(slot);
 }
