@@ -102,7 +102,14 @@ class UpgradeUnderLoad(E2ETest):
         release = os.environ.get("SYNTROPY_E2E_RELEASE_1_1")
         if not release:
             self.skipTest("needs SYNTROPY_E2E_RELEASE_1_1, the server of that version")
-        site = Site(lambda *options: self.new_server(*options, binary=release), name, **shape)
+
+        def new_server(*options):
+            # Version 1.1 always splits requests, and refuses the option.
+            if "--proxy-split-requests" in options:
+                at = options.index("--proxy-split-requests")
+                options = options[:at] + options[at + 2:]
+            return self.new_server(*options, binary=release)
+        site = Site(new_server, name, **shape)
         self.addCleanup(site.disconnect)
         return site.start()
 
