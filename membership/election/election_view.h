@@ -42,7 +42,7 @@ struct OwnReplication {
   LineageId next_lineage{};  // of the next byte: a primary that hasn't written yet has begun it
   HlcStamp clock = 0;        // of its store
   uint64_t term = 0;         // LogMark::term
-  bool owes = false;         // its rows aren't those of its log (LogPosition::owed)
+  bool owes = false;         // its rows aren't those of its log, as during a snapshot
   uint64_t sync_ms = 0;      // that the last sync of its disk took
 };
 
