@@ -14,6 +14,8 @@ constexpr TimeMs kMinAskMs = 2000;
 constexpr uint32_t kMaxStagger = 8;
 // Between attempts: up to this many doublings of the first wait.
 constexpr uint32_t kMaxDoublings = 5;
+// After so many attempts, a replica that its members refuse asks less often.
+constexpr uint32_t kMaxQuickAttempts = 10;
 
 }  // namespace
 
@@ -196,7 +198,11 @@ uint64_t Candidate::asked_epoch() const {
 
 void Candidate::step_shard(bool elected, TimeMs now) {
   if (asked_epoch() == 0) return;
-  elected ? win(now) : give_up_epoch(now);
+  if (elected) return win(now);
+  give_up_epoch(now);
+  // Members that have refused so often are likely to go on until an operator comes. Each attempt costs
+  // every primary a synced vote, and may outdate the epoch of another shard's candidate.
+  if (!manual_ && attempts_ > kMaxQuickAttempts) wait_until_ += options_.node_timeout_ms / 4;
 }
 
 void Candidate::count_votes(TimeMs now) {

@@ -216,13 +216,21 @@ bool ShardGroup::has_majority_in_reach() const {
 
 void ShardGroup::count_for_slots(TimeMs now) {
   if (role_ != Role::kCandidate) return;
-  if (is_outdated() || state_.epoch >= epoch_ || is_behind(state_.config)) {
+  const auto votes = [this](const NodeId& node) { return has_promised(node) && !is_ahead(node); };
+  const bool has_won = state_.config.has_majority(votes) && is_elected(state_.config, now);
+  // A candidate holds the votes of the primaries, so no other shard can elect meanwhile. It gives them
+  // back as soon as no answer is left that could make it win, as when too many voters are recovering.
+  const auto is_awaited = [this](const KnownShard::Node& node) {
+    return may_answer(node.id) && !has_promised(node.id) && !is_ahead(node.id);
+  };
+  const bool has_lost = !has_won && !grant_.forbids(term_, state_.promised, now) &&
+                        std::ranges::none_of(known_.nodes, is_awaited);
+  if (has_lost || is_outdated() || state_.epoch >= epoch_ || is_behind(state_.config)) {
     ready_.verdict = ShardReady::Verdict::kRefused;
     ready_.seen_epoch = state_.epoch;
     return resign();
   }
-  const auto votes = [this](const NodeId& node) { return has_promised(node) && !is_ahead(node); };
-  if (!state_.config.has_majority(votes) || !is_elected(state_.config, now)) return;
+  if (!has_won) return;
   state_.epoch = epoch_;
   win(state_.config, /*is_reset=*/!counted_mark(self_).is_whole);
   ready_.verdict = ShardReady::Verdict::kElected;

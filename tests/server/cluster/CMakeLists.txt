@@ -33,6 +33,7 @@ syntropy_test(
     replica_set_test.cc
     leader_test.cc
     small_shard_test.cc
+    stalled_shard_test.cc
     given_slots_clock_test.cc
     forgotten_node_test.cc
     moved_node_test.cc
