@@ -120,6 +120,23 @@ bool has_sound_majority(const ShardConfig& config, const std::map<std::string, S
   });
 }
 
+// Whether a sound witness is ahead of all members with data, so that the log of its mark is lost. If all of
+// those members are recovering, they elect one of themselves (ShardGroup::is_ahead()).
+bool is_blocked_by_witness(const std::map<std::string, Survivor>& voters) {
+  std::optional<LogMark> mark;
+  std::optional<LogMark> longest;
+  bool has_sound_copy = false;
+  for (const auto& [id, voter] : voters) {
+    if (voter.is_witness) {
+      if (!voter.is_recovering) mark = std::max(mark, voter.log);
+    } else if (voter.is_member) {
+      longest = std::max(longest, voter.log);
+      has_sound_copy = has_sound_copy || !voter.is_recovering;
+    }
+  }
+  return has_sound_copy && mark > longest;
+}
+
 // The longest log wins. If a salvage has left a store without any log, the number of keys decides.
 void sort_by_completeness(std::vector<Survivor>* survivors) {
   const bool compares_logs = std::ranges::all_of(*survivors, [](const Survivor& survivor) {
@@ -174,6 +191,7 @@ std::optional<LostMajority> judge_shard(const Reports& shard, const std::vector<
   }
   if (has_sound_majority(config, voters)) return std::nullopt;
 
+  lost.needs_reset = lost.silent.empty() && is_blocked_by_witness(voters);
   for (const auto& [id, survivor] : living) lost.survivors.push_back(survivor);
   sort_by_completeness(&lost.survivors);
   for (const NodeId& id : hosted)
@@ -249,8 +267,10 @@ void replace_consequences(const LostMajority& shard, std::vector<HealthProblem>*
           Severity::kCritical, "no-quorum", shard.primary,
           fmt::format("T{} has no majority of its {} members, so it takes no writes: {}",
                       shard.name.substr(1), shard.members, cause_of(shard)),
-          "Start the missing members with their folders. If those are lost for good, run 'syntropy "
-          "cluster recover'."));
+          shard.needs_reset
+              ? "No member is missing, and none can be elected. Run 'syntropy cluster recover'."
+              : "Start the missing members with their folders. If those are lost for good, run "
+                "'syntropy cluster recover'."));
 }
 
 }  // namespace syntropy

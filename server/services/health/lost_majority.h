@@ -38,6 +38,8 @@ struct LostMajority {
   std::string witness_fault = {};  // why the hosted witness is of no help, as a clause; or empty
   bool has_unasked_witness =
       false;  // its host doesn't answer, and the cluster doesn't take it for failed
+  /// All members answer, and none can be elected: only `syntropy cluster recover` helps.
+  bool needs_reset = false;
   /// With the newcomers. The most complete one comes first.
   std::vector<Survivor> survivors = {};
   /// The members that don't answer. One that was forgotten has only its id, and counts as `failed`.

@@ -155,6 +155,20 @@ TEST_F(LostMajorityTest, AHostedWitnessVotesAsItsHostTells) {
   EXPECT_TRUE(find_lost_majorities(reports_).at(0).has_unasked_witness);
 }
 
+TEST_F(LostMajorityTest, RecoveryIsTheOnlyAdviceIfNoMemberHasTheLogOfTheWitness) {
+  const auto needs_reset = [this] { return find_lost_majorities(reports_).at(0).needs_reset; };
+  answer(1, 10);
+  answer(2, 11, {{"replica_set_witness", "1"}});
+  EXPECT_FALSE(needs_reset()) << "a may return with its log";
+  answer(0, 11, {{"shard_recovering", "1"}});
+  EXPECT_FALSE(needs_reset()) << "all members elect a";
+  answer(0, 0, {{"shard_recovering", "1"}, {"shard_log_whole", "0"}});
+  EXPECT_TRUE(needs_reset());
+  EXPECT_TRUE(cluster_problems(reports_).at(0).advice.starts_with("No member is missing"));
+  answer(1, 10, {{"shard_recovering", "1"}});
+  EXPECT_FALSE(needs_reset()) << "the recovering members elect one of themselves";
+}
+
 TEST_F(LostMajorityTest, KeysDecideAfterASalvage) {
   answer(1, 10, {{"db0", "keys=5,expires=0"}});
   answer(2, 0, {{"shard_recovering", "1"}, {"shard_log_whole", "0"}, {"db3", "keys=9,expires=0"}});
