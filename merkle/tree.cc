@@ -198,6 +198,8 @@ bool Tree::restore(uint16_t slot, std::span<const Summary> leaves) {
   unsigned depth = 0;
   while (depth < kMostDepth && nodes_of_level(depth) < leaves.size()) depth += 2;
   if (leaves.size() != nodes_of_level(depth)) return false;
+  // Most slots of a small store are empty and stay so. Their pages then remain shared.
+  if (depth == 0 && slots_[slot].depth == 0 && levels_.back()[slot] == leaves.front()) return true;
   Summary* const nodes = new_nodes(slot, depth);
   if (depth > 0) std::copy(leaves.begin(), leaves.end(), nodes + level_offset(depth));
   Summary sum;

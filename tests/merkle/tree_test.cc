@@ -122,6 +122,25 @@ TEST(Tree, RebuildMendsWhatWasWrong) {
   EXPECT_EQ(other.node(kSlotLevel, kSlotCount - 1), right.node(kSlotLevel, kSlotCount - 1));
 }
 
+TEST(Tree, RestoreTouchesOnlyASlotThatDiffers) {
+  constexpr uint16_t kSlot = 7;
+  const std::vector<Summary> no_rows(4);
+  const std::vector<Summary> one_row{{.rows = 1, .check = 5, .sketch = {}}};
+  Tree tree;
+  ASSERT_TRUE(tree.restore(kSlot, std::span(no_rows).first(1)));
+  EXPECT_EQ(tree.unsettled(), 0u);
+
+  // The sum stays the same, and the depth doesn't.
+  ASSERT_TRUE(tree.restore(kSlot, no_rows));
+  EXPECT_EQ(tree.depth(kSlot), 2u);
+  ASSERT_TRUE(tree.restore(kSlot, std::span(no_rows).first(1)));
+  EXPECT_EQ(tree.depth(kSlot), 0u);
+
+  ASSERT_TRUE(tree.restore(kSlot, one_row));
+  tree.sum_up();
+  EXPECT_EQ(tree.node(0, 0), one_row.front());
+}
+
 // However changes are spread over the times at which it is settled, the nodes are the same.
 TEST(Tree, SettlesWhatChangedSinceTheLastTime) {
   SeededRandom random(5);
