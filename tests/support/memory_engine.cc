@@ -18,6 +18,14 @@ bool within(std::string_view key, std::string_view lower, std::string_view upper
   return key >= lower && (upper.empty() || key < upper);
 }
 
+// The value that a reader at sequence `at` sees among the versions of one key. Null: it sees none.
+const std::string* visible_value(const auto& versions, uint64_t at) {
+  for (auto entry = versions.rbegin(); entry != versions.rend(); ++entry) {
+    if (entry->sequence <= at) return entry->value ? &*entry->value : nullptr;
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 class MemoryEngine::Batch final : public EngineBatch {
@@ -87,7 +95,7 @@ class MemoryEngine::Iterator final : public EngineIterator {
   void stop_at_visible(std::map<std::string, Versions, std::less<>>::const_iterator at) {
     valid_ = false;
     for (; at != engine_.live_.end() && within(at->first, lower_, upper_); ++at) {
-      const std::string* value = engine_.find(at->first, at_);
+      const std::string* value = visible_value(at->second, at_);
       if (value == nullptr) continue;
       if (at->first == engine_.damaged_) {
         status_ = Status::corruption("injected");
@@ -412,12 +420,7 @@ void MemoryEngine::drop_unseen(Versions& versions) const {
 
 const std::string* MemoryEngine::find(std::string_view key, Sequence at) const {
   const auto found = live_.find(key);
-  if (found == live_.end()) return nullptr;
-  const Versions& versions = found->second;
-  for (auto entry = versions.rbegin(); entry != versions.rend(); ++entry) {
-    if (entry->sequence <= at) return entry->value ? &*entry->value : nullptr;
-  }
-  return nullptr;
+  return found == live_.end() ? nullptr : visible_value(found->second, at);
 }
 
 void MemoryEngine::make_durable() {

@@ -44,7 +44,7 @@ void MemorySocket::push() {
 
 void MemorySocket::arrive(std::string bytes) {
   if (closed_) return;
-  inbox_ += bytes;
+  inbox_ = inbox_.empty() ? std::move(bytes) : std::move(inbox_) + bytes;
   deliver();
 }
 
@@ -103,7 +103,10 @@ MemoryNetwork::~MemoryNetwork() {
 }
 
 void MemoryNetwork::at(TimeMs at, std::function<void()> job) {
-  events_[std::max(at, now_)].jobs.push_back(std::move(job));
+  constexpr size_t kUsualJobs = 16;  // of one millisecond
+  std::vector<std::function<void()>>& jobs = events_[std::max(at, now_)].jobs;
+  jobs.reserve(kUsualJobs);
+  jobs.push_back(std::move(job));
 }
 
 void MemoryNetwork::step() {
@@ -179,6 +182,7 @@ void MemoryNetwork::knock(const MemorySocketPtr& socket) {
 }
 
 uint64_t MemoryNetwork::latency(const std::string& from, const std::string& to) {
+  if (links_.empty()) return latency_ms_;
   const auto link = links_.find({from, to});
   if (link == links_.end()) return latency_ms_;
   return link->second.ms +
@@ -189,9 +193,8 @@ void MemoryNetwork::carry(const MemorySocketPtr& sender, std::function<void()> j
   const uint64_t delay = latency(sender->local_.host, sender->remote_.host);
   sender->arrives_ = std::max(sender->arrives_, now_ + delay);
   at(sender->arrives_, [this, sender, job = std::move(job)]() mutable {
-    if (sender->stalled_.empty() && !is_cut(sender->local_.host, sender->remote_.host)) {
-      return job();
-    }
+    const bool is_open = is_whole() || !is_cut(sender->local_.host, sender->remote_.host);
+    if (sender->stalled_.empty() && is_open) return job();
     if (sender->stalled_.empty()) {
       at(now_ + unacknowledged_ms_, [sender] {
         if (sender->stalled_.empty() || sender->patient_) return;
@@ -208,8 +211,7 @@ void MemoryNetwork::cut(const std::string& from, const std::string& to) {
 
 void MemoryNetwork::heal(const std::string& from, const std::string& to) {
   cuts_.erase({from, to});
-  const auto sockets = sockets_;
-  for (const auto& weak : sockets) {
+  for (const auto& weak : sockets_) {
     const MemorySocketPtr socket = weak.lock();
     if (socket == nullptr || socket->local_.host != from || socket->remote_.host != to) continue;
     for (auto& job : std::exchange(socket->stalled_, {})) at(now_, std::move(job));
