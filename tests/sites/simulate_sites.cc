@@ -3,6 +3,7 @@
 //   simulate_sites --seeds 2000 [--from 1] [--keep-going]
 //   simulate_sites --seed 17 [--key s0]     one seed, with a trace of what happens, and of that key's rows
 //   simulate_sites ... --was-standalone     the founder has values from its time as a standalone store
+//   simulate_sites ... --lose-only-copy     a shard of two loses the disk of its primary while the replica is cut off
 //
 // Ends with 1 after a violation, whose seed it prints.
 #include <fmt/format.h>
@@ -29,6 +30,10 @@ bool parse_runs(std::span<char*> words, SiteRuns* runs) {
     const std::string word = words[i];
     if (word == "--keep-going" || word == "--was-standalone") {
       (word == "--keep-going" ? runs->keeps_going : runs->first.was_standalone) = true;
+      continue;
+    }
+    if (word == "--lose-only-copy") {
+      runs->first.loses_only_copy = true;
       continue;
     }
     if (++i == words.size()) return false;
@@ -74,9 +79,10 @@ int run_seeds(const SiteRuns& runs) {
   fmt::print(
       "{} troubles: {} planned failovers, {} slot moves, {} late joins, {} retirements, {} old "
       "copies, "
-      "{} lost disks, {} changes of prefixes, {} rotations; {} bytes of log went to disk\n",
+      "{} lost disks, {} recoveries, {} changes of prefixes, {} rotations; {} bytes of log went to "
+      "disk\n",
       sum.troubles, sum.failovers, sum.moves, sum.joins, sum.retirements, sum.old_copies,
-      sum.lost_disks, sum.rescopes, sum.rotations, sum.spilled_bytes);
+      sum.lost_disks, sum.recoveries, sum.rescopes, sum.rotations, sum.spilled_bytes);
   for (size_t i = 0; i < kSiteExcuses.size(); ++i)
     fmt::print("excuse '{}': {} seeds\n", kSiteExcuses[i].name, sum.excuses[i]);
   return violations == 0 ? 0 : 1;
@@ -91,6 +97,6 @@ int main(int count, char** words) {
     return run_seeds(runs);
   fmt::print(stderr,
              "usage: simulate_sites [--seed N [--key KEY] | --seeds N [--from N] [--keep-going]]"
-             " [--was-standalone]\n");
+             " [--was-standalone] [--lose-only-copy]\n");
   return 2;
 }

@@ -52,8 +52,8 @@ void SiteFigures::add(const SiteFigures& other) {
        {&SiteFigures::writes, &SiteFigures::durable, &SiteFigures::checked, &SiteFigures::awaited,
         &SiteFigures::troubles, &SiteFigures::failovers, &SiteFigures::moves, &SiteFigures::joins,
         &SiteFigures::retirements, &SiteFigures::old_copies, &SiteFigures::lost_disks,
-        &SiteFigures::rescopes, &SiteFigures::rotations, &SiteFigures::long_writes,
-        &SiteFigures::spilled_bytes, &SiteFigures::early_writes})
+        &SiteFigures::recoveries, &SiteFigures::rescopes, &SiteFigures::rotations,
+        &SiteFigures::long_writes, &SiteFigures::spilled_bytes, &SiteFigures::early_writes})
     this->*count += other.*count;
   for (size_t i = 0; i < excuses.size(); ++i) excuses[i] += other.excuses[i];
 }
@@ -100,6 +100,13 @@ void SiteClients::forget_since(const LinkedNode& node, size_t write_number) {
   for (CellWrite& write : ledger_.writes()) {
     if (write.node != &node || write.number < write_number) continue;
     if (std::exchange(write.is_durable, false)) world_.excuse(SiteExcuse::kLostWithOldCopy);
+  }
+}
+
+void SiteClients::forget_after(const LinkedNode& node, const LogMark& kept) {
+  for (CellWrite& write : ledger_.writes()) {
+    if (write.node != &node || write.logged <= kept) continue;
+    if (std::exchange(write.is_durable, false)) world_.excuse(SiteExcuse::kLostWithOnlyCopy);
   }
 }
 
@@ -217,6 +224,7 @@ CellWrite& SiteClients::note(LinkedNode& node, CellWrite write, const ViewBefore
   write.has = before.has;
   write.node = &node;
   write.life = sim.began();
+  write.logged = node.log_mark();
   write.stamp = std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
   write.is_backdated = node.site().is_old_copy && write.stamp <= node.site().lost_clock;
   if (write.is_backdated) world_.excuse(SiteExcuse::kBackdatedWrite);

@@ -31,6 +31,7 @@ struct SiteFigures {
   uint64_t retirements = 0;
   uint64_t old_copies = 0;
   uint64_t lost_disks = 0;
+  uint64_t recoveries = 0;  // of shards, by the operator
   uint64_t rescopes = 0;
   uint64_t rotations = 0;
   uint64_t long_writes = 0;
@@ -57,6 +58,8 @@ class SiteClients {
   void delete_for_good(const SimSite& site);
   /// The node's store has gone back to that moment: later writes of it may be lost.
   void forget_since(const LinkedNode& node, size_t write_number);
+  /// The node's shard goes on from a log that ends at `kept`: the node's writes after that may be lost.
+  void forget_after(const LinkedNode& node, const LogMark& kept);
   size_t write_count() { return ledger_.writes().size(); }
   bool has_all_expired() const {
     return SimClock::kWallStartMs + static_cast<uint64_t>(world_.skipped_ms()) + world_.now() >

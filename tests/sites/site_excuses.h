@@ -18,6 +18,7 @@ enum class SiteExcuse : uint8_t {
   kLostWithOldCopy,   // a node's writes between the copy of its folder and the start from it
   kBackdatedWrite,    // no mark covers an old copy's write that is dated before its lost clock
   kUncommittedToken,  // the token of a write that was never acknowledged, from a replaced primary
+  kLostWithOnlyCopy,  // the writes on a lost disk that come after the log of the recovered survivor
 };
 
 struct CitedExcuse {
@@ -44,6 +45,9 @@ inline constexpr auto kSiteExcuses = std::to_array<CitedExcuse>({
      "a watermark."},
     {"uncommitted token", "docs/internals/sites.md",
      "It covers the writes of a primary that is replaced only if its successor had them"},
+    {"write lost with the only copy", "docs/guarantees.md",
+     "A shard with a witness loses the disk of one data node while the other one is away or "
+     "behind."},
 });
 
 /// For each excuse, in how many runs it was used.

@@ -35,6 +35,7 @@ struct CellWrite {
   LinkedNode* node = nullptr;
   TimeMs life = 0;  // SimNode::began()
   HlcStamp stamp = 0;
+  LogMark logged = {};      // LinkedNode::log_mark() just after the write
   size_t number = 0;        // in the order of all writes
   bool is_durable = false;  // no fault of this simulation may lose it
   /// Made at an old copy whose clock is behind a promise that went with the lost disk. No mark that

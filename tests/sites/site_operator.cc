@@ -180,6 +180,14 @@ void SiteOperator::await_listed(const SimSite& site, const std::shared_ptr<SiteL
   change([&site]() -> SimSite& { return *site.hub; }, postdate, next);
 }
 
+bool SiteOperator::recover(LinkedNode& heir) {
+  SimNode& sim = heir.sim();
+  const Status begun = sim.membership().recover(/*lost=*/{}, sim.now());
+  world_.trace(heir.name() + " recovers its shard: " + std::string(begun.message()));
+  sim.cluster().obey_membership();
+  return begun.ok();
+}
+
 // An invitation that was made twice leaves one that nobody uses. Its hub purges nothing meanwhile.
 void SiteOperator::retire_unused_invitations() {
   for (const auto& hub : world_.sites()) {

@@ -27,6 +27,9 @@ class SiteOperator {
   void rescope(SimSite& edge, const KeyScope& scope);
   /// Begins at all core sites, and then finishes at each.
   void rotate_secret();
+  /// `syntropy cluster recover`, which has chosen `heir`. All members answer, so none is forgotten.
+  /// Tries once, and returns whether the node has accepted.
+  bool recover(LinkedNode& heir);
   /// Only while is_idle().
   void retire_unused_invitations();
   /// Only while is_idle(). A primary may have lost its disk, and with it the end of a pause.

@@ -87,13 +87,26 @@ void SiteSimulation::create_feeds() {
     const Status created = sim.write(kSpoolGeneration, create_simulated_feeds);
     if (!created.ok()) world_.fail("the feeds can't be made: " + std::string(created.message()));
     // The trouble doesn't wait for this, so a failover may come before the commit.
-    sim.work().when_synced([this, &writer = *node](const Status& synced) {
+    sim.work().when_synced([this, &writer = *node, mark = node->log_mark()](const Status& synced) {
       if (!synced.ok()) return;
-      writer.store().home().await_copies([this, id = writer.site().id](const Status& held) {
-        if (held.ok()) ++shards_with_feeds_[id];
+      writer.store().home().await_copies([this, &writer, mark](const Status& held) {
+        if (held.ok()) feed_creations_[&writer] = mark;
       });
     });
   }
+}
+
+size_t SiteSimulation::count_shards_due_feeds(const SimSite& site) {
+  size_t count = 0;
+  for (const auto& [node, mark] : feed_creations_) {
+    if (&node->site() != &site) continue;
+    if (troubles_.has_lost(*node, mark)) {
+      world_.excuse(SiteExcuse::kLostWithOnlyCopy);
+    } else {
+      ++count;
+    }
+  }
+  return count;
 }
 
 void SiteSimulation::check_feeds() {
@@ -107,7 +120,7 @@ void SiteSimulation::check_feeds() {
       streams.push_back(read_feed(node->sim().keyspace(), 0, kWholeFeed));
     }
     if (!site->is_member()) continue;
-    if (writers.size() < shards_with_feeds_[site->id])
+    if (writers.size() < count_shards_due_feeds(*site))
       world_.fail(site->name + " has lost feeds whose creation was acknowledged");
     // The site has joined later, or a shard has discarded the creation before its commit.
     if (writers.size() != site->shards) continue;

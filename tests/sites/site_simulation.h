@@ -3,7 +3,8 @@
 //   1. Two to four core sites form, as single nodes or as clusters of up to three shards. Up to two
 //      edges belong to them. Some sites join only during step 2.
 //   2. Clients write all types at all sites (site_clients.h), while things go wrong (site_troubles.h).
-//   3. All is mended. The sites must come to rest:
+//   3. All is mended, and the operator recovers a shard that has lost its only current disk. The sites must
+//      come to rest:
 //        - all links follow, and send no more rows
 //        - all nodes hold the same rows within their prefixes, and none outside them
 //        - no tombstone is left
@@ -35,6 +36,7 @@ class SiteSimulation {
   void set_up();
   void create_feeds();
   void rest();
+  size_t count_shards_due_feeds(const SimSite& site);
   void check_feeds();
   void trace_rows();
   // Each says what is not at rest; or nothing.
@@ -48,7 +50,8 @@ class SiteSimulation {
   SiteClients clients_{world_, figures_};
   SiteTroubles troubles_{world_, operator_, clients_, figures_};
   const bool has_feeds_ = world_.options().seed % 4 == 3;
-  std::map<SiteId, size_t> shards_with_feeds_;  // that have committed their creation
+  // The primaries whose shards have committed the creation of feeds, with the end of that write in the log.
+  std::map<const LinkedNode*, LogMark> feed_creations_;
   uint64_t sent_rows_ = 0;
   TimeMs sent_at_ = 0;                    // when that has last changed
   std::map<size_t, std::string> traced_;  // by node

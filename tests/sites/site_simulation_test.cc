@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 #include <sstream>
+#include <utility>
 
 namespace syntropy::testing {
 namespace {
@@ -34,6 +35,19 @@ TEST(SiteSimulationTest, SoItIsIfTheFounderWasStandalone) {
     ASSERT_EQ(SiteSimulation({.seed = seed, .was_standalone = true}).run(), "")
         << "replay: simulate_sites --was-standalone --seed " << seed;
   }
+}
+
+// The witness votes for no node that lacks what it has seen, so the shard waits for `syntropy cluster recover`.
+TEST(SiteSimulationTest, AShardThatLosesItsOnlyCurrentDiskIsRecovered) {
+  constexpr uint64_t kMaxSeeds = 40;
+  spdlog::set_level(spdlog::level::off);
+  for (uint64_t seed = 1; seed <= kMaxSeeds; ++seed) {
+    SiteSimulation simulation({.seed = seed, .loses_only_copy = true});
+    ASSERT_EQ(simulation.run(), "") << "replay: simulate_sites --lose-only-copy --seed " << seed;
+    if (simulation.figures().excuses[std::to_underlying(SiteExcuse::kLostWithOnlyCopy)] != 0)
+      return;
+  }
+  FAIL() << "no shard has lost an acknowledged write";
 }
 
 TEST(SiteSimulationTest, TheManualAllowsEachExcuse) {

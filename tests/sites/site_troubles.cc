@@ -1,5 +1,7 @@
 #include "tests/sites/site_troubles.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "storage/row/local_keys.h"
@@ -34,6 +36,7 @@ void SiteTroubles::begin() {
     ++figures_.joins;
     for_a_while(world_.options().trouble_ms, [this, &site] { operator_.link(*site); });
   }
+  if (world_.options().loses_only_copy) lose_only_copy();
   if (!kinds_.empty()) strike();
 }
 
@@ -55,11 +58,16 @@ void SiteTroubles::for_a_while(TimeMs max_ms, std::function<void()> undo) {
 
 bool SiteTroubles::mend() {
   while (!undos_.empty()) undos_.extract(undos_.begin()).mapped()();
+  recover_if_stalled();
   retire_if_refused();
   retire_heirs();
   if (operator_.is_idle()) operator_.retire_unused_invitations();
   if (operator_.is_idle()) operator_.resume_links();
   return operator_.is_idle();
+}
+
+bool SiteTroubles::has_lost(const LinkedNode& node, const LogMark& mark) const {
+  return lost_disk_ && lost_disk_->node == &node && lost_disk_->kept && *lost_disk_->kept < mark;
 }
 
 bool SiteTroubles::have_all_joined() const {
@@ -205,9 +213,11 @@ void SiteTroubles::fail_disk() {
   });
 }
 
-// Of a node whose shard has a replica that follows, and while no operator's change is on its way.
-void SiteTroubles::lose_disk() {
-  LinkedNode& node = world_.any_node();
+void SiteTroubles::lose_disk() { lose_disk_of(world_.any_node()); }
+
+// Only if each replica of the site believes that it follows, and no operator's change is on its way. A replica
+// that was cut off a moment ago still believes so.
+void SiteTroubles::lose_disk_of(LinkedNode& node) {
   SimNode& sim = node.sim();
   const auto is_whole = [](LinkedNode* member) {
     SimNode& other = member->sim();
@@ -217,9 +227,10 @@ void SiteTroubles::lose_disk() {
   };
   const SimSite& site = node.site();
   if (site.nodes.size() == site.shards || !operator_.is_idle() ||
-      !std::ranges::all_of(site.nodes, is_whole) || std::exchange(has_lost_disk_, true)) {
+      !std::ranges::all_of(site.nodes, is_whole) || lost_disk_) {
     return;
   }
+  lost_disk_ = LostDisk{&node, sim.membership().shard(), node.log_mark()};
   world_.trace(node.name() + " loses its disk");
   ++figures_.lost_disks;
   // At times no replica is there to take over, and only another site has the keys.
@@ -231,6 +242,24 @@ void SiteTroubles::lose_disk() {
   sim.kill();
   sim.empty_disk();
   for_a_while(kShortMs, [&sim] { sim.start(); });
+}
+
+// The primary commits with its witness for a while, so only its own disk has those writes.
+void SiteTroubles::lose_only_copy() {
+  LinkedNode* const replica = any_node_that([](LinkedNode* node) {
+    const SimSite& site = node->site();
+    return site.is_member() && site.shards > 1 && site.nodes.size() == 2 * site.shards &&
+           node->sim().membership().primary();
+  });
+  if (replica == nullptr) return;
+  LinkedNode* const primary = any_node_that([replica](LinkedNode* node) {
+    return node->sim().id() == replica->sim().membership().primary();
+  });
+  if (primary == nullptr) return;
+  world_.trace(replica->name() + " is cut from its primary");
+  cut({primary}, {replica}, 1);
+  world_.in(kShortMs / 2, [=, this] { lose_disk_of(*primary); });
+  world_.in(kShortMs, [=, this] { cut({primary}, {replica}, -1); });
 }
 
 // While a site is cut off.
@@ -409,6 +438,46 @@ void SiteTroubles::retire_heirs() {
     };
     if (site->is_member() && std::ranges::any_of(site->nodes, is_refused)) operator_.retire(*site);
   }
+}
+
+// The other data node of the shard that has lost a disk, if a witness knows of writes that only the lost
+// disk had. The witness doesn't vote for that node, so the shard can't elect. Null: the shard has lost nothing
+// that a majority had, or it has a leader.
+LinkedNode* SiteTroubles::survivor_behind_witness() const {
+  Nodes survivors;
+  LogMark witnessed;
+  for (LinkedNode* const node : lost_disk_->node->site().nodes) {
+    SimNode& sim = node->sim();
+    if (!sim.running()) return nullptr;
+    witnessed = std::max(witnessed, sim.witnessed(lost_disk_->shard));
+    if (sim.membership().shard() != lost_disk_->shard) continue;
+    if (sim.membership().group().leadership().has_majority) return nullptr;
+    if (node != lost_disk_->node) survivors.push_back(node);
+  }
+  if (survivors.size() != 1) return nullptr;
+  const bool is_behind = survivors.front()->log_mark() < witnessed && witnessed <= lost_disk_->log;
+  return is_behind ? survivors.front() : nullptr;
+}
+
+// As docs/recovering.md says. A shard that stalls for any other reason gets no help, and fails the run.
+void SiteTroubles::recover_if_stalled() {
+  // A shard that can elect has done so by then (docs/guarantees.md).
+  constexpr TimeMs kNodeTimeoutsToElect = 5;
+  if (!lost_disk_) return;
+  LinkedNode* const survivor = survivor_behind_witness();
+  std::optional<TimeMs>& since = lost_disk_->stalled_since;
+  if (survivor == nullptr) return since.reset();
+  if (!since) since = world_.now();
+  if (world_.now() < *since + kNodeTimeoutsToElect * survivor->site().settings.node_timeout) return;
+  since.reset();
+  const LogMark kept = survivor->log_mark();
+  world_.trace(fmt::format(
+      "{} has the log up to {} in round {}, and the lost disk had {} in round {}", survivor->name(),
+      kept.offset, round_of(kept.term), lost_disk_->log.offset, round_of(lost_disk_->log.term)));
+  if (!operator_.recover(*survivor)) return;
+  ++figures_.recoveries;
+  lost_disk_->kept = kept;
+  clients_.forget_after(*lost_disk_->node, kept);
 }
 
 void SiteTroubles::retire_if_refused() {

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -27,6 +28,8 @@ class SiteTroubles {
   void begin();
   /// Whether all that was broken is mended. Call it often once the world is no longer troubled.
   bool mend();
+  /// Whether the node's log up to `mark` went with its disk, and its shard was recovered from a shorter log.
+  bool has_lost(const LinkedNode& node, const LogMark& mark) const;
 
  private:
   using Nodes = std::vector<LinkedNode*>;
@@ -34,6 +37,15 @@ class SiteTroubles {
   struct LoadSeen {
     TimeMs loading_until = 0;
     std::map<std::string, uint64_t> comparisons;  // by the name of the peer
+  };
+  /// The one disk that a run may lose.
+  struct LostDisk {
+    LinkedNode* node = nullptr;
+    NodeId shard;
+    LogMark log;                               // how far the log on that disk had come
+    std::optional<TimeMs> stalled_since = {};  // unset: the shard needs no operator
+    std::optional<LogMark> kept =
+        {};  // the log from which the shard goes on; unset: it was not recovered
   };
 
   void strike();
@@ -57,6 +69,8 @@ class SiteTroubles {
   void stop_process();
   void fail_disk();
   void lose_disk();
+  void lose_disk_of(LinkedNode& node);
+  void lose_only_copy();
   void set_clock();
   void skip_days();
   void lose_messages();
@@ -72,6 +86,8 @@ class SiteTroubles {
   void find_heirs();
   void retire_if_refused();
   void retire_heirs();
+  LinkedNode* survivor_behind_witness() const;
+  void recover_if_stalled();
 
   SiteWorld& world_;
   SiteOperator& operator_;
@@ -83,7 +99,7 @@ class SiteTroubles {
   std::map<std::pair<std::string, std::string>, int> cuts_;  // how many troubles cut each way
   // One was retired, or comes from an old copy, or the secret has changed, or a shard has no copy.
   bool has_lost_site_ = false;
-  bool has_lost_disk_ = false;
+  std::optional<LostDisk> lost_disk_;
   bool is_pausing_ = false;
   LinkedNode* restored_ = nullptr;
   std::set<const SimSite*> heirs_;

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "server/cluster/replication/term_lineage.h"
 #include "server/sites/group/invitation.h"
 
 namespace syntropy::testing {
@@ -50,6 +51,12 @@ bool LinkedNode::serves(uint16_t slot) {
   if (!sim_.is_writer()) return false;
   const SiteState& state = sim_.keyspace().site();
   return state.is_linked() && !state.is_loading(slot);
+}
+
+LogMark LinkedNode::log_mark() {
+  if (site_.settings.is_standalone) return {};
+  const LogPosition position = sim_.log().position();
+  return {term_of(position), position.offset, /*is_whole=*/true};
 }
 
 void LinkedNode::begin_life() {

@@ -72,6 +72,8 @@ class LinkedNode final : private SimNode::Tenant {
   bool leads(uint16_t slot) { return sim_.running() && home_->slots().led.contains(slot); }
   /// Whether clients would be served there, and the node is part of its site.
   bool serves(uint16_t slot);
+  /// How far the log of this member of a shard has come. The empty mark for a standalone node.
+  LogMark log_mark();
   /// Of its LogSpill. They outlast the process.
   MemorySegments& log_files() { return *log_files_; }
   /// Each link compares at most once more by the clock.
@@ -106,6 +108,8 @@ struct SiteSimulationOptions {
   TimeMs trouble_ms = 4000;
   /// The founder is one shard, with values from its time as a standalone store.
   bool was_standalone = false;
+  /// If a site has shards of two with witnesses, one primary loses its disk while its replica is cut off.
+  bool loses_only_copy = false;
   bool trace = false;          // prints what happens
   std::string trace_key = {};  // and each write of this key, and each change of its rows
 };
