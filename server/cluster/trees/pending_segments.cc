@@ -412,11 +412,11 @@ std::vector<int64_t> PendingSegments::keys(const SlotRanges& slots, uint64_t* st
   std::vector<int64_t> keys;
   *stale = 0;
   const std::lock_guard lock(mutex_);
+  const bool has_stale_slots = totals_.stale.any();
   for (const SlotRange& range : slots.ranges()) {
-    for (size_t slot = range.first; slot <= range.last; ++slot) {
-      keys.push_back(totals_.keys[slot]);
+    keys.append_range(std::span(totals_.keys).subspan(range.first, range.count()));
+    for (size_t slot = range.first; has_stale_slots && slot <= range.last; ++slot)
       *stale += totals_.stale[slot] ? 1 : 0;
-    }
   }
   return keys;
 }

@@ -483,13 +483,17 @@ Status RowTrees::rebuild_slots(const SlotRange& range) {
   if (!facts.ok()) return facts.status();
   for (size_t i = 0; i < slots.size(); ++i) more_keys[i] = facts->keys[i] - more_keys[i];
   if (!pending_.end_rebuild(more_keys, facts->databases)) return {};
+  bool has_new_depth = false;
   for (size_t i = 0; i < slots.size(); ++i) {
     const auto slot = static_cast<uint16_t>(range.first + i);
+    const unsigned depth = sums_.tree().depth(slot);
     const uint64_t index_difference = index_sums[i] ^ facts->index_sums[i];
     sums_.replace_slot(slot, slots[i], index_difference);
+    has_new_depth = has_new_depth || sums_.tree().depth(slot) != depth;
     if (was_stale || more_keys[i] != 0 || index_difference != 0) wants_save_ = true;
   }
-  tree_bytes_ = sums_.count_bytes();
+  // The count visits all slots.
+  if (has_new_depth) tree_bytes_ = sums_.count_bytes();
   rebuilt_slots_ += slots.size();
   rows_read_ += facts->rows;
   return {};
