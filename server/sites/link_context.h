@@ -46,10 +46,18 @@ struct SiteOptions {
   static constexpr TimeMs kSilentHeartbeats = 5;
 };
 
+/// A comparison has left this edge with rows that hold more than its hub's (site_merger.h).
+struct EdgeSurplus {
+  SlotRanges slots;    // of the link
+  LineageId lineage;   // of the hub's log
+  HlcStamp stamp = 0;  // the newest in those rows
+};
+
 /// What this node knows of a peer beyond its present links.
 struct PeerState {
   /// Where the peer's log was merged up to, for each set of slots that had a link in this reign.
   std::vector<std::pair<SlotRanges, LogPoint>> positions;
+  std::vector<EdgeSurplus> surpluses;  // at most one for a slot; cleared with `positions`
   WriteProgress progress;
   /// Raise it to ask the peer for all that it has now. LinkReceiver::polled() reaches it when that is here.
   uint64_t poll = 0;

@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "server/system/logger.h"
+
 namespace syntropy {
 namespace {
 
@@ -59,10 +61,13 @@ void LinkReceiver::receive(const LinkStart& start) {
 void LinkReceiver::begin_pull(const LinkStart& start) {
   state_ = State::kComparing;
   is_working_ = true;
+  mirrors_ = is_surplus_lost();
+  surplus_ = 0;
   SlotStamps received = context_.keyspace().site().marks()->has;
   received.raise(peer_.progress.clocks());
   const SiteStore::Merging merging{.received = received.least(terms_.incoming.slots),
                                    .passes_on = position() == nullptr,
+                                   .mirrors = mirrors_,
                                    .losers = losers_};
   using Pull = Result<std::shared_ptr<RowPull>>;
   const auto job = [&context = context_, terms = terms_, start, merging,
@@ -99,6 +104,13 @@ void LinkReceiver::step_pull(std::vector<std::string> replies) {
     if (!step.ok()) return;
     peer_.merged.add(step->counts);
     differences_ += step->counts.changed + step->counts.refused;
+    surplus_ = std::max(surplus_, step->counts.surplus);
+    if (step->counts.lost != 0) {
+      logger().warn(
+          "the hub '{}' has lost writes, so this edge undoes them in {} rows: see "
+          "'syntropy set-aside'",
+          terms_.peer.name, step->counts.lost);
+    }
     if (!step->requests.empty()) {
       ++peer_.round_trips;
       channel_.push(LinkAsk{round_, std::move(step->requests)});
@@ -106,10 +118,34 @@ void LinkReceiver::step_pull(std::vector<std::string> replies) {
     if (!step->is_done) return;
     ++peer_.comparisons;
     channel_.push(LinkCompared{round_, differences_});
+    record_surplus();
     begin_following();
   };
   // The first step merges nothing, and may have to build a tree.
   is_first ? calls_.read(job, take) : calls_.change(job, take);
+}
+
+// Until the watermark has passed the surplus, another site may bring those writes back to the hub. All that the
+// edge has got since is from one log of the hub, so a new snapshot of that primary lacks only what is lost.
+bool LinkReceiver::is_surplus_lost() const {
+  return std::ranges::any_of(peer_.surpluses, [this](const EdgeSurplus& surplus) {
+    return surplus.slots == terms_.slots && surplus.lineage == start_.lineage &&
+           context_.keyspace().site().marks()->watermark.least(terms_.slots) >= surplus.stamp;
+  });
+}
+
+// An earlier record of the same log stays. Otherwise a key that is written all the time would never be mended.
+void LinkReceiver::record_surplus() {
+  const auto overlaps = [this](const EdgeSurplus& old) {
+    return old.slots.intersects(terms_.slots);
+  };
+  std::erase_if(peer_.surpluses, [&](const EdgeSurplus& old) {
+    const bool still_waits =
+        !mirrors_ && old.slots == terms_.slots && old.lineage == start_.lineage;
+    return overlaps(old) && !still_waits;
+  });
+  if (surplus_ != 0 && std::ranges::none_of(peer_.surpluses, overlaps))
+    peer_.surpluses.push_back({terms_.slots, start_.lineage, surplus_});
 }
 
 void LinkReceiver::begin_following() {
@@ -235,7 +271,7 @@ void LinkReceiver::pump(TimeMs now) {
     channel_.push(ack_);
     await_held();
   }
-  if (now >= compare_at_) compare(/*is_check=*/false);
+  if (now >= compare_at_ || is_surplus_lost()) compare(/*is_check=*/false);
 }
 
 }  // namespace syntropy

@@ -5,6 +5,8 @@
 //   1. A position, a clock or a mark counts only when all rows before it are merged.
 //   2. The first comparison of a reign may bring writes of this site that it has lost, and that only
 //      this peer has. So its rows are passed on to the other core sites.
+//   3. A hub never takes a key from an edge that only reads it. If a comparison leaves the edge with surplus
+//      (site_merger.h), the edge waits for the watermark, compares again, and then mirrors the hub's rows.
 //
 // Thread safety: the loop of the bus between sites.
 #pragma once
@@ -65,6 +67,8 @@ class LinkReceiver {
   void follow(const std::optional<LogPoint>& from, bool is_check);
   void begin_pull(const LinkStart& start);
   void step_pull(std::vector<std::string> replies);
+  bool is_surplus_lost() const;
+  void record_surplus();
   void begin_following();
   void enqueue(std::variant<LinkRows, LinkMark> message, size_t bytes);
   void merge_next();
@@ -89,6 +93,8 @@ class LinkReceiver {
   std::shared_ptr<RowPull> pull_;
   std::deque<LinkAnswer> answers_;
   uint64_t differences_ = 0;
+  bool mirrors_ = false;  // SiteStore::Merging::mirrors of the comparison
+  HlcStamp surplus_ = 0;  // SiteMergeCounts::surplus of the comparison
   std::deque<std::pair<std::variant<LinkRows, LinkMark>, size_t>> queue_;  // with their bytes
   size_t queued_bytes_ = 0;
   LinkAck ack_;

@@ -41,8 +41,10 @@ bool LinkTable::review(const std::shared_ptr<const SiteList>& list, const Reign&
     const auto scope_in = [site = site](const SiteList& known) {
       return known.find(site) != nullptr ? known.find(site)->scope : KeyScope();
     };
-    if (is_new_reign || (is_edge_id(site) ? scope_in(*list) != scope_in(*before) : is_new_group))
+    if (is_new_reign || (is_edge_id(site) ? scope_in(*list) != scope_in(*before) : is_new_group)) {
       peer.positions.clear();
+      peer.surpluses.clear();
+    }
   }
   return is_new_group;
 }

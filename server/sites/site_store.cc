@@ -336,10 +336,13 @@ Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const
     SiteMerger merger(tick, merging.received, takes_keys_back(*deletions));
     for (const std::string& row_key : merging.purged) {
       const HlcStamp watermark = merging.watermark->at(load_be<uint16_t>(row_key.data()));
-      if (Status dropped = merger.drop(row_key, watermark); !dropped.ok()) return dropped;
+      const Status dropped =
+          merging.mirrors ? merger.mirror({row_key, {}}) : merger.drop(row_key, watermark);
+      if (!dropped.ok()) return dropped;
     }
     for (const SiteRow& row : rows) {
-      if (Status merged = merger.merge(row); !merged.ok()) return merged;
+      const Status merged = merging.mirrors ? merger.mirror(row) : merger.merge(row);
+      if (!merged.ok()) return merged;
     }
     counts = merger.finish(&losers);
     echo.offset = log().offset();

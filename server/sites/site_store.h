@@ -114,6 +114,8 @@ class SiteStore {
     /// Rows to remove first, if they are as old as their slot's stamp in `watermark`.
     std::span<const std::string> purged = {};
     const SlotStamps* watermark = nullptr;
+    /// Of an edge: the rows and `purged` go to SiteMerger::mirror(), whatever their stamps.
+    bool mirrors = false;
     /// Gets the writes that have lost. May be null.
     std::shared_ptr<LoserList> losers = nullptr;
   };

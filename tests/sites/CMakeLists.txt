@@ -17,7 +17,7 @@ syntropy_executable(simulate_sites SOURCES simulate_sites.cc LINK site_simulatio
 syntropy_executable(embedded_edge SOURCES embedded_edge.cc LINK syntropy_node spdlog::spdlog)
 
 syntropy_test(
-  site_tests SOURCES document_sites_test.cc link_test.cc log_shipper_test.cc shipping_delay_test.cc site_link_test.cc site_model_test.cc site_simulation_test.cc
+  site_tests SOURCES document_sites_test.cc edge_surplus_test.cc link_test.cc log_shipper_test.cc shipping_delay_test.cc site_link_test.cc site_model_test.cc site_simulation_test.cc
                      site_purger_test.cc site_store_test.cc stored_counters_test.cc
   LINK site_simulation syntropy::jemalloc)
 target_compile_definitions(site_tests PRIVATE SYNTROPY_SOURCE_DIR="${PROJECT_SOURCE_DIR}")

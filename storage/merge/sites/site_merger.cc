@@ -6,6 +6,8 @@
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
 #include "storage/row/life.h"
+#include "storage/row/merge.h"
+#include "storage/row/sites/history_format.h"
 
 namespace syntropy {
 
@@ -34,7 +36,10 @@ Result<std::string> SiteMerger::expand(const SiteRow& delta) {
 }
 
 Status SiteMerger::merge(const SiteRow& row) {
-  if (row.whole_hash == 0) return merge_whole(row.key, row.value);
+  if (row.whole_hash == 0) {
+    const Status merged = merge_whole(row.key, row.value);
+    return merged.ok() ? note_surplus(row.key, row.value) : merged;
+  }
   const Result<std::string> whole = expand(row);
   return whole.ok() ? merge_whole(row.key, *whole) : whole.status();
 }
@@ -95,13 +100,67 @@ Status SiteMerger::merge_whole(std::string_view row_key, std::string_view row_va
 }
 
 Status SiteMerger::drop(std::string_view row_key, HlcStamp watermark) {
-  return RowPurger(tick_).purge_row(row_key, watermark, RowPurger::LiveRow::kRemove).status();
+  const Result<bool> removed =
+      RowPurger(tick_).purge_row(row_key, watermark, RowPurger::LiveRow::kRemove);
+  return removed.ok() ? note_surplus(row_key, {}) : removed.status();
+}
+
+// `hub_value` is empty if the hub has no such row. A part that was refused counts too: the edge may have purged
+// its key after a deletion that the hub has lost.
+Status SiteMerger::note_surplus(std::string_view row_key, std::string_view hub_value) {
+  if (!store_.shared().site.only_reads(row_key)) return {};
+  const Result<RowPlace*> at = store_.locate_given(row_key);
+  if (!at.ok()) return at.status();
+  const std::string_view own_value = (*at)->row ? (*at)->row->value() : std::string_view();
+  if (own_value == hub_value) return {};
+  const Result<RowView> row = decode_row(own_value.empty() ? hub_value : own_value);
+  const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
+  if (newest.ok()) counts_.surplus = std::max(counts_.surplus, *newest);
+  return newest.status();
+}
+
+// Returns whether `own` had surplus. It has none if it is only behind, or if it is dead and the hub has purged it.
+Result<bool> SiteMerger::remove_surplus(const SiteRow& of_hub, const RowView& own) {
+  const Result<HlcStamp> newest = newest_stamp_of(own);
+  if (!newest.ok()) return newest.status();
+  if (of_hub.value.empty()) {
+    const Result<bool> was_dead = RowPurger(tick_).purge_row(of_hub.key, *newest);
+    const Status dropped = was_dead.ok() ? drop(of_hub.key, *newest) : was_dead.status();
+    if (!dropped.ok()) return dropped;
+    return !*was_dead && is_there(own, 0) && !own.expired(store_.shared().clock.wall_ms());
+  }
+  const Result<bool> copied = RowMerger(tick_).copy_row(of_hub.key, of_hub.value);
+  if (!copied.ok()) return copied;
+  std::string joined;
+  syntropy::merge(own, *decode_row(of_hub.value), &joined);
+  return joined != of_hub.value;
+}
+
+Status SiteMerger::mirror(const SiteRow& row) {
+  const Result<RowPlace*> at = store_.locate_given(row.key);
+  if (!at.ok()) return at.status();
+  const RowRef stored = (*at)->row;
+  if (!stored || !store_.shared().site.only_reads(row.key))
+    return row.value.empty() ? Status() : merge(row);
+  const Result<RowView> own = decode_row(stored->value());
+  const Status sound = own.ok() ? check_payload(*stored.get(), *own) : own.status();
+  const Result<bool> had_surplus = sound.ok() ? remove_surplus(row, *own) : sound;
+  if (!had_surplus.ok()) return had_surplus.status();
+  ++counts_.changed;
+  if (!*had_surplus) return {};
+  ++counts_.lost;
+  // The history has no room for more.
+  if (lost_bytes_ > kMaxConflictBytes) return {};
+  lost_.emplace_back(row.key, without_histories(*own).value_or(std::string(stored->value())));
+  lost_bytes_ += lost_.back().second.size();
+  return {};
 }
 
 Result<SiteMergeCounts> SiteMerger::finish(SiteLosers* losers) {
   *losers = {late_.take_losers(), late_.take_own_losers()};
-  counts_.conflicts = losers->theirs.size();
-  std::vector<EncodedRow> all = losers->theirs;
+  counts_.conflicts = losers->theirs.size() + counts_.lost;
+  std::vector<EncodedRow> all = std::move(lost_);
+  all.insert(all.end(), losers->theirs.begin(), losers->theirs.end());
   all.insert(all.end(), losers->own.begin(), losers->own.end());
   if (Status kept = write_conflict(tick_, std::move(all)); !kept.ok()) return kept;
   return counts_;

@@ -5,14 +5,19 @@
 //      of conflicts (storage/merge/set_aside.h).
 //   3. The row is merged, unless it is as old as its slot's watermark and was purged here.
 //
+// An edge has *surplus* if its row of a key that it only reads holds more than its hub's row: the hub has lost
+// a write. No merge takes that away, so merge() and drop() report it, and mirror() removes it.
+//
 // Errors are those of RowMerger::merge_row(). The tick must not be committed after one.
 //
 // Thread safety: as the tick.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "storage/merge/sites/late_writes.h"
 #include "storage/row/sites/collection_delta.h"
@@ -33,11 +38,16 @@ struct SiteMergeCounts {
   uint64_t changed = 0;    // rows that were news
   uint64_t conflicts = 0;  // writes of the other site that have lost
   uint64_t refused = 0;    // live keys that were taken for purged
+  uint64_t lost = 0;       // rows whose surplus mirror() has removed; they count as conflicts too
+  HlcStamp surplus =
+      0;  // the newest stamp in the rows that still differ from the hub's; 0: none do
 
   void add(const SiteMergeCounts& other) {
     changed += other.changed;
     conflicts += other.conflicts;
     refused += other.refused;
+    lost += other.lost;
+    surplus = std::max(surplus, other.surplus);
   }
 };
 
@@ -58,6 +68,9 @@ class SiteMerger {
   Status merge(const SiteRow& row);
   /// Removes a row that the other site has purged, dead or alive, if nothing in it is newer than `watermark`.
   Status drop(std::string_view row_key, HlcStamp watermark);
+  /// As merge() for a whole row. But if this edge only reads the key, the hub's row replaces the stored one,
+  /// which goes into the history of conflicts if it has surplus. An empty value: the hub has no such row.
+  Status mirror(const SiteRow& row);
   /// Call it last. `losers` gets the rows that have lost.
   Result<SiteMergeCounts> finish(SiteLosers* losers);
 
@@ -66,12 +79,16 @@ class SiteMerger {
   Result<bool> is_part_of_purged_key(std::string_view row_key, std::string_view row_value);
   Result<bool> merge_news(std::string_view row_key, std::string_view row_value);
   Status merge_whole(std::string_view row_key, std::string_view row_value);
+  Status note_surplus(std::string_view row_key, std::string_view hub_value);
+  Result<bool> remove_surplus(const SiteRow& of_hub, const RowView& own);
 
   Tick& tick_;
   TickStore& store_ = tick_.store_to_write();
   LateWrites late_;
   const bool takes_back_;
   SiteMergeCounts counts_;
+  std::vector<EncodedRow> lost_;  // by mirror(), without histories
+  size_t lost_bytes_ = 0;
 };
 
 }  // namespace syntropy
