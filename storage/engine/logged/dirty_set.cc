@@ -167,6 +167,7 @@ void DirtySet::apply(std::span<DirtyChange> changes, uint64_t sequence) {
   const std::lock_guard lock(mutex_);
   assert(sequence > sequence_);
   DirtyTable& table = *tables_.front();
+  if (snapshots_.empty()) table.drop_older_versions();
   for (DirtyChange& change : changes) {
     if (change.replacement != nullptr) {
       if (try_in_place(*change.replacement, sequence, /*is_in_table=*/true)) continue;
@@ -194,6 +195,7 @@ bool DirtySet::replay(SegmentReplay& segment, std::span<const LoggedChange> chan
   const std::lock_guard lock(mutex_);
   assert(sequence > sequence_ && segment.table() == tables_.front());
   sequence_ = sequence;
+  if (snapshots_.empty()) tables_.front()->drop_older_versions();
   return segment.apply(changes, sequence, snapshots_);
 }
 

@@ -151,6 +151,7 @@ void DirtyTable::set(DirtyEntry& entry, DirtyVersion version, std::span<const ui
                          std::memory_order_relaxed);
   }
   if (newest.sequence != 0 && has_snapshot_between(snapshots, newest.sequence, sequence)) {
+    if (newest.older == nullptr) versioned_.push_back(&entry);
     auto kept = std::make_unique<DirtyVersion>(std::move(newest));
     newest = {.older = std::move(kept)};
     count_bytes(sizeof(DirtyVersion), 0);
@@ -166,6 +167,17 @@ void DirtyTable::set(DirtyEntry& entry, DirtyVersion version, std::span<const ui
     const std::unique_ptr<DirtyVersion> unseen = std::move(newer->older);
     newer->older = std::move(unseen->older);
     count_bytes(0, sizeof(DirtyVersion) + footprint_of(unseen->row));
+  }
+}
+
+void DirtyTable::drop_older_versions() {
+  // The caller holds up readers and writers. So after a long snapshot, the versions go with several commits.
+  constexpr size_t kMaxEntries = 1024;
+  for (size_t count = 0; count < kMaxEntries && !versioned_.empty(); ++count) {
+    std::unique_ptr<DirtyVersion> unseen = std::move(versioned_.back()->newest.older);
+    versioned_.pop_back();
+    for (; unseen != nullptr; unseen = std::move(unseen->older))
+      count_bytes(0, sizeof(DirtyVersion) + footprint_of(unseen->row));
   }
 }
 

@@ -62,6 +62,9 @@ class DirtyTable {
   /// Gives the entry a new version, which has no older one yet. Of the entry's older versions, those stay
   /// that one of the `snapshots` sees. These are sequence numbers below the new one, ascending.
   void set(DirtyEntry& entry, DirtyVersion version, std::span<const uint64_t> snapshots);
+  /// Frees the older versions of some entries. No snapshot is open. Without this, a value that changes in place would keep the
+  /// version that a short snapshot has seen.
+  void drop_older_versions();
 
   /// In no particular order.
   template <class Visit>
@@ -105,6 +108,8 @@ class DirtyTable {
   uint64_t segment_;
   std::array<Shard, kShards> shards_;
   std::vector<uint32_t> places_;  // of the entries, by their numbers
+  std::vector<DirtyEntry*>
+      versioned_;  // the entries that have got an older version; some have lost it again
   std::vector<std::unique_ptr<char[]>> chunks_;
   size_t chunk_used_ = 0;  // bytes of the last chunk
   // Rows and local records apart: the timers that walk local records needn't sort the rows.

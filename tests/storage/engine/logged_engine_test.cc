@@ -67,6 +67,19 @@ TEST_F(LoggedEngineTest, SmallChangeOfALongValueLogsTheChange) {
   EXPECT_EQ(testing::get(engine(), "key"), value);
 }
 
+TEST_F(LoggedEngineTest, AValueThatOnlyAClosedSnapshotHasSeenLeavesTheMemory) {
+  constexpr size_t kValueBytes = 100'000;
+  ASSERT_TRUE(testing::put(engine(), "key", std::string(kValueBytes, 'a')).ok());
+  {
+    const auto snapshot = engine().snapshot();
+    ASSERT_TRUE(testing::put(engine(), "key", std::string(kValueBytes, 'b')).ok());
+    ASSERT_TRUE(testing::put(engine(), "other", "value").ok());
+    EXPECT_GT(disk_.dirty_bytes(), 2 * kValueBytes);
+  }
+  ASSERT_TRUE(testing::put(engine(), "other", "value").ok());
+  EXPECT_LT(disk_.dirty_bytes(), 2 * kValueBytes);
+}
+
 TEST_F(LoggedEngineTest, OnlyCommitsOfLargeValuesAreCompressed) {
   reopen(64 << 20);
   const std::string page = kPage;
