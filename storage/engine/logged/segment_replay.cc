@@ -45,6 +45,10 @@ bool may_splice(const RowRef& row, Splices splices) {
 bool SegmentReplay::describe(std::span<const LoggedChange> changes,
                              std::vector<CommitChange>* out) const {
   out->clear();
+  // This is the first visit of the entries, so the processor fetches all of them at once.
+  for (const LoggedChange& change : changes) {
+    if (!change.is_first() && change.number < keys()) prefetch_line(&entry(change.number));
+  }
   std::vector<std::string_view> named;  // by this commit
   for (const LoggedChange& change : changes) {
     if (change.is_first()) named.push_back(change.key);
