@@ -31,6 +31,12 @@ Result<Engine*> open_members_engine(const OpenEngine& open_engine, Random& rando
 Result<Engine*> open_lone_engine(const OpenEngine& open_engine, const StoreOpening& opening) {
   Result<Engine*> engine = open_engine(/*as_member=*/opening.may_have_identity);
   if (!engine.ok()) return engine;
+  // Alone, the store would show all of its log. So the checks of a member that leaves must see all of it too.
+  if (opening.may_have_identity && opening.if_member == IfMember::kLeave) {
+    CommitLog& log = *(*engine)->log();
+    const Status applied = log.state().is_installing ? Status() : log.apply_uncommitted();
+    if (!applied.ok()) return applied;
+  }
   // A store of version 1.x has no own file yet. Its position is in meta records, which no lineage hides.
   if (Status left = leave_shard(**engine, opening.if_member); !left.ok()) return left;
   return opening.may_have_identity ? open_engine(/*as_member=*/false) : engine;

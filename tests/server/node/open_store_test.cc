@@ -15,6 +15,7 @@
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/row/sites/site_list.h"
 #include "storage/upkeep/active_expiry.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
@@ -176,6 +177,23 @@ TEST_F(OpenStore, ARefusedStartLeavesAMembersLogAsItIs) {
   start(/*is_member=*/true);
   EXPECT_EQ(log().position(), position);
   EXPECT_LT(log().state().committed, position.offset);
+}
+
+TEST_F(OpenStore, AMemberWhoseLastCommitMadeItASiteCannotLeave) {
+  start(/*is_member=*/true);
+  store_identity(SlotRanges::all());
+  keyspace_.reset();
+  ASSERT_TRUE(log().lead(make_lineage(LineageId::random(random_), 3, false)).ok());
+  const SiteList list{.self = 1,
+                      .sites = {{.id = 1, .name = "site", .standing = SiteStanding::kActive}}};
+  std::string row;
+  encode_row({RowKind::kString, {1, 1}, 0, encode_site_list(list)}, &row);
+  ASSERT_TRUE(put(engine(), site_list_row_key(), row).ok());
+  ASSERT_TRUE(engine().sync().ok());
+  EXPECT_THAT(open(/*is_member=*/false, IfMember::kLeave).message(),
+              ::testing::HasSubstr("member of a linked site"));
+  start(/*is_member=*/true);
+  EXPECT_LT(log().state().committed, log().state().end);
 }
 
 TEST_F(OpenStore, AKilledStandaloneStoreStartsAsAMemberWithAllItsKeys) {
