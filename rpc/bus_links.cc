@@ -197,7 +197,9 @@ void Bus::lower_deadline(TimeMs deadline) { next_deadline_ = std::min(next_deadl
 
 void Bus::rearm() {
   const TimeMs due = std::min({next_deadline_, user_alarm_, hosts_.next_deadline()});
-  if (due == armed_) return;
+  // To set a timer is a system call, and deadlines move with each message. An alarm that comes too early finds
+  // nothing due, and sets the next one.
+  if (due >= armed_) return;
   armed_ = due;
   wire_.set_alarm(due);
 }
