@@ -7,7 +7,8 @@
 //      replies. The replies themselves follow when a majority has the commit, or at once if they are early
 //      (server/execution/copies.h). A request whose early reply has come is not open, and never runs again.
 //   3. With the receipts, and before its log goes to a replica, the primary sends a mark
-//      (server/cluster/sets/leader_mark.h). The mark says up to where the member has all receipts.
+//      (server/cluster/sets/leader_mark.h). The mark says up to where the member has all receipts. While the
+//      primary has no guests, the mark leaves right behind the log.
 //   4. The mark of the next leader says where the former log ends for good. A commit below that has
 //      happened, so the client gets the receipt's replies. Later requests have had no effect, and never
 //      will, so they run at the new leader.

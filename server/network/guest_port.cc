@@ -112,6 +112,7 @@ bool GuestPort::give_place(const ConnectionPtr& connection) {
   session.client().stranger_since_ms = server_.clock.monotonic_us() / 1000;
   connection->guest->has_place = true;
   ++placed_[session.guest().link];
+  server_.cluster->relay_links()->marker().count_guests(1);
   return true;
 }
 
@@ -145,7 +146,10 @@ bool GuestPort::erase(Connection& connection) {
   const auto found = guests_.find({channel.link, channel.channel});
   // The member may have opened the channel again for another guest.
   if (found == guests_.end() || found->second.get() != &connection) return false;
-  if (connection.guest->has_place && --placed_.at(channel.link) == 0) placed_.erase(channel.link);
+  if (connection.guest->has_place) {
+    if (--placed_.at(channel.link) == 0) placed_.erase(channel.link);
+    server_.cluster->relay_links()->marker().count_guests(-1);
+  }
   guests_.erase(found);
   return true;
 }

@@ -13,6 +13,7 @@
 // Thread safety: LeaderMark is a value. Marker may be used from any thread.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -75,9 +76,14 @@ class Marker {
   /// Nullopt: there has been none.
   std::optional<LeaderMark> last() const;
 
+  /// Counts the clients of other members that have sent requests to this node, and are still connected.
+  void count_guests(int change) { guests_ += change; }
+  bool has_guests() const { return guests_ != 0; }
+
  private:
   uint64_t first_unreported(const Unreported* except) const;
 
+  std::atomic<int> guests_{0};
   mutable std::mutex mutex_;  // guards all below
   std::condition_variable reported_;
   std::multiset<uint64_t> unreported_;

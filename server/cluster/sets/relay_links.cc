@@ -94,6 +94,8 @@ void RelayLinks::send_marks(const CommitLog& log, const ClusterGate& gate, bool 
   if (position.history.empty()) return;
   if (is_shipping) {
     shipped_ = position.offset;
+    // No member waits for a request here, so the replicas needn't wait for the marks. They follow the log.
+    if (!marker_.has_guests()) return;
     marker_.await_receipts(shipped_, kMaxReceiptWait);
   }
   const std::optional<LeaderMark> mark = marker_.mark(position, gate);

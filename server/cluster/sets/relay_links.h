@@ -59,7 +59,8 @@ class RelayLinks {
   /// A message has come straight from that node.
   void note_message(const NodeId& from);
   /// Sends this node's LeaderMark to the members whose last one doesn't cover what replicas may have.
-  /// `is_shipping`: the log is about to go to a replica, so this waits up to 20 ms for receipts.
+  /// `is_shipping`: the log is about to go to a replica, so this waits up to 20 ms for receipts. Without guests
+  /// it sends nothing then: a call without `is_shipping` must follow as soon as the log has left.
   void send_marks(const CommitLog& log, const ClusterGate& gate, bool is_shipping);
   Marker& marker() { return marker_; }
 
