@@ -61,7 +61,7 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                     .name = [this](const NodeId& node) { return node_name(*membership_, node); },
                     .note = log_replication,
                     .settled = [this] { on_settled(); },
-                    .pumped = [this] { obey_membership(); },
+                    .pumped = [this] { report_progress(); },
                     .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); },
                     .shipping = [this] { relay_.send_marks(log(), gate(), true); }}),
       witness_marks_(
@@ -312,11 +312,12 @@ void ClusterNode::on_stream_closed(StreamId stream, const Status& why) {
   report_progress();
 }
 
-// After each frame, so it does no more than it must.
+// After each frame and each job of the log, so it does no more than it must.
 void ClusterNode::report_progress() {
   if (started_ && membership_->set_progress(replication_.progress(), now())) {
     return obey_membership();
   }
+  relay_.send_marks(log(), gate(), /*is_shipping=*/false);
   rearm();
 }
 
@@ -474,7 +475,7 @@ void ClusterNode::wake_mover() {
 // Only with what is stored. Returns whether the log commits by another rule now.
 bool ClusterNode::obey_group(TimeMs at) {
   const Leadership& decided = membership_->group().leadership();
-  replication_.set_shard( membership_->promise(), decided);
+  replication_.set_shard(membership_->promise(), decided);
   // A primary names the members that are missing before it has begun its log.
   const bool is_shown = replication_.leading() || decided.config.empty();
   if (!is_shown || !quorum_.set(decided, at + options_.write_acks_timeout_ms)) return false;
@@ -608,7 +609,7 @@ LeaseEnd ClusterNode::lease_end(TimeMs until) const {
 
 void ClusterNode::await(const Copies& copies, uint64_t timeout_ms,
                         std::function<void(const Status&)> done) {
-  post([this, copies, timeout_ms, done = std::move(done)] {
+  replication_.post_wait(copies.replies, [this, copies, timeout_ms, done = std::move(done)] {
     if (copies.offset == Copies::kSlotHasLeft) return done(no_guarantee("a slot has moved"));
     const TimeMs deadline = now() + timeout_ms;
     replication_.await(copies, deadline, [this, offset = copies.offset, deadline, done](bool met) {
@@ -621,7 +622,6 @@ void ClusterNode::await(const Copies& copies, uint64_t timeout_ms,
       done(no_guarantee("too few replicas have acknowledged in time (missing: " +
                         node_names(*membership_, replication_.primary()->lacking(offset)) + ")"));
     });
-    rearm();
   });
 }
 

@@ -40,7 +40,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   bool ended = false;     // and behind that the end of the stream
   bool urgent = false;    // and in it urgent data, at which a read stops short
   // What was answered must not leave before it is durable. Until then the output, `sent` and the
-  // socket belong to the thread that syncs, which sends it (reply_sender.h).
+  // socket belong to the thread that opens the gate, which sends it (reply_sender.h).
   bool held = false;
   bool sendable = false;  // while held: the socket took everything so far
   bool closed = false;

@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <cassert>
 #include <cerrno>
 #include <cstring>
 #include <memory>
@@ -22,6 +23,8 @@ namespace {
 
 // More of them take so long that the next ones had better be executed during the sync.
 constexpr uint32_t kFewCommands = 64;
+// The last reply of a crowd is alone too. More in a row come from a client that is.
+constexpr uint64_t kLoneReplies = 2;
 constexpr size_t kKeptOutput = 64 * 1024;  // an output buffer that was larger gives memory back
 // Who has yet to log in is told only that, and reads it. As much as redis-server lets pile up.
 constexpr OutputLimit kUnauthenticatedLimit{16 * kKiB, 0, 0};
@@ -80,11 +83,16 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
   // Who has begun to wait may have missed elements that this tick took, and that are back.
   if (!commit.applied)
     server_.watch->waiters().signal(server_.watch->waiters().keys(), /*wakes=*/false);
+  // In a shard, the commit is synced with its round (server/cluster/shipping/rounds.h). A lone client's round begins
+  // at once, so this thread needn't leave that sync to another one.
+  const bool has_lone_client = replies_for_copies_ == 0 && lone_replies_ >= kLoneReplies;
   if (turn.known_routing != nullptr) hold_for_copies(tick, commit, turn);
   ReplyGate gate(commit);
-  if (gate.is_waiting() && turn.executed <= kFewCommands) {
+  const bool has_replies = !tick.connections.empty() || !tick.served.empty();
+  if (gate.is_waiting() && turn.executed <= kFewCommands && (has_replies || has_lone_client)) {
     if (const auto synced = durability_.sync_here(gate.sync_point())) gate.synced(*synced);
   }
+  if (!has_replies) return;
   if (gate.is_waiting()) {
     connections = {};
     return hold(std::move(tick), gate);
@@ -99,8 +107,11 @@ void ReplySender::hold(Held replies, const ReplyGate& gate) {
   for (const ConnectionPtr& connection : replies.connections) {
     connection->held = true;
     // A TLS session belongs to one thread.
-    connection->sendable = for_sync_alone && !connection->writing && !connection->stream.is_tls() &&
-                           !connection->guest;
+    connection->sendable = !connection->writing && !connection->stream.is_tls() && !connection->guest;
+  }
+  if (!for_sync_alone) {
+    replies.awaits_copies = true;
+    replies_for_copies_ += replies.connections.size();
   }
   const size_t clients = for_sync_alone ? replies.connections.size() : 1;
   const std::string_view awaited = for_sync_alone ? kLatencyFsync : kStallReplicas;
@@ -146,6 +157,7 @@ void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) 
     if (commit.wrote || commit.saw_expiry) {
       copies.offset = std::max(copies.offset, server_.cluster->slot_offsets().end());
     }
+    copies.replies = static_cast<uint32_t>(apart.connections.size());
     hold(std::move(apart), ReplyGate(commit, copies));
   }
   // Early replies stay with the tick, and wait only for its sync.
@@ -178,7 +190,7 @@ ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks) {
   return apart;
 }
 
-// On the thread that syncs.
+// On the thread that has opened the gate.
 void ReplySender::send_held(Held& held) {
   for (const ConnectionPtr& connection : held.connections) {
     if (!connection->sendable || connection->unsent() == 0) continue;
@@ -191,6 +203,11 @@ void ReplySender::send_held(Held& held) {
 }
 
 void ReplySender::release(Held& held, const ReplyGate& gate) {
+  if (held.awaits_copies) {
+    assert(replies_for_copies_ >= held.connections.size());
+    lone_replies_ = replies_for_copies_ == 1 ? lone_replies_ + 1 : 0;
+    replies_for_copies_ -= held.connections.size();
+  }
   const std::string error = gate.is_open() ? "" : gate.error();
   if (!gate.is_open()) {
     for (const Turn::Dependent& dependent : held.dependents) {

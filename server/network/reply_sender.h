@@ -2,8 +2,8 @@
 // answered is durable enough, send it.
 //
 // A ReplyGate says when replies may leave. Until then they are *held*. The thread goes on with other
-// connections; the thread that syncs sends them, for it has nothing better to do while it waits for
-// those whom they release.
+// connections. The thread that opens the gate sends them, which spares them the wait for another thread.
+// That is the thread that syncs, or the cluster's loop.
 // Then the I/O thread *releases* them: it sends what the kernel did not take.
 //
 // In a cluster, replies may also have to wait for replicas (cluster-write-acks, or what the client
@@ -83,8 +83,9 @@ class ReplySender {
     std::vector<Turn::Served> served = {};
     bool wrote = false;
     uint64_t committed_us = 0;  // monotonic, when the commit began
-    uint64_t bytes = 0;  // sent by the thread that syncs, in so many calls
+    uint64_t bytes = 0;  // sent by the thread that has opened the gate, in so many calls
     uint64_t sends = 0;
+    bool awaits_copies = false;
   };
 
   // Held replies, until their gate ends the wait or abandon_hung_syncs() does.
@@ -110,6 +111,8 @@ class ReplySender {
   const Events events_;
   std::array<OutputLimit, kClientClassCount> limits_;
   std::deque<std::weak_ptr<HeldWait>> sync_waits_;  // of writes in a cluster node; oldest first
+  size_t replies_for_copies_ = 0;  // connections that are held for copies
+  uint64_t lone_replies_ = 0;      // in a row, that were released while no other one waited for copies
 };
 
 }  // namespace syntropy

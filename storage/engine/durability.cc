@@ -82,6 +82,7 @@ Result<Durability::Point> Durability::end_tick(bool wrote) {
 }
 
 void Durability::await(Point point, size_t replies, Done done) {
+  if (point <= synced_.load()) return done(Status());
   if (syncer_) return ask_syncer(std::move(done));
   bool wake = false;
   {
@@ -99,7 +100,7 @@ void Durability::await(Point point, size_t replies, Done done) {
 void Durability::await_sync(Done done) {
   if (const Status health = engine_.health(); !health.ok()) return done(health);
   note_write();
-  await(written_.load(), 1, std::move(done));
+  await(written_.load(), /*replies=*/0, std::move(done));
 }
 
 Status Durability::wait(Point point) {
@@ -147,7 +148,7 @@ void Durability::run() {
       round_ends = std::chrono::steady_clock::now() + kRound;
     }
     if (wanted_ > synced_.load()) {
-      gather(lock);
+      if (waiting_ != 0) gather(lock);
       sync(lock);
     }
     answer(lock, synced_.load(), engine_.health());
@@ -254,7 +255,12 @@ void Durability::heal(Lock& lock) {
 
 void Durability::sync_here_or_await(Done done) {
   note_write();
-  if (const std::optional<Status> synced = sync_here(written_.load())) return done(*synced);
+  const Point point = written_.load();
+  if (!syncer_ && engine_.health().ok()) {
+    Lock lock(mutex_);
+    sync(lock);
+  }
+  if (synced_.load() >= point) return done(Status());
   await_sync(std::move(done));
 }
 

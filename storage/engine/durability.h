@@ -93,14 +93,15 @@ class Durability {
   /// or, under "always", what it read.
   Result<Point> end_tick(bool wrote);
   /// Calls `done` once, soon after everything up to the point is durable, or when that failed. From
-  /// the thread that syncs: it must not block. `replies`: how many clients it lets go on.
+  /// the thread that syncs, or at once if the point is durable already: it must not block. `replies`: how many
+  /// clients it lets go on.
   void await(Point point, size_t replies, Done done);
-  /// await() for everything that was committed before, whatever the policy.
+  /// await() for everything that was committed before, whatever the policy. That sync gathers no clients.
   void await_sync(Done done);
   /// Syncs on this thread if that is short and nobody else waits for a sync or is at it. Ok: everything up to
   /// the point is durable. Nullopt: await() it.
   std::optional<Status> sync_here(Point point);
-  /// await_sync(), on this thread if sync_here() allows that. It also wakes the thread that recovers the engine.
+  /// await_sync() on this thread, however long the sync takes. After a failure it wakes the thread that recovers the engine.
   void sync_here_or_await(Done done);
   /// end_tick() and, where there is a point to wait for, waiting for it.
   Status finish_tick(bool wrote);

@@ -1,8 +1,8 @@
 // CommitPoint: up to where a primary's log is on a majority of its shard, and on all members.
 //
 // A follower's offset counts only if the follower has promised the leader's term, and isn't
-// recovering (membership/shard/shard_group.h). The primary itself counts with its whole log: a reply waits for
-// the primary's own sync too (server/execution/reply_gate.h).
+// recovering (membership/shard/shard_group.h). The primary itself counts with its whole log here. Its own
+// sync limits the result afterwards (server/cluster/shipping/primary.h).
 //
 // Thread safety: values and pure functions.
 #pragma once
@@ -24,6 +24,7 @@ struct Copies {
   WriteAcks acks = WriteAcks::kOne;  // kOne: it doesn't wait
   Term term = 0;                     // in which its request was admitted
   uint64_t offset = 0;               // of the log
+  uint32_t replies = 1;              // of so many clients wait for the same
 };
 
 struct CommitPoint {

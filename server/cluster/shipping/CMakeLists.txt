@@ -12,6 +12,7 @@ syntropy_library(
           replay_schedule.cc
           replica.cc
           replica_link.cc
+          rounds.cc
           row_tail.cc
           status_board.cc
   LINK syntropy_replication syntropy_rpc syntropy_trees syntropy_upkeep fmt::fmt syntropy::xxhash)

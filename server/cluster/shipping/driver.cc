@@ -50,13 +50,26 @@ Driver::~Driver() { store_.log().remove_listener(this); }
 
 // From the thread that has committed.
 void Driver::applied(const AppliedCommit& /*commit*/) {
-  if (!is_watching_log_.load(std::memory_order_relaxed) || is_pump_posted_.exchange(true)) return;
+  if (is_watching_log_.load(std::memory_order_relaxed)) wake(/*replies=*/0);
+}
+
+// Any thread.
+void Driver::wake(size_t replies) {
+  const auto count = static_cast<int64_t>(replies);
+  if (missing_replies_.fetch_sub(count) > count || is_pump_posted_.exchange(true)) return;
   transport_.post([this] {
-    // First, so that the pump sees each commit that has not posted another one.
     is_pump_posted_.exchange(false);
     pump();
     events_.pumped();
   });
+}
+
+void Driver::post_wait(size_t replies, std::function<void()> job) {
+  {
+    const std::lock_guard lock(posted_waits_mutex_);
+    posted_waits_.push_back(std::move(job));
+  }
+  wake(replies);
 }
 
 template <class Outcome, class Take>
@@ -105,6 +118,8 @@ void Driver::leave_role() {
   recorder_ = {};
   for (const auto& done : std::exchange(reads_, {})) done(readability());
   if (primary_) {
+    // The pump at the end of the round would never come.
+    if (missing_replies_.exchange(0) > 0) wake(/*replies=*/0);
     const std::vector<AckTracker::Outcome> outcomes = primary_->resign();
     primary_.reset();
     events_.committed({});
@@ -238,8 +253,14 @@ void Driver::pump() {
   if (std::exchange(is_pumping_, true)) return;
   const TimeMs now = transport_.now();
   while (std::exchange(is_pump_wanted_, false)) {
+    // First, so that the pump sees each commit and each wait that has not woken the loop again.
+    missing_replies_.exchange(0);
+    for (const std::function<void()>& job : take_posted_waits()) job();
+    is_pump_wanted_ = false;
     if (primary_) {
-      carry_out(primary_->take_ready(now), now);
+      Primary::Ready ready = primary_->take_ready(now);
+      missing_replies_ += static_cast<int64_t>(primary_->missing_replies());
+      carry_out(std::move(ready), now);
     } else if (replica_) {
       carry_out(replica_->take_ready(now), now);
     }
@@ -247,6 +268,11 @@ void Driver::pump() {
   is_pumping_ = false;
   if (settled() && recorder_.is_due(store_.state().committed, now)) record_commit_point();
   show(now);
+}
+
+std::vector<std::function<void()>> Driver::take_posted_waits() {
+  const std::lock_guard lock(posted_waits_mutex_);
+  return std::exchange(posted_waits_, {});
 }
 
 void Driver::record_commit_point() {

@@ -3,7 +3,7 @@
 //
 // The way of one write, with the threads that it passes:
 //
-//   primary   client's thread: commit ──> loop: send, and ask for the sync
+//   primary   client's thread: commit ──> loop: send the round, and ask for its sync
 //   replica   loop: receive ──> lane of changes: append and sync ──> loop: acknowledge
 //   primary   loop: Events::committed
 //
@@ -124,6 +124,9 @@ class Driver final : private LogListener {
 
   // --- waits ---------------------------------------------------------------------------------------
 
+  /// Runs a job on the loop that lets so many replies await() the log. The loop wakes up for the job only if that can
+  /// begin a round, and otherwise runs it within a few milliseconds, before the next round (rounds.h). Any thread.
+  void post_wait(size_t replies, std::function<void()> job);
   /// Primary::await(). `met` is false at once if the log doesn't commit under that term.
   void await(const Copies& copies, TimeMs deadline, std::function<void(bool met)> done,
              bool is_deadline_fixed = false);
@@ -161,7 +164,9 @@ class Driver final : private LogListener {
   template <class Outcome, class Take>
   std::function<void(Outcome)> to_loop(const Take& take);
 
+  void wake(size_t replies);
   void pump();
+  std::vector<std::function<void()>> take_posted_waits();
   void carry_out(Primary::Ready ready, TimeMs now);
   void carry_out(Replica::Ready ready, TimeMs now);
   void flush(TimeMs now);
@@ -201,7 +206,12 @@ class Driver final : private LogListener {
   std::map<AckTracker::Token, std::function<void(bool, uint64_t)>> waits_;
   std::map<NodeId, std::string> last_notes_;  // a refused replica comes again and again
   std::atomic<bool> is_watching_log_{false};
-  std::atomic<bool> is_pump_posted_{false};  // by a commit
+  std::atomic<bool> is_pump_posted_{false};  // by wake()
+  /// Primary::missing_replies(), less the replies that were posted since. While it is above 0, a pump is going to come
+  /// by itself, and other threads needn't wake the loop.
+  std::atomic<int64_t> missing_replies_{0};
+  std::mutex posted_waits_mutex_;
+  std::vector<std::function<void()>> posted_waits_;
 
   std::optional<Replica> replica_;
   NodeId upstream_node_;

@@ -31,8 +31,12 @@ struct Options {
   /// With more than this to replay, a replica that has caught up slows its appends down.
   uint64_t max_replay_lag_bytes = uint64_t{8} << 20;
 
-  /// A new commit point waits so long for an Append that takes it along.
-  TimeMs commit_delay_ms = 1;
+  /// A round that isn't committed holds up the next one for so long (rounds.h).
+  TimeMs round_timeout_ms = 4;
+  /// A round waits at most so long for the clients that the last one has released. 0: not at all.
+  TimeMs max_gather_ms = 2;
+  /// A new commit point waits so long for an Append that takes it along. It outlasts `max_gather_ms`.
+  TimeMs commit_delay_ms = 3;
   /// Committed bytes wait so long for more, unless they fill a batch or a read needs them.
   TimeMs replay_delay_ms = 4;
   /// A read at a replica waits at most so long for the replay.

@@ -119,7 +119,7 @@ void Primary::fingerprinted(LinkId link, Fingerprint fingerprint, TimeMs now) {
 void Primary::serve_links(const LogState& log, TimeMs now) {
   std::vector<LinkId> ended;
   for (auto& [id, link] : links_) {
-    ReplicaLink::Ready work = link.take_ready(log, now);
+    ReplicaLink::Ready work = link.take_ready(log, rounds_.end(), now);
     if (!work.send.empty() || work.job || work.fingerprint || !work.notes.empty())
       ready_.links.push_back({id, link.node(), std::move(work), link.uses_snapshot()});
     if (link.state() == ReplicaLink::State::kRefused) acks_.remove(id);
@@ -202,6 +202,7 @@ std::optional<AckTracker::Token> Primary::await(const Copies& copies, TimeMs dea
   if (copies.term != leadership_.term || leadership_.config.empty()) return std::nullopt;
   const bool may_extend = !is_deadline_fixed && deadline != kNever;
   const TimeMs stall_timeout_ms = may_extend ? deadline - std::min(deadline, now) : 0;
+  rounds_.add_replies(copies.offset, copies.replies);
   return acks_.wait(copies.offset, copies.acks, deadline, stall_timeout_ms);
 }
 
@@ -218,11 +219,12 @@ Primary::Ready Primary::take_ready(TimeMs now) {
   if (is_leading()) {
     advance_commit_point(log.synced);
     log.committed = std::max(log.committed, commit_point().majority.value_or(0));
+    rounds_.advance(log, now);
   }
   serve_links(log, now);
   if (is_leading()) {
     // One sync at a time: the next one covers all that was written meanwhile.
-    if (log.synced < log.end && may_use_disk && !std::exchange(is_syncing_, true))
+    if (log.synced < rounds_.end() && may_use_disk && !std::exchange(is_syncing_, true))
       ready_.sync = true;
     if (!witnesses_.empty() && has_first_commit(log.synced)) {
       ready_.witness_marks =
@@ -235,7 +237,7 @@ Primary::Ready Primary::take_ready(TimeMs now) {
 }
 
 TimeMs Primary::next_deadline() const {
-  TimeMs deadline = std::min(retry_at_, acks_.next_deadline());
+  TimeMs deadline = std::min({retry_at_, acks_.next_deadline(), rounds_.deadline()});
   if (is_leading() && has_first_commit(log_.state().synced))
     deadline = std::min(deadline, witnesses_.next_deadline());
   for (const auto& [id, link] : links_) deadline = std::min(deadline, link.next_deadline());

@@ -8,8 +8,8 @@
 //   3. No copy counts before it has the first commit of this lineage. Until then its log names an earlier term, so its
 //      member could still elect a node that lacks those bytes (Ongaro and Ousterhout, USENIX ATC 2014, figure 8).
 //
-// It sends the log before it has synced it, so the disks of all members work at the same time. It hands out its work
-// on the store as jobs. It calls only those functions of the log itself that never wait.
+// It sends the log in rounds (rounds.h), each before it has synced it, so the disks of all members work at the same
+// time. It hands out its work on the store as jobs. It calls only those functions of the log itself that never wait.
 //
 // Invariants
 //   1. The commit point of a majority never falls, and is at most what this node has synced.
@@ -29,6 +29,7 @@
 #include "server/cluster/replication/commit_point.h"
 #include "server/cluster/replication/witness.h"
 #include "server/cluster/shipping/replica_link.h"
+#include "server/cluster/shipping/rounds.h"
 #include "storage/base/random.h"
 
 namespace syntropy::shipping {
@@ -70,7 +71,7 @@ class Primary {
   /// The references outlive this. `options` may change between calls.
   Primary(CommitLog& log, const Options& options, Random& random, const Mandate& mandate);
 
-  // take_ready() must follow each of these, and each commit of the store.
+  // take_ready() must follow each of these, and each commit of the store unless missing_replies() is above 0.
 
   void promoted(const Status& status, TimeMs now);
   void synced(const Status& status, TimeMs now);
@@ -113,6 +114,8 @@ class Primary {
   TimeMs next_deadline() const;
 
   bool is_leading() const { return phase_ == Phase::kLeading; }
+  /// Rounds::missing_replies(). next_deadline() includes the deadline of the round.
+  size_t missing_replies() const { return rounds_.missing_replies(); }
   const Mandate& mandate() const { return mandate_; }
   const Leadership& leadership() const { return leadership_; }
   const CommitPoint& commit_point() const { return acks_.commit_point(); }
@@ -152,6 +155,7 @@ class Primary {
 
   Phase phase_ = Phase::kElected;
   uint64_t lineage_start_ = 0;  // of kLeading
+  Rounds rounds_{options_};
   bool is_syncing_ = false;
   TimeMs retry_at_ = 0;  // of the promotion or the sync; kNever: none has failed
 

@@ -188,8 +188,8 @@ TimeMs ReplicaLink::progress_until() const {
   return std::min(progress_until_, heard_at_ + options_.heartbeat_ms);
 }
 
-void ReplicaLink::send_log(const LogState& log, TimeMs now) {
-  const uint64_t limit = std::min(log.end, ack_.taken + options_.window_bytes);
+void ReplicaLink::send_log(const LogState& log, uint64_t round_end, TimeMs now) {
+  const uint64_t limit = std::min(round_end, ack_.taken + options_.window_bytes);
   while (state_ == State::kStreaming && !has_job_ && sent_ < limit) {
     const size_t max_bytes = std::min<uint64_t>(options_.message_bytes, limit - sent_);
     Result<CommitLog::Piece> piece = log_.read(sent_, max_bytes, ReadTier::kMemory);
@@ -247,7 +247,7 @@ void ReplicaLink::on(const CheckPassed&, TimeMs now) {
 
 // --- results -------------------------------------------------------------------------------------
 
-ReplicaLink::Ready ReplicaLink::take_ready(const LogState& log, TimeMs now) {
+ReplicaLink::Ready ReplicaLink::take_ready(const LogState& log, uint64_t round_end, TimeMs now) {
   if (now >= heard_at_ + options_.timeout_ms)
     refuse(Refusal::kTimedOut, "the replica has timed out", now);
   switch (state_) {
@@ -259,7 +259,7 @@ ReplicaLink::Ready ReplicaLink::take_ready(const LogState& log, TimeMs now) {
       offer_snapshot(log, now);
       break;
     case State::kStreaming:
-      send_log(log, now);
+      send_log(log, round_end, now);
       if (state_ == State::kStreaming) send_commit_point(log, now);
       break;
     case State::kWaiting:

@@ -73,8 +73,8 @@ class ReplicaLink {
   void step(const Message& message, TimeMs now);
   void finished(LinkJobOutcome outcome, TimeMs now);
   void fingerprinted(const Fingerprint& fingerprint);
-  /// `log` is the present state of the primary's log.
-  Ready take_ready(const LogState& log, TimeMs now);
+  /// `log` is the present state of the primary's log, which is sent up to `round_end` (Rounds::end()).
+  Ready take_ready(const LogState& log, uint64_t round_end, TimeMs now);
   TimeMs next_deadline() const;
   /// The stream is to be closed.
   bool has_ended(TimeMs now) const { return state_ == State::kRefused && now >= due_at_; }
@@ -116,7 +116,7 @@ class ReplicaLink {
 
   void offer_snapshot(const LogState& log, TimeMs now);
   void answer_next_request(TimeMs now);
-  void send_log(const LogState& log, TimeMs now);
+  void send_log(const LogState& log, uint64_t round_end, TimeMs now);
   void send_piece(CommitLog::Piece piece, const LogState& log, TimeMs now);
   void send_commit_point(const LogState& log, TimeMs now);
   void time_sync(TimeMs now);

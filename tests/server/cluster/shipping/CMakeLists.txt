@@ -4,6 +4,7 @@ syntropy_test(
           engine_store.cc
           follow_plan_test.cc
           message_test.cc
+          rounds_test.cc
           scene_test.cc
           sim_member.cc
           sim_shard.cc

@@ -153,6 +153,7 @@ TEST_F(PrimaryCore, AZoneCountsWithItsReplica) {
 
 TEST_F(PrimaryCore, ASnapshotWaitsForItsCommitAndItsRepliesArePaced) {
   options_.snapshot_bytes_per_second = 1000;
+  options_.round_timeout_ms = 10'000;  // so that no round has the next deadline
   answers_to({SnapshotRequest{}});
   primary_.finished(link_, (*WholeSnapshots(disk_.engine()).freeze())->position(), now_);
   ASSERT_TRUE(disk_.engine().sync().ok());
