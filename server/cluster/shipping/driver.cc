@@ -458,6 +458,7 @@ void Driver::tell(const std::vector<AckTracker::Outcome>& outcomes) {
 }
 
 void Driver::await_last_writes(TimeMs deadline, std::function<void(const LogPoint&)> stopped) {
+  pump();  // the waits of the last writes may only have been posted
   if (!leading()) return;
   const LogPosition end = store_.log().position();
   const auto report =

@@ -240,13 +240,15 @@ std::optional<SimShard::WriteId> SimShard::write(size_t index, size_t value_byte
 
   const Copies copies{WriteAcks::kMajority, member.driver().primary()->mandate().term,
                       listener.end};
+  const auto acknowledge = [this, id, index](bool met) {
+    if (!met) return;
+    expect(writes_[id].committed_in != 0, "a write is acknowledged before it is committed", index);
+    writes_[id].is_acknowledged = true;
+    ++acknowledged_;
+  };
   member.process->drive([&](Driver& driver) {
-    driver.await(copies, network_.now() + setting_.options.timeout_ms, [this, id, index](bool met) {
-      if (!met) return;
-      expect(writes_[id].committed_in != 0, "a write is acknowledged before it is committed",
-             index);
-      writes_[id].is_acknowledged = true;
-      ++acknowledged_;
+    driver.post_wait(copies.replies, [this, &driver, copies, acknowledge] {
+      driver.await(copies, network_.now() + setting_.options.timeout_ms, acknowledge);
     });
   });
   return id;
