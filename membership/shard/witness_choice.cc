@@ -37,6 +37,8 @@ void WitnessChoice::choose(const ShardGroup& group, const MemberList& members,
   size_t with_data = 0;
   for (const NodeId& id : group.state().config.members) {
     if (const MemberRecordPtr* const member = members.find(id)) {
+      // A set's own witness may be the first to join a lone data node, as after a recovery.
+      if (told_place_of(**member).is_witness) return;
       ++with_data;
       hosts.insert(host_name_of(**member));
       zones.insert(told_place_of(**member).zone);

@@ -113,6 +113,15 @@ TEST_F(HostedWitnessTest, WitnessLeavesWithTheSecondMember) {
   EXPECT_TRUE(leads(0));
 }
 
+TEST_F(HostedWitnessTest, ADataNodeWithAWitnessOfItsOwnGetsNoSecondOne) {
+  MembershipOptions options;
+  options.detector.node_timeout = 1000;
+  options.place.is_witness = true;
+  cluster.node(3).set_options(options, cluster.now());
+  cluster.settle(3);
+  EXPECT_TRUE(cluster.run_until([&] { return witness_of(0) == kNodes; }));
+}
+
 TEST(HostedWitnesses, AreReadAsWrittenAndACutOneIsRefused) {
   SeededRandom random(1);
   const std::vector<ShardState> states = {{NodeId::random(random), 7}, {NodeId::random(random), 9}};
