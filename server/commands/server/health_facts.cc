@@ -208,6 +208,18 @@ void add_shard_facts(const ServerContext& server, const Routing& routing,
       (log != nullptr && (log->state().is_installing || log->position().history.empty()));
 }
 
+// A node with an emptied disk has a new id, and joins its shard only when that shard has a primary again. If the node
+// were ready before, the next member would be emptied too.
+bool may_belong_to_lost_shard(const Routing& routing) {
+  bool is_owner_down = false;
+  for (const uint16_t owner : routing.owner) {
+    if (owner >= routing.nodes.size()) continue;
+    if (routing.nodes[owner].id == routing.self) return false;
+    is_owner_down = is_owner_down || routing.nodes[owner].failed;
+  }
+  return is_owner_down && !routing.primary;
+}
+
 void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
   // While the node starts, its routing has no nodes.
   facts->cut_off = routing.nodes.empty() || !server.cluster->gate().may_serve(
@@ -250,6 +262,8 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
     return;
   }
   add_shard_facts(server, routing, replication, facts);
+  if (!facts->is_on_machine && may_belong_to_lost_shard(routing))
+    facts->uncounted = "has no shard, and may be the emptied member of one that is down";
 }
 
 }  // namespace
