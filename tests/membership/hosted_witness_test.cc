@@ -113,13 +113,22 @@ TEST_F(HostedWitnessTest, WitnessLeavesWithTheSecondMember) {
   EXPECT_TRUE(leads(0));
 }
 
-TEST_F(HostedWitnessTest, ADataNodeWithAWitnessOfItsOwnGetsNoSecondOne) {
+TEST(HostedWitnesses, ADataNodeWithAWitnessOfItsOwnGetsNoSecondOne) {
+  SmallCluster cluster(3);
   MembershipOptions options;
   options.detector.node_timeout = 1000;
   options.place.is_witness = true;
-  cluster.node(3).set_options(options, cluster.now());
-  cluster.settle(3);
-  EXPECT_TRUE(cluster.run_until([&] { return witness_of(0) == kNodes; }));
+  cluster.node(1).set_options(options, cluster.now());
+  cluster.meet_all();
+  cluster.run_for(3000);
+  ASSERT_TRUE(cluster.node(0).add_slots(SlotRanges::all(), cluster.now()).ok());
+  cluster.settle(0);
+  ASSERT_TRUE(cluster.node(1).replicate(cluster.id(0), cluster.now()).ok());
+  cluster.settle(1);
+  cluster.run_for(6000);
+  const ShardConfig& config = cluster.node(0).group().state().config;
+  EXPECT_TRUE(config.contains(cluster.id(1)));
+  EXPECT_EQ(config.nodes().size(), 2U);
 }
 
 TEST(HostedWitnesses, AreReadAsWrittenAndACutOneIsRefused) {
