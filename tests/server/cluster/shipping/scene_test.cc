@@ -409,6 +409,10 @@ TEST_F(ShippingScene, AWriteOutlastsItsTimeoutWhileAReplicaMakesProgress) {
 
 TEST_F(ShippingScene, AManualFailoverWaitsForTheWritesUnderWay) {
   SimShard& shard = begin();
+  // Nobody waits for this round. While it is under way, the wait of the write is only posted.
+  commit(0);
+  ASSERT_TRUE(shard[0].log().begin_segment().ok());
+  shard[0].process->drive([](Driver& driver) { driver.tick(); });
   const WriteId id = write(0);
   std::optional<LogPoint> stopped;
   shard[0].process->drive([&](Driver& driver) {
