@@ -214,7 +214,11 @@ void MemoryNetwork::heal(const std::string& from, const std::string& to) {
   for (const auto& weak : sockets_) {
     const MemorySocketPtr socket = weak.lock();
     if (socket == nullptr || socket->local_.host != from || socket->remote_.host != to) continue;
-    for (auto& job : std::exchange(socket->stalled_, {})) at(now_, std::move(job));
+    if (socket->stalled_.empty()) continue;
+    // The jobs stay stalled until then, so that no bytes overtake them which arrive in this millisecond.
+    at(now_, [socket] {
+      for (auto& job : std::exchange(socket->stalled_, {})) job();
+    });
   }
 }
 
