@@ -8,7 +8,7 @@
 //   2. Clients that a round releases tend to write again at once. They would just miss the next round, so it first
 //      *gathers* them. It waits until as many replies wait as did before, or for a time that grows with their number.
 //
-// So a write that comes alone never waits, and neither do a few clients.
+// So a write that comes alone never waits. A few clients wait for the round under way, and are not gathered.
 //
 // Invariant: end() never falls.
 //

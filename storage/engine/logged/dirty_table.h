@@ -108,8 +108,8 @@ class DirtyTable {
   uint64_t segment_;
   std::array<Shard, kShards> shards_;
   std::vector<uint32_t> places_;  // of the entries, by their numbers
-  std::vector<DirtyEntry*>
-      versioned_;  // the entries that have got an older version; some have lost it again
+  // The entries that have got an older version. Some have lost it again.
+  std::vector<DirtyEntry*> versioned_;
   std::vector<std::unique_ptr<char[]>> chunks_;
   size_t chunk_used_ = 0;  // bytes of the last chunk
   // Rows and local records apart: the timers that walk local records needn't sort the rows.
