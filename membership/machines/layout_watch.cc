@@ -13,6 +13,11 @@ using LayoutState = MachineLayout::State;
 constexpr TimeMs kSteadyMs = 600'000;  // after so long without silence, earlier returns don't count
 constexpr unsigned kMaxReturns = 10;
 
+// For how long a machine still counts as silent after its last return.
+TimeMs probation_ms(const Membership& membership, unsigned returns) {
+  return std::min(kSteadyMs, membership.node_timeout_ms() * (((TimeMs{1} << returns) - 1) / 2));
+}
+
 std::string client_address(const AddressFact& address) {
   return address.host + ":" + std::to_string(address.port);
 }
@@ -74,8 +79,12 @@ const LayoutWatch::Absence& LayoutWatch::note(const Membership& membership, cons
   const bool is_heard =
       membership.members().find(id) != nullptr && membership.liveness(id) == Liveness::kAlive;
   if (is_heard && absence.since) {
-    const bool was_steady = *absence.since - absence.returned_at >= kSteadyMs;
-    absence.returns = was_steady ? 1 : std::min(absence.returns + 1, kMaxReturns);
+    const TimeMs heard_ms = *absence.since - absence.returned_at;
+    // A probation that has covered the silence was long enough, and only begins again. Otherwise a few
+    // seconds of a bad network would stop all balancing for minutes.
+    const bool was_trusted = heard_ms >= probation_ms(membership, absence.returns);
+    if (was_trusted) absence.returns = std::min(absence.returns + 1, kMaxReturns);
+    if (heard_ms >= kSteadyMs) absence.returns = 1;
     absence.returned_at = now;
     absence.since.reset();
   }
@@ -100,10 +109,8 @@ void LayoutWatch::add_machines(const Membership& membership, TimeMs now, Machine
     const Absence& absence = note(membership, id, now);
     const FrontFact front = fronts.contains(id) ? fronts.at(id) : FrontFact();
     const std::optional<MemberView> view = membership.member(id);
-    const TimeMs probation_ms = std::min(
-        kSteadyMs, membership.node_timeout_ms() * (((TimeMs{1} << absence.returns) - 1) / 2));
     const bool is_up = !absence.since && !front.is_stopping && front.started_ms != 0 &&
-                       now >= absence.returned_at + probation_ms;
+                       now >= absence.returned_at + probation_ms(membership, absence.returns);
     layout->machines.push_back({.id = id,
                                 .address = view ? client_address(view->address) : id.hex(),
                                 .zone = view ? view->place.zone : std::string(),

@@ -4,7 +4,8 @@
 //
 //   1. While a third of the machines or more are silent, nothing counts as lost. The cause is then more
 //      likely the network. That holds for two node timeouts more, because the machines return one by one.
-//   2. A machine that returns again and again counts as silent for a time that doubles with each return.
+//   2. A machine that returns again and again is on *probation*: it still counts as silent for a while. That
+//      time doubles whenever the machine falls silent after its probation has ended.
 //
 // Thread safety: as the Membership. No clock, no I/O.
 #pragma once
@@ -26,7 +27,7 @@ class LayoutWatch {
   struct Absence {
     std::optional<TimeMs> since;  // unset: the member is heard
     TimeMs returned_at = 0;
-    unsigned returns = 0;  // without a long rest between them
+    unsigned returns = 0;  // that ended a silence after a probation, with no long rest between
     bool is_listed = false;
   };
 

@@ -8,17 +8,21 @@ namespace {
 
 constexpr uint16_t kBusPort = 17000;  // of node 0; the others follow
 
-MembershipOptions options() {
+MembershipOptions options(const std::optional<MachineFact>& machine) {
   MembershipOptions options;
   options.detector.node_timeout = 1000;
   options.require_full_coverage = true;
+  options.machine = machine;
   return options;
 }
 
 }  // namespace
 
-SmallCluster::SmallCluster(size_t nodes, uint64_t seed)
-    : random_(seed), network_(wheel_, random_, {.max_delay_ms = 5}), nodes_(nodes) {
+SmallCluster::SmallCluster(size_t nodes, uint64_t seed, std::optional<MachineFact> machine)
+    : machine_(std::move(machine)),
+      random_(seed),
+      network_(wheel_, random_, {.max_delay_ms = 5}),
+      nodes_(nodes) {
   const LineageId lineage = LineageId::random(random_);
   for (size_t i = 0; i < nodes; ++i) {
     Node& node = nodes_[i];
@@ -38,7 +42,7 @@ void SmallCluster::begin(size_t i, const MembershipState& state) {
   node.alive = true;
   node.timer_at = UINT64_MAX;
   node.failed.clear();
-  node.membership = std::make_unique<Membership>(options(), state, random_, now());
+  node.membership = std::make_unique<Membership>(options(machine_), state, random_, now());
   AddressFact address;
   address.port = static_cast<uint16_t>(7000 + i);
   address.bus_port = static_cast<uint16_t>(kBusPort + i);

@@ -20,7 +20,8 @@ namespace syntropy {
 
 class SmallCluster {
  public:
-  explicit SmallCluster(size_t nodes, uint64_t seed = 1);
+  /// `machine`, if set, is what each node says of its machine at its start.
+  explicit SmallCluster(size_t nodes, uint64_t seed = 1, std::optional<MachineFact> machine = {});
 
   Membership& node(size_t i) { return *nodes_[i].membership; }
   NodeId id(size_t i) const { return nodes_[i].id; }
@@ -83,6 +84,7 @@ class SmallCluster {
   void send(size_t from, size_t to, Message message);
   std::optional<size_t> index_of(const NodeId& id) const;
 
+  const std::optional<MachineFact> machine_;
   SeededRandom random_;
   TimeWheel<Event> wheel_;
   LossyNetwork<Event> network_;
