@@ -1,6 +1,7 @@
 #include "server/dispatch/resumption.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace syntropy {
@@ -14,6 +15,7 @@ void Resumption::note_request(std::string_view bytes, bool is_repeatable) {
   } else {
     kept_.clear();
   }
+  assert(kept_.size() <= open_bytes());
 }
 
 Term Resumption::bind(Term offered) {
@@ -47,6 +49,7 @@ void Resumption::note_answered(uint64_t bytes) {
   has_moved_on_ = false;
   if (answered_bytes_ > kept_from()) kept_.erase(0, answered_bytes_ - kept_from());
   if (kept_.empty() && kept_.capacity() > kMaxSpareBytes) kept_.shrink_to_fit();
+  assert(answered_bytes_ <= sent_bytes_ && kept_.size() <= open_bytes());
 }
 
 std::optional<Resumption::Plan> Resumption::plan(const LeaderMark& former, const LeaderMark& next,
@@ -60,6 +63,8 @@ std::optional<Resumption::Plan> Resumption::plan(const LeaderMark& former, const
   if (!has_happened && has_moved_on_) return std::nullopt;
   const Receipt done = has_happened ? *receipt_ : Receipt{.answered_bytes = answered_bytes_};
   if (done.answered_bytes < kept_from()) return std::nullopt;
+  // No request runs again whose reply the client has.
+  assert(answered_bytes_ <= done.answered_bytes && done.answered_bytes <= sent_bytes_);
   return Plan{done.replies, done.state, kept_.substr(done.answered_bytes - kept_from())};
 }
 

@@ -1,6 +1,7 @@
 #include "server/sites/link_receiver.h"
 
 #include <algorithm>
+#include <cassert>
 #include <iterator>
 #include <tuple>
 #include <utility>
@@ -149,6 +150,8 @@ void LinkReceiver::record_surplus() {
 }
 
 void LinkReceiver::begin_following() {
+  // The position that counts from here on has no unmerged rows before it.
+  assert(!is_following() && !is_working_ && queue_.empty());
   state_ = State::kFollowing;
   pull_.reset();
   answers_.clear();
@@ -186,6 +189,7 @@ void LinkReceiver::enqueue(std::variant<LinkRows, LinkMark> message, size_t byte
 
 // Several small batches are one commit.
 void LinkReceiver::merge_next() {
+  assert(is_following() && !is_working_);
   auto rows = std::make_shared<std::vector<SiteRow>>();
   LinkRows last;
   uint64_t batches = 0;
@@ -220,6 +224,8 @@ void LinkReceiver::merge_next() {
 }
 
 void LinkReceiver::note_merged(const LinkRows& last, uint64_t batches) {
+  // No comparison or merge is under way, so all rows before `last` are merged.
+  assert(is_following() && !is_working_);
   if (LogPoint* const from = position()) *from = {start_.lineage, last.offset};
   if (last.clock != 0) peer_.progress.note(terms_.slots, {last.epoch, last.clock, last.writer});
   polled_ = std::max(polled_, last.poll);
@@ -241,6 +247,7 @@ void LinkReceiver::await_held() {
       ack_at_ = std::min(ack_at_, context_.transport.now() + context_.options.retry_ms);
       return;
     }
+    assert(ack_.held <= merged && merged <= ack_.merged);
     ack_.held = merged;
     ack_at_ = 0;
   });

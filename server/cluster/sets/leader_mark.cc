@@ -1,6 +1,7 @@
 #include "server/cluster/sets/leader_mark.h"
 
 #include <algorithm>
+#include <cassert>
 #include <functional>
 
 #include "storage/base/coding.h"
@@ -56,6 +57,7 @@ Marker::Unreported::~Unreported() {
 }
 
 uint64_t Marker::first_unreported(const Unreported* except) const {
+  assert(except == nullptr || &except->marker_ == this);
   auto first = unreported_.begin();
   if (except != nullptr && first == except->entry_) ++first;
   return first == unreported_.end() ? UINT64_MAX : *first;
