@@ -18,10 +18,7 @@ ShardDriver::ShardDriver(const MembershipState& state, const Gossip& gossip, Own
       group_(state.id, state.shard, now),
       custodian_(ownership, group_,
                  [this](const NodeId& node) { return told_role(gossip_.members(), node).shard; }),
-      hosted_(state.id, state.witnesses, std::bind_front(&ShardDriver::know_hosted, this), now) {
-  // What has damaged the node's own log may have taken promises or marks of its witnesses too.
-  if (state.shard.recovering) hosted_.lose_data();
-}
+      hosted_(state.id, state.witnesses, std::bind_front(&ShardDriver::know_hosted, this), now) {}
 
 void ShardDriver::lose_data() {
   group_.lose_data();

@@ -78,10 +78,22 @@ TEST_F(HostedWitnessTest, WitnessElectsNoReplicaThatIsBehindItsMark) {
   EXPECT_TRUE(cluster.run_until([&] { return leads(3); }, 10'000));
 }
 
+// The witness may have caught up long before its host does, and a restart takes nothing from it.
+TEST_F(HostedWitnessTest, WitnessVotesAfterARestartOfAHostThatHasYetToCatchUp) {
+  const size_t host = witness_of(0);
+  MembershipState catching_up = cluster.stored(host);
+  catching_up.shard.recovering = true;
+  cluster.kill(0);
+  cluster.restart_with(host, catching_up);
+  EXPECT_TRUE(cluster.run_until([&] { return leads(3); }, 10'000));
+}
+
 TEST_F(HostedWitnessTest, WitnessWhoseHostHasADamagedLogElectsNobody) {
   const size_t host = witness_of(0);
+  // This is how StateStore loads the state from a damaged disk.
   MembershipState damaged = cluster.stored(host);
   damaged.shard.recovering = true;
+  for (ShardState& witness : damaged.witnesses) witness.recovering = true;
   cluster.kill(0);
   cluster.restart_with(host, damaged);
   EXPECT_FALSE(cluster.run_until([&] { return !cluster.node(3).primary(); }, 10'000));
