@@ -7,6 +7,18 @@
 #include "tests/simulation/world.h"
 
 namespace syntropy::testing {
+namespace {
+
+// The nodes that were witnesses of the shard at that time or later, or hosted one for it.
+NodeBits witnesses_since(const WatchedShard& shard, TimeMs since) {
+  NodeBits witnesses = shard.members.witnesses;
+  for (const WatchedShard::View& view : shard.views) {
+    if (view.until >= since) witnesses |= view.members.witnesses;
+  }
+  return witnesses;
+}
+
+}  // namespace
 
 std::string_view sentence_for(Excuse excuse) {
   switch (excuse) {
@@ -218,7 +230,8 @@ bool Excuses::allow_early_loss(size_t node, TimeMs written_at, bool is_set_aside
 
 bool Excuses::can_lead(const WatchedShard& shard, NodeBits group, TimeMs since) const {
   const NodeBits counting = group & ~shard.recovering_since(since);
-  if (shard.had_majority(counting & ~shard.members.witnesses, since)) return true;
+  // The present config may have dropped a witness that the earlier majorities needed.
+  if (shard.had_majority(counting & ~witnesses_since(shard, since), since)) return true;
   const NodeBits behind = shard.behind_witness_times.since(since);
   return shard.had_majority(counting, since) &&
          (counting & shard.members.data_nodes() & ~behind) != 0;

@@ -123,7 +123,8 @@ std::string World::describe(SimNode& node, bool all) {
       node.name() + " " + node.id().hex().substr(0, 8) +
       (primary != nullptr ? " replica of " + primary->name() + " " +
                                 kLinks[static_cast<size_t>(replication.primary.state)]
-                          : " primary") +
+       : membership.primary() ? " replica of a former id"
+                              : " primary") +
       ", claims '" + own.slots.text() + "' in " + std::to_string(own.config_epoch) + ", owns " +
       std::to_string(membership.slots().count_of(node.id())) + ", health " +
       std::to_string(static_cast<int>(membership.health(node.now()))) + ", lineage " +
