@@ -7,6 +7,43 @@
 #include "server/cluster/replication/term_lineage.h"
 
 namespace syntropy::testing {
+namespace {
+
+// Whether a set can't tell which node has replaced the former id: no node is at its address, no node has
+// its seed, and one node has no seed at all.
+bool has_no_heir(World& world, const KnownShard& known, const NodeId& former_id) {
+  const KnownShard::Node* const former = known.find(former_id);
+  if (former == nullptr || !known.others_in_seat_of(former_id).empty()) return false;
+  const auto is_at_its_address = [former](const auto& node) {
+    return node->host() == former->seat.host;
+  };
+  const auto has_no_seed = [](const auto& node) {
+    return node->membership().place_of(node->id()).seed == 0;
+  };
+  return std::ranges::none_of(world.nodes(), is_at_its_address) &&
+         std::ranges::any_of(world.nodes(), has_no_seed);
+}
+
+// A set drops a former id by itself, unless its seeds are addresses and the emptied node has moved away from
+// its seed. The set takes that node for a further member, and docs/members.md has the operator remove the id.
+void remove_id_without_heir(World& world) {
+  const auto has_caught_up = [&world](const auto& node) {
+    return node->running() && node->is_member() && !world.shards().is_catching_up(*node);
+  };
+  if (world.mix().names || !std::ranges::all_of(world.nodes(), has_caught_up)) return;
+  const WatchedShard& set = world.shards().all().at(world.shards().shard_of(world.node(0)));
+  SimNode* const leader = set.leader;
+  // A node that has yet to join the set is the one member of a shard of its own.
+  if (leader == nullptr || count_nodes(set.nodes) != world.nodes().size()) return;
+  for (const NodeId& id : world.past().former_ids) {
+    if (!has_no_heir(world, leader->membership().group().known(), id)) continue;
+    if (!leader->membership().forget(id, leader->now()).ok()) continue;
+    world.trace(leader->name() + " forgets the former id " + id.hex().substr(0, 8));
+    return leader->cluster().obey_membership();
+  }
+}
+
+}  // namespace
 
 void Operator::clean_up() {
   for (TimeMs ms = 0; ms < 20'000; ms += 1000) world_.in(ms, [this] { meet_forgotten(); });
@@ -26,7 +63,7 @@ void Operator::tend() {
     stalls_[id] = needs_recovery(shard) ? stalls_[id] + 1 : 0;
     if (stalls_[id] >= kPatientRounds) recover(shard);
   }
-  if (world_.mix().is_set()) return;
+  if (world_.mix().is_set()) return remove_id_without_heir(world_);
   forget_former_ids();
   for (const auto& node : world_.nodes()) {
     if (node->running() && has_node(world_.past().forgotten.since(0), node->index())) employ(*node);
