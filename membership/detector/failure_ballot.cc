@@ -24,6 +24,20 @@ uint64_t failure_mark(const NodeId& id, uint64_t incarnation) {
   return XXH3_64bits(bytes, sizeof(bytes));
 }
 
+// Two views can keep different rosters for as long as a node is cut off, because gossip doesn't spread a
+// contact. A voter then passes on its own vote as a *lone vote*: that of a roster whose only member is the
+// voter. Every view that knows the sender can read it.
+Ballot as_lone_vote(Ballot ballot, const NodeId& voter) {
+  ballot.roster_hash = member_mark(voter);
+  ballot.votes.clear();
+  ballot.votes.add(0);
+  return ballot;
+}
+
+bool is_lone_vote(const Ballot& ballot, const NodeId& sender) {
+  return ballot.roster_hash == member_mark(sender) && ballot.votes.contains(0);
+}
+
 /// The lowest of all ids with this digest id.
 NodeId first_id_of(uint64_t digest_id) {
   char bytes[NodeId::kBytes] = {};
@@ -201,7 +215,16 @@ void BallotBox::merge(const NodeId& from, const Ballot& ballot, TimeMs now) {
     decide(ballot.subject, *c, now);
     return;
   }
-  const bool news = merge_ballot(*c, ballot, now);
+  bool news = merge_ballot(*c, ballot, now);
+  if (is_lone_vote(ballot, from)) {
+    const std::optional<size_t> rank = roster_.rank_of(from);
+    news = (rank.has_value() && c->votes.add(*rank)) || news;
+  } else if (!ballot.votes.empty() && ballot.roster_hash != roster_hash_) {
+    // The sender can't read this view's votes either, and neither view may have a majority alone.
+    const std::optional<size_t> rank = roster_.rank_of(self_);
+    if (rank.has_value() && c->votes.contains(*rank))
+      send({from}, {as_lone_vote(ballot_of(ballot.subject, *c, now), self_)});
+  }
   if (news && (c->pfail || !c->votes.empty())) note_news(*c, now);
   review(ballot.subject, now);
 }

@@ -47,6 +47,7 @@ syntropy_test(
     hosted_witness_test.cc
     machines/planner_test.cc
     machines/layout_watch_test.cc
+    half_met_node_test.cc
   LINK syntropy_membership)
 syntropy_lump_apart(detector/detector_serves_test.cc gossip/flow_control_test.cc)
 syntropy_lump_apart(detector/detector_faults_test.cc)
