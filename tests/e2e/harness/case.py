@@ -36,6 +36,8 @@ class E2ETest(unittest.TestCase):
         """A server that isn't started yet."""
         server = Server(binary or server_under_test(), args, **options)
         self._servers.append(server)
+        # Before the folders that the test has made for it go: it may be writing to them.
+        self.addCleanup(server.end)
         return server
 
     def start_server(self, *args, **options):

@@ -227,8 +227,8 @@ class Server:
     def _signal(self, number):
         os.kill(self.pid(), number)
 
-    def close(self):
-        """Ends the process if it runs, and removes its files."""
+    def end(self):
+        """Ends the process if it runs. Its files and its log stay."""
         if self.process is not None:
             if self.process.poll() is None and os.environ.get("SYNTROPY_E2E_COVERAGE"):
                 # A process writes its counters only when it ends by itself.
@@ -242,6 +242,10 @@ class Server:
                     self.process.kill()
             self.process.wait()
             self.process = None
+
+    def close(self):
+        """Ends the process if it runs, and removes its files."""
+        self.end()
         shutil.rmtree(self.home, ignore_errors=True)
 
     # --- what can be seen from outside
