@@ -12,9 +12,11 @@
 
 #include "storage/engine/logged/logged_engine.h"
 #include "storage/engine/logged/migrate/old_log.h"
+#include "storage/engine/own/migrate/stored_own_records.h"
 #include "storage/engine/own/own_format.h"
 #include "storage/engine/wal/logged_changes.h"
 #include "storage/engine/wal/patch_chain.h"
+#include "storage/row/local_keys.h"
 #include "tests/fuzz/check.h"
 #include "tests/fuzz/stored_records.h"
 #include "tests/support/apply_patch.h"
@@ -38,11 +40,18 @@ std::optional<uint64_t> start_on(const std::string& checkpoint, const std::strin
   SYNTROPY_CHECK(engine.ok() || engine.status().is(StatusCode::kCorruption));
   SYNTROPY_CHECK(files->bytes(kFile) == segment && tables->writes() == 0);
   if (!engine.ok()) return std::nullopt;
-  const StoredRecords seen = stored_records(**engine);
+  StoredRecords seen = stored_records(**engine);
+  const Result<OwnImage> own = read_stored_own_records(**engine);
+  SYNTROPY_CHECK(own.ok());
 
   engine = LoggedEngine::open(tables, files, {.background = false});
   SYNTROPY_CHECK(engine.ok() || engine.status().is(StatusCode::kCorruption));
   if (!engine.ok()) return std::nullopt;
+  // The store has no file of own records yet, so the start moves these there.
+  for (const auto& [name, value] : own->records) {
+    const Result<std::optional<std::string>> moved = (*engine)->get_own(name);
+    SYNTROPY_CHECK(moved.ok() && *moved == value && seen.erase(meta_key(name)) == 1);
+  }
   SYNTROPY_CHECK(stored_records(**engine) == seen);
   return (*engine)->survey().commits;
 }
