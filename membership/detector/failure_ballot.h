@@ -11,7 +11,8 @@
 //
 // Bits are ranks in the roster, not in the electorate: a failover changes who has a vote, and would
 // void all votes under way. Votes of a view with another roster can't be read until one of the two
-// has learnt of the difference; accusers and decisions still can.
+// has learnt of the difference; accusers and decisions still can. A voter answers such votes with its
+// own vote alone, which every roster can read.
 //
 // What ballots say must end when it leads nowhere. Each says how old the oldest of its content is;
 // what came by ballot is dropped at an age of `life`, and none is taken in anew that is older than
