@@ -185,6 +185,8 @@ TEST_F(LoggedTrees, ASegmentBeforeAFlushOfAllAddsNothingWhenItIsWrittenBack) {
 TEST_F(LoggedTrees, IndexSumsKnowARecordThatIsReplacedWithoutBeingRead) {
   put_large_hash(0, "hash");
   write_back();
+  // The slot has outgrown its leaves, and the read that deepens them would also mend a wrong sum.
+  expect_ready(1101);
   node_.keyspace().set_row_cache_bytes(0);
   EXPECT_TRUE(node_.run([](Tick& tick) { add_field(tick, 0, "hash", "one more", "v"); }));
   expect_ready(1102);

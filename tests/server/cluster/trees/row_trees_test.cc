@@ -3,11 +3,13 @@
 #include "server/cluster/trees/row_trees.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <filesystem>
+#include <fstream>
 #include <future>
 #include <iterator>
 #include <string>
@@ -491,23 +493,34 @@ TEST(RowTrees, KeepUpWithWritersWhileALargeSlotIsRead) {
   EXPECT_EQ(node.expect_right(), static_cast<uint64_t>(kKeys));
 }
 
+// Of a thread of this process. Also true if the thread has ended.
+bool is_asleep(pid_t thread) {
+  std::string line;
+  std::getline(std::ifstream("/proc/self/task/" + std::to_string(thread) + "/stat"), line);
+  return line.empty() || line.contains(") S ");
+}
+
 TEST(RowTrees, ReadASlotOnceThoughSeveralThreadsWaitForIt) {
-  TreeNode node(/*is_site=*/false);
+  // The trees have their own thread here, as in a server.
+  TreeNode node(/*is_site=*/false, /*shrink_interval=*/std::chrono::hours(1));
   constexpr int kKeys = 20'000;
-  make_stale_slot(node, kKeys);
+  EXPECT_TRUE(node.run([&](Tick& tick) {
+    for (int i = 0; i < kKeys; ++i) tick.put(0, "{t}" + std::to_string(i), RowKind::kString, "v", 0);
+  }));
   ASSERT_TRUE(node.trees().make_ready().ok());
   const uint64_t before = node.trees().stats().rows_read;
-  node.trees().rebuild_later(slot_of("{t}"));
-  const auto make_ready = [&] { EXPECT_TRUE(node.trees().make_ready().ok()); };
   ThreadStop stop(StopPoint::kSlotRowsSummed);
-  stop.start(make_ready);
-  std::atomic<bool> has_begun{false};
+  node.trees().rebuild_later(slot_of("{t}"));
+  stop.wait_until_held();
+  std::promise<pid_t> begun;
   std::thread other([&] {
-    has_begun = true;
-    make_ready();
+    begun.set_value(gettid());
+    EXPECT_TRUE(node.trees().make_ready().ok());
   });
-  while (!has_begun) std::this_thread::yield();
-  stop.finish();
+  // The other thread sleeps once it waits for the lock of the trees' thread.
+  const pid_t waiter = begun.get_future().get();
+  while (!is_asleep(waiter)) std::this_thread::yield();
+  stop.release();
   other.join();
   EXPECT_EQ(node.trees().stats().rows_read - before, static_cast<uint64_t>(kKeys));
 }
