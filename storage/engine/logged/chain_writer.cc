@@ -1,6 +1,7 @@
 #include "storage/engine/logged/chain_writer.h"
 
 #include <algorithm>
+#include <bit>
 #include <optional>
 #include <utility>
 
@@ -9,21 +10,28 @@
 #include "storage/engine/wal/value_patch.h"
 
 namespace syntropy {
+namespace {
+
+// A fold reads the whole chain, and may fail. So a chain is folded only each time that its size doubles.
+bool is_fold_due(size_t chain_bytes, size_t patch_bytes) {
+  constexpr size_t kMinFoldedBytes = 128;
+  const size_t grown_bytes = chain_bytes + 1 + patch_bytes;  // each patch has a tag
+  return grown_bytes >= kMinFoldedBytes && std::bit_floor(grown_bytes) > chain_bytes;
+}
+
+}  // namespace
 
 void ChainWriter::chain(std::span<DirtyChange> changes, const DirtySet& set,
-                        const DirtyTable& active, uint64_t room_bytes) {
+                        const DirtyTable& active, std::optional<uint64_t> room_bytes) {
   candidates_.clear();
   for (DirtyChange& change : changes) {
     if (change.replacement == nullptr || !change.replacement->is_base_kept) continue;
     const RowBlock& base = *change.replacement->base.get();
-    const size_t bytes = change.replacement->current->value_bytes();
-    if (std::min(base.value_bytes(), bytes) < kMinBaseBytes) continue;
+    if (std::min(base.value_bytes(), change.replacement->current->value_bytes()) < kMinBaseBytes)
+      continue;
     if (set.is_of_active_table(base)) {
       if (base.log_number() != kChainedNumber) continue;
-    } else if (bytes <= room_bytes) {
-      room_bytes -= bytes;
-      continue;
-    } else if (!pays_for(*change.replacement)) {
+    } else if (!room_bytes || !begins_chain(*change.replacement, &*room_bytes)) {
       continue;
     }
     active.prefetch_slot(base.hash());
@@ -43,9 +51,16 @@ void ChainWriter::chain(std::span<DirtyChange> changes, const DirtySet& set,
   }
 }
 
-bool ChainWriter::pays_for(const BlockChange& change) {
+// Of a row's first change in the segment. A row that stays whole takes its bytes from the room.
+bool ChainWriter::begins_chain(const BlockChange& change, uint64_t* room_bytes) {
   constexpr int kWarmPerCold = 3;
   constexpr int kMaxCredit = 1024;
+  const size_t bytes = change.current->value_bytes();
+  if (bytes >= kBaseReadBytes) return true;
+  if (bytes <= *room_bytes) {
+    *room_bytes -= bytes;
+    return false;
+  }
   credit_ =
       std::clamp(credit_ + (change.is_base_cold ? -kWarmPerCold : 1), -kMaxCredit, kMaxCredit);
   return credit_ > 0;
@@ -66,7 +81,11 @@ void ChainWriter::chain(const Candidate& candidate) {
       patch_of(*change.replacement, change.prior, max_bytes - held_bytes);
   if (patch.empty()) return;
   chain_.assign(newest != nullptr ? newest->row->value() : std::string_view());
-  if (newest == nullptr) begin_chain_run(base.value(), &chain_);
+  if (newest == nullptr) {
+    begin_chain_run(base.value(), &chain_);
+  } else if (is_fold_due(held_bytes, patch.size())) {
+    fold_chain_run(base.value(), &chain_);
+  }
   add_to_chain_run(patch, &chain_);
   if (chain_.size() > max_bytes) return;
   change.block = RowBlock::make(base.hash(), base.key(), chain_);

@@ -3,16 +3,19 @@
 // more changes, and its write-back writes each row once for all of them.
 //
 // A chain begins with a key's first change in a segment. It takes the key's later changes until it would
-// exceed kMaxChainBytes or half of the row. Then the row is logged whole, and the dirty set holds it.
+// exceed kMaxChainBytes or half of the row. Then the row is logged whole, and the dirty set holds it. As a
+// chain grows, its patches are *folded* into one. So changes of the same few places, such as of an expiry, never end it.
 //
-// The write-back has to read the base of each chain. That pays only if rows change again and again. So
-// chains begin only while less than one base in four is cold (BlockChange::is_base_cold).
+// The write-back has to read the base of each chain. For a row below kBaseReadBytes, that pays only if the buffer
+// has no room for the row, and if rows change again and again. So such chains begin only while less than one base
+// in four is cold (BlockChange::is_base_cold).
 //
 // Thread safety: one thread at a time. That thread also writes the dirty set.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -28,11 +31,13 @@ class ChainWriter {
   static constexpr size_t kMinBaseBytes = RowBlock::kMinPartialBytes;
   /// Each change copies its chain, and each read from the engine applies all of it.
   static constexpr size_t kMaxChainBytes = 4096;
+  /// To read a base in the background costs less than to log so many bytes on all members while clients wait.
+  static constexpr size_t kBaseReadBytes = size_t{32} << 10;
 
-  /// Before DirtySet::stage(). `active` is the set's active table. Rows that are new to it stay whole
-  /// until they have `room_bytes` together.
+  /// Before DirtySet::stage(). `active` is the set's active table. Shorter rows that are new to it stay whole
+  /// until they have `room_bytes` together. nullopt: no chain begins.
   void chain(std::span<DirtyChange> changes, const DirtySet& set, const DirtyTable& active,
-             uint64_t room_bytes);
+             std::optional<uint64_t> room_bytes);
 
  private:
   struct Candidate {
@@ -40,7 +45,7 @@ class ChainWriter {
     const DirtyEntry* entry = nullptr;  // in the active table
   };
 
-  bool pays_for(const BlockChange& change);
+  bool begins_chain(const BlockChange& change, uint64_t* room_bytes);
   void chain(const Candidate& candidate);
   std::string_view patch_of(const BlockChange& change, PriorValue prior, size_t max_bytes);
 

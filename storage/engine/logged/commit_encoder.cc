@@ -88,8 +88,9 @@ void CommitEncoder::encode_chain(const DirtyChange& change) {
     return commit_.chain_new(entry.key(), chain);
   }
   const std::string_view before = entry.newest.row->value();
-  const Splice appended{before.size(), 0, chain.substr(before.size())};
-  commit_.splice(entry.number, before, {&appended, 1});
+  // The log gets only the bytes that differ: a further patch, unless the chain was folded.
+  const Splice whole{0, before.size(), chain};
+  commit_.splice(entry.number, before, {&whole, 1});
   replay_work_ += chain.size();  // a replay copies a chain as it grows, and checks it
 }
 

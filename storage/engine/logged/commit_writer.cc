@@ -13,8 +13,7 @@ namespace syntropy {
 
 Status CommitWriter::commit(LoggedBatch& batch) {
   const std::span<DirtyChange> changes = batch.dirty_changes();
-  if (const uint64_t room = room_for_whole_rows(); batch.bytes() > room || chained_bytes_ != 0)
-    chain_writer_.chain(changes, dirty_, *active_.table(), room);
+  chain_writer_.chain(changes, dirty_, *active_.table(), room_for_whole_rows());
   const size_t keys = active_.table()->entries();
   dirty_.stage(changes);
   if (!listeners_.empty() || !batch.attachers().empty()) batch.describe(keys, &described_);
@@ -33,8 +32,8 @@ Status CommitWriter::commit(LoggedBatch& batch) {
 }
 
 // No chain begins while a file is damaged: the row cache may have rows that the tables have lost.
-uint64_t CommitWriter::room_for_whole_rows() const {
-  if (has_damage_ || ReadAroundDamage::active()) return UINT64_MAX;
+std::optional<uint64_t> CommitWriter::room_for_whole_rows() const {
+  if (has_damage_ || ReadAroundDamage::active()) return std::nullopt;
   const uint64_t share = share_for_whole_rows();
   return share - std::min<uint64_t>(share, active_.table()->bytes());
 }

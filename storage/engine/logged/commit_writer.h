@@ -1,8 +1,8 @@
 // CommitWriter: makes the commits of a store that is alone or leads, and knows how full their segment is.
 //
 // A segment is full when its dirty keys take `buffer_bytes` of memory, when it has twice as many bytes before
-// compression, or when its replay would take about a second. When memory would end the segments, small changes of
-// long rows become patch chains (chain_writer.h). A segment is also full when the rows of its chains have
+// compression, or when its replay would take about a second. Small changes of
+// long rows may become patch chains (chain_writer.h). A segment is also full when the rows of its chains have
 // kChainedBuffers times `buffer_bytes`.
 //
 // Invariant: all of the log is applied, and the active table belongs to the log's newest segment.
@@ -13,6 +13,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -69,7 +70,7 @@ class CommitWriter {
 
  private:
   uint64_t share_for_whole_rows() const { return buffer_bytes_ / (was_crowded_ ? 16 : 2); }
-  uint64_t room_for_whole_rows() const;
+  std::optional<uint64_t> room_for_whole_rows() const;
   void note_applied(const WriteAheadLog::Appended& appended);
 
   WriteAheadLog& log_;

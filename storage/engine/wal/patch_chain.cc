@@ -6,6 +6,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/row_digest.h"
+#include "storage/base/splices/changed_ranges.h"
 #include "storage/base/splices/splice.h"
 #include "storage/engine/wal/value_patch.h"
 
@@ -94,6 +95,27 @@ bool apply_chain(std::string_view chain, std::string* value) {
     next = end;
   }
   return next != 0;
+}
+
+void fold_chain_run(std::string_view outcome, std::string* chain) {
+  const std::vector<ChainRun> runs = runs_of_chain(*chain);
+  assert(!runs.empty());
+  const std::string_view patches = runs.back().patches;
+  if (patches.empty()) return;
+  ChangedRanges ranges;
+  std::vector<Splice> splices;
+  ByteReader reader(patches);
+  for (; take_tag(&reader, kPatchTag) && read_patch(&reader, &splices); splices.clear()) {
+    if (!ranges.add(splices)) return;
+  }
+  ChangedRanges::Buffer buffer;
+  const Splices folded = ranges.splices_to(outcome, &buffer);
+  assert(spliced_bytes(runs.back().base_bytes, folded) == outcome.size());
+  std::string patch(max_patch_bytes(folded), '\0');
+  patch.resize(write_patch(folded, patch.data()).bytes);
+  if (sizeof(kPatchTag) + patch.size() >= patches.size()) return;
+  chain->resize(chain->size() - patches.size());
+  add_to_chain_run(patch, chain);
 }
 
 }  // namespace syntropy

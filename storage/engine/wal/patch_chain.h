@@ -34,5 +34,8 @@ bool is_well_formed_chain(std::string_view chain);
 size_t chain_base_bytes(std::string_view chain);
 /// False: no run fits, and the value stays as it is.
 bool apply_chain(std::string_view chain, std::string* value);
+/// Replaces the patches of the last run by one with the same effect. `outcome` is the value that the run makes. The
+/// chain stays as it is if that patch would be no shorter, or would have more than ChangedRanges::kMaxRanges splices.
+void fold_chain_run(std::string_view outcome, std::string* chain);
 
 }  // namespace syntropy

@@ -178,6 +178,12 @@ WrittenPatch write_patch(std::string_view before, Splices splices, char* room) {
   return patch.finish();
 }
 
+WrittenPatch write_patch(Splices splices, char* room) {
+  PatchWriter patch(room);
+  for (const Splice& splice : splices) patch.add(splice);
+  return patch.finish();
+}
+
 size_t max_patch_bytes(Splices splices) {
   size_t bytes = 0;
   for (const Splice& splice : splices) bytes += kMaxSpliceOverhead + splice.added.size();

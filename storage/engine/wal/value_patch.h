@@ -42,6 +42,8 @@ std::optional<WrittenPatch> write_patch(std::string_view before, std::string_vie
 
 /// Writes the patch that the splices, one at least, make of `before`. `room` has max_patch_bytes().
 WrittenPatch write_patch(std::string_view before, Splices splices, char* room);
+/// Writes the splices as a patch, without the old value and so with all their bytes. `room` has max_patch_bytes().
+WrittenPatch write_patch(Splices splices, char* room);
 size_t max_patch_bytes(Splices splices);
 
 /// Takes one patch off the reader, and appends its splices, which point into the reader's bytes. False

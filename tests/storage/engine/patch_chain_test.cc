@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <initializer_list>
 #include <map>
+#include <random>
 #include <string>
 #include <thread>
 
@@ -67,6 +68,34 @@ TEST(PatchChain, CutOrMisfitBytesAreIllFormed) {
   EXPECT_FALSE(is_well_formed_chain(chain + "?"));
 }
 
+TEST(PatchChain, FoldKeepsTheOutcomeAndNeverLengthensTheChain) {
+  std::mt19937 random(1);
+  int folds = 0;
+  for (int round = 0; round < 300; ++round) {
+    const std::string base = testing::repeats(1 + random() % 400);
+    std::string value = base;
+    std::string chain = run_through({"an older base", base});
+    begin_chain_run(base, &chain);
+    for (size_t step = random() % 60; step != 0; --step) {
+      const size_t offset = random() % (value.size() + 1);
+      const std::string added(random() % 6, static_cast<char>('a' + step % 26));
+      const Splice splice{offset, std::min<size_t>(random() % 6, value.size() - offset), added};
+      std::string patch(max_patch_bytes({&splice, 1}), '\0');
+      patch.resize(write_patch(value, {&splice, 1}, patch.data()).bytes);
+      add_to_chain_run(patch, &chain);
+      splice_string({&splice, 1}, &value);
+      if (random() % 8 != 0) continue;
+      const size_t bytes = chain.size();
+      fold_chain_run(value, &chain);
+      ASSERT_LE(chain.size(), bytes);
+      folds += chain.size() < bytes ? 1 : 0;
+    }
+    ASSERT_TRUE(is_well_formed_chain(chain)) << round;
+    ASSERT_EQ(after_chain(chain, "an older base"), value) << round;
+  }
+  EXPECT_GT(folds, 300);
+}
+
 // The tables have rows of 10 kB, which are eight times as large as the buffer together.
 class ChainedEngineTest : public ::testing::Test {
  protected:
@@ -82,10 +111,9 @@ class ChainedEngineTest : public ::testing::Test {
     EXPECT_TRUE(disk_.engine().flush().ok());
   }
 
-  void add_row(int row) {
+  void add_row(int row, size_t bytes = kRowBytes) {
     const std::string key = std::to_string(row);
-    cache_[row] =
-        RowBlock::make(XXH3_64bits(key.data(), key.size()), key, testing::repeats(kRowBytes));
+    cache_[row] = RowBlock::make(XXH3_64bits(key.data(), key.size()), key, testing::repeats(bytes));
     cache_[row]->set_cached(RowBlock::Cached::kHidden);
     EXPECT_TRUE(testing::put(disk_.engine(), key, cache_[row]->value()).ok());
   }
@@ -136,6 +164,16 @@ TEST_F(ChainedEngineTest, RowsThatOutgrowTheBufferLogTheirChangesAndEndNoSegment
   expect_rows_as_cached();
 }
 
+TEST_F(ChainedEngineTest, VeryLongRowGetsAChainThoughItIsColdAndTheBufferHasRoom) {
+  add_row(kRows, ChainWriter::kBaseReadBytes);
+  ASSERT_TRUE(disk_.engine().flush().ok());
+  const uint64_t logged_bytes = disk_.log().appended_bytes();
+  EXPECT_TRUE(change(kRows, 0, "changed", /*is_cold=*/true));
+  EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, 500U);
+  disk_.kill();
+  expect_rows_as_cached();
+}
+
 TEST_F(ChainedEngineTest, ChainedRowChangesInPlace) {
   const int row = begin_chain();
   const RowBlock* const block = cache_[row].get();
@@ -147,10 +185,22 @@ TEST_F(ChainedEngineTest, ChainedRowChangesInPlace) {
   EXPECT_EQ(reader->value().substr(50, 5), "again");
 }
 
-TEST_F(ChainedEngineTest, RowThatChangesOftenLeavesItsChain) {
+TEST_F(ChainedEngineTest, RowThatChangesInTheSamePlacesKeepsItsChain) {
+  const int row = begin_chain();
+  const uint64_t logged_bytes = disk_.log().appended_bytes();
+  constexpr size_t kChanges = 1000;
+  for (size_t number = 0; number < kChanges; ++number)
+    ASSERT_TRUE(change(row, number % 2 * 5000, std::to_string(number * 7919))) << number;
+  EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, 150 * kChanges);
+  expect_rows_as_cached();
+  disk_.kill();
+  expect_rows_as_cached();
+}
+
+TEST_F(ChainedEngineTest, RowThatChangesInManyPlacesLeavesItsChain) {
   const int row = begin_chain();
   size_t changes = 0;
-  while (change(row, 0, std::string(100, static_cast<char>('a' + changes % 2)))) ++changes;
+  while (change(row, 100 * changes, std::string(100, 'a'))) ++changes;
   EXPECT_LE(changes, ChainWriter::kMaxChainBytes / 100);
   EXPECT_EQ(disk_.chained_bytes(), 0U);
   expect_rows_as_cached();
