@@ -158,7 +158,7 @@ class Members(BackupToCase):
         self.start_set()
         self.pusher.stop()
         stopped, others = self.members.primary(), self.members.replicas()
-        os.kill(stopped.server.pid(), signal.SIGSTOP)
+        stopped.server.suspend()
         try:
             successor = wait_until(lambda: next((one for one in others if one.is_primary()), None),
                                    SETTLE_TIMEOUT_S, "a replica takes over")

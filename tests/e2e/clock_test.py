@@ -81,7 +81,7 @@ class ClockTest(E2ETest):
         client = self.connect(sleeper.server)
         client.call("PING")
 
-        os.kill(sleeper.server.pid(), signal.SIGSTOP)
+        sleeper.server.suspend()
         began = time.monotonic()
         wait_until(lambda: replica.call("SET", KEY, "new") == ("+", b"OK"), PATIENCE_S,
                    "the replica has taken its place")

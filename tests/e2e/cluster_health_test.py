@@ -55,7 +55,7 @@ class ClusterHealth(E2ETest):
         second.text("CONFIG", "SET", "requirepass", "other")
         self.assertIn(f"{node(second)} can't be asked", self.status(first, 1))
         second.text("CONFIG", "SET", "requirepass", "")
-        second.server.process.send_signal(signal.SIGSTOP)
+        second.server.suspend()
         self.addCleanup(second.server.process.send_signal, signal.SIGCONT)
         self.assertIn(f"{node(second)} can't be asked", self.status(first, 1, "--timeout", 2))
 
@@ -75,7 +75,7 @@ class ClusterHealth(E2ETest):
         self.create([first, second])
         self.assertEqual(cli("cluster", "add", node(added), "-p", first.port, "--yes")[0], 0)
         primary = second.id()
-        second.server.process.send_signal(signal.SIGSTOP)
+        second.server.suspend()
         added.text("CLUSTER", "REPLICATE", primary)
         wait_until(lambda: "incomplete-copy" in added.text("INFO", "problems"), SETTLE_TIMEOUT_S,
                    "it knows that it has no copy")

@@ -183,7 +183,7 @@ class Page(BrowserCase):
         self.click("Move slots…")
         self.find("[name=slots]").send_keys("0-99")
         Select(self.find("[name=to]")).select_by_index(1)
-        cluster[1].server.process.send_signal(signal.SIGSTOP)
+        cluster[1].server.suspend()
         self.see(".said", f"Check {cluster[1].address}")
         for text in ("Show the plan", "Start", "Cancel moves…", "Show the plan", "Start"):
             self.click(text)

@@ -75,7 +75,7 @@ class Memory(E2ETest):
         offset = log_offset(primary)
         try:
             for replica in replicas:
-                os.kill(replica.server.pid(), signal.SIGSTOP)
+                replica.server.suspend()
                 # It returns when all threads have stopped. Until then one could still acknowledge.
                 os.waitid(os.P_PID, replica.server.pid(), os.WSTOPPED | os.WNOWAIT)
             writer.send("SET", "k", 1)

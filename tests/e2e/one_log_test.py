@@ -7,7 +7,6 @@ write. The tests print how long writes have stopped.
 """
 
 import os
-import signal
 import time
 
 from harness.case import E2ETest, main, wait_until
@@ -85,7 +84,7 @@ class OneLog(E2ETest):
         # The write begins while the primary still has its lease.
         self.client.send_raw(tail[:-1])
         for replica in (self.first, self.second):
-            replica.server.process.send_signal(signal.SIGSTOP)
+            replica.server.suspend()
         self.client.send_raw(tail[-1:])
         wait_until(lambda: offset(self.primary) > before + 40 * MB, SETTLE_TIMEOUT_S,
                    "the primary has the tail")

@@ -130,7 +130,7 @@ class Resumption(E2ETest):
 
     def test_a_primary_that_wakes_up_runs_no_request_again(self):
         writer, publisher = self.client(), self.client()
-        os.kill(self.primary.server.pid(), signal.SIGSTOP)
+        self.primary.server.suspend()
         os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         writer.send_raw(b"INCR k\r\n*2\r\n$4\r\nINCR\r\n$1")
         publisher.send("PUBLISH", "c", "no log says whether this was sent")
@@ -143,7 +143,7 @@ class Resumption(E2ETest):
         self.assertEqual(self.primary.text("GET", "k"), "3")
 
     def test_a_client_that_connects_during_the_failover_logs_in(self):
-        os.kill(self.primary.server.pid(), signal.SIGSTOP)
+        self.primary.server.suspend()
         os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         client = self.client()
         replies = client.pipeline([("AUTH", "default", "any"), ("HELLO", 3),
@@ -155,7 +155,7 @@ class Resumption(E2ETest):
 
     def test_a_transaction_may_publish_what_it_has_written(self):
         writer, publisher = self.client(), self.client()
-        os.kill(self.primary.server.pid(), signal.SIGSTOP)
+        self.primary.server.suspend()
         os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         writer.send_raw(b"MULTI\r\nINCR k\r\nPUBLISH c m\r\nEXEC\r\n")
         publisher.send_raw(b"MULTI\r\nINCR n\r\nEXEC\r\nMULTI\r\nPUBLISH c m\r\nEXEC\r\n")

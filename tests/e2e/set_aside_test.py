@@ -2,8 +2,6 @@
 """What becomes of writes that a failover leaves out, and what an operator does with those that are
 set aside (docs/internals/consistency.md)."""
 
-import os
-import signal
 import socketserver
 
 from harness.case import E2ETest, main, wait_until
@@ -31,7 +29,7 @@ class EarlyReplies(SetAsideCase):
         self.assertEqual(client.integer("WAIT", 2, 0), 2)
         client.text("CLIENT", "WRITE-ACKS", 1)
         for replica in replicas:
-            os.kill(replica.server.pid(), signal.SIGSTOP)
+            replica.server.suspend()
         replies = client.pipeline([("SET", "new", "\x1b[2J"), ("DEL", "{t}deleted"),
                                    ("HDEL", "hash", 7)])
         self.assertEqual([kind for kind, _ in replies], ["+", ":", ":"])

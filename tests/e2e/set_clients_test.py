@@ -82,7 +82,7 @@ class Formed(E2ETest):
         victim = clients[self.members.nodes.index(self.replica)]
         bystander = self.connect(self.replica.server)
         self.await_listed([victim, bystander])
-        os.kill(self.replica.server.pid(), signal.SIGSTOP)
+        self.replica.server.suspend()
         wait_until(lambda: address_of(victim) not in listed(self.primary), 60, "its link has ended")
         self.assertEqual(self.primary.call("CLIENT", "KILL", "USER", "ann"), (":", b"2"))
         os.kill(self.replica.server.pid(), signal.SIGCONT)

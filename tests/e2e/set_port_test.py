@@ -2,7 +2,6 @@
 """On replica-set-port, a replica set is exactly one Redis primary."""
 
 import os
-import signal
 import tempfile
 
 from differential.steps import Runner
@@ -116,7 +115,7 @@ class Formed(E2ETest):
         self.members.start()
         client = self.at(self.replica)
         client.text("PING")
-        os.kill(self.other.server.pid(), signal.SIGSTOP)
+        self.other.server.suspend()
         os.waitpid(self.other.server.pid(), os.WUNTRACED)
         client.send("ROLE")
         self.other.kill()

@@ -202,7 +202,7 @@ class SlotMoves(CompareCase):
                       error(target.call("CLUSTER", "SETSLOT", slot, "NODE", target.id())))
         # The target's replica confirms nothing, so the move lasts until it is canceled.
         replica = self.cluster.replica_of(target)[0]
-        os.kill(replica.server.process.pid, signal.SIGSTOP)
+        replica.server.suspend()
         try:
             source.text("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
             source.text("CLUSTER", "CANCELSLOTMIGRATIONS")

@@ -82,7 +82,7 @@ class InASet(WatchCase):
         self.start("--cluster-write-acks-timeout", 120_000)
         watcher = self.watcher(self.entry.server, "k")
         other = self.members.replicas()[1]
-        os.kill(self.entry.server.pid(), signal.SIGSTOP)
+        self.entry.server.suspend()
         for former, following in ((self.primary, other), (other, self.primary)):
             wait_until(lambda one=following: one.call("CLUSTER", "FAILOVER") and one.is_primary(),
                        SETTLE_TIMEOUT_S, "it takes over")

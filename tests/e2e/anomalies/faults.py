@@ -70,7 +70,7 @@ def kill_primary(target):
 
 def stop_primary(target):
     pid = target.primary.server.pid()
-    os.kill(pid, signal.SIGSTOP)
+    target.primary.server.suspend()
     return lambda: os.kill(pid, signal.SIGCONT)
 
 

@@ -36,8 +36,7 @@ VALUE_BYTES = 256 * 1024
 @contextlib.contextmanager
 def _stopped(member):
     pid = member.server.pid()
-    os.kill(pid, signal.SIGSTOP)
-    os.waitid(os.P_PID, pid, os.WSTOPPED)
+    member.server.suspend()
     yield
     os.kill(pid, signal.SIGCONT)
 

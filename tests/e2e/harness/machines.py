@@ -72,7 +72,7 @@ class Machine:
 
     def begin_power_cut(self):
         """The front is halted first, or it would start its nodes again."""
-        os.kill(self.server.pid(), signal.SIGSTOP)
+        self.server.suspend()
         for pid in self.node_pids():
             os.kill(pid, signal.SIGUSR2)
 

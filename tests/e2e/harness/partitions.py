@@ -379,7 +379,7 @@ def packet_loss(run):
 
 def stop(run):
     """SIGSTOP for longer than the timeout."""
-    os.kill(run.victim.server.pid(), signal.SIGSTOP)
+    run.victim.server.suspend()
     return lambda _: os.kill(run.victim.server.pid(), signal.SIGCONT)
 
 

@@ -46,6 +46,15 @@ def wait_until(condition, timeout_s, what):
         time.sleep(min(max(POLL_INTERVAL_S, waited_s * POLL_SHARE), MAX_POLL_INTERVAL_S))
 
 
+def thread_states(pid):
+    """The letters that ps shows for the threads of a process."""
+    states = set()
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/stat") as stat:
+            states.add(stat.read().rpartition(")")[2].split()[0])
+    return states
+
+
 def free_port():
     """A TCP port that the kernel says is free (another process may still take it: start retries).
     No other test gets it while this one runs, or it would talk to this one's server."""
@@ -192,6 +201,14 @@ class Server:
         """kill -9, and waits until the process is gone."""
         self._signal(signal.SIGKILL)
         return self.wait_exit()
+
+    def suspend(self):
+        """SIGSTOP, and waits for its effect. On a busy machine, threads run on for a while after
+        the signal is sent. A thread that waits for a disk stops when it returns from there."""
+        pid = self.pid()
+        os.kill(pid, signal.SIGSTOP)
+        wait_until(lambda: thread_states(pid).isdisjoint("RS"), STOP_TIMEOUT_S,
+                   "the server is suspended")
 
     def begin_power_cut(self):
         """Of a server with power_can_fail() in its environment."""

@@ -23,10 +23,8 @@ class ShardCase(E2ETest):
     def stop(self, *nodes):
         """The nodes stand still until resume(), and their connections stay open."""
         for node in nodes:
-            pid = node.server.process.pid
-            os.kill(pid, signal.SIGSTOP)
             self.addCleanup(self.resume, node)
-            os.waitpid(pid, os.WUNTRACED)  # its threads run on for a moment after the signal
+            node.server.suspend()
 
     @staticmethod
     def resume(node):
