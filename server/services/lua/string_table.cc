@@ -32,7 +32,7 @@ StringHeader* intern(lua_State* lua, const char* data, size_t size) __asm__("__w
 namespace {
 
 constexpr size_t kMinSampledBytes = 32;  // Lua hashes all bytes of a shorter string
-constexpr size_t kMaxOrderedBytes = 64;
+constexpr size_t kMaxOrderedBytes = 1024;
 constexpr uint8_t kWhites = 3;  // two bits: in turn, one marks what is new and one what is garbage
 
 /// The first fields of what all coroutines of a state share.
@@ -65,8 +65,7 @@ const SharedFields& shared_fields(lua_State* lua) {
 }
 
 // The hash decides in which order pairs() and cjson.encode() give the keys of a table. So what may be
-// a key gets the shift-add-xor hash that it has in Redis. That hash takes several cycles for each byte,
-// so longer strings, which are payloads as a rule, get a faster one.
+// a key gets the shift-add-xor hash that it has in Redis. Longer strings get a faster one.
 uint32_t whole_hash(std::string_view text) {
   if (text.size() > kMaxOrderedBytes) {
     return static_cast<uint32_t>(XXH3_64bits(text.data(), text.size()));

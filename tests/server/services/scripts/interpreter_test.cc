@@ -83,7 +83,7 @@ TEST_F(InterpreterTest, EveryByteOfALongStringIsHashed) {
     local function decoded(text) return cjson.decode('"' .. text .. '"') end
     local function replied(text) return redis.call(text)[1] end
     for _, make in ipairs({same, decoded, replied}) do
-      if order(60, 31, make) == order(60, 32, make) then return 'few' end
+      if order(500, 101, make) == order(500, 102, make) then return 'few' end
       if order(2000, 101, make) == order(2000, 102, make) then return 'many' end
     end
     return 'ok')";
