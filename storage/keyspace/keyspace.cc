@@ -79,8 +79,13 @@ Result<bool> Keyspace::settle_purge() {
   const Result<Settled> settled = shared_.unsettled.settle(shared_.engine);
   if (!settled.ok()) return settled.status();
   if (*settled == Settled::kNotYet) return false;  // a compaction would free little
-  const bool deleted = shared_.dead_space.take_if_due(
-      shared_.clock.monotonic_us() / 1000, [this] { return stored_row_bytes(shared_.engine); });
+  // A compaction rewrites the indexes too, and those of a list or a stream are as large as its rows.
+  const auto all_bytes = [this] {
+    const std::vector<uint64_t> sizes = shared_.engine.sizes({std::string(), "\xff"});
+    return sizes.empty() ? 0 : sizes.front();
+  };
+  const bool deleted =
+      shared_.dead_space.take_if_due(shared_.clock.monotonic_us() / 1000, all_bytes);
   const bool flushed = *settled == Settled::kFlush &&
                        flushes_pay_for_compaction(shared_, shared_.unsettled.flushed_keys());
   if (flushed) {

@@ -330,6 +330,14 @@ TEST_P(SpaceCostsTest, SmallKeysThatExpireAreWorthNoCompactionOfLargeOnes) {
   EXPECT_EQ(compactions_beside_locks(), 0);
 }
 
+TEST_P(SpaceCostsTest, ExpiredKeysAreWorthNoCompactionOfMuchLargerRecordsThatAreNoRows) {
+  const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
+  batch->put(meta_key("large"), std::string(40'000'000, 'v'));
+  ASSERT_TRUE(engine_.write(*batch).ok());
+  fill(0, "k", 200, 1000, 15'000);
+  EXPECT_EQ(compactions_in_a_minute([](const std::string&) {}), 0);
+}
+
 TEST_P(SpaceCostsTest, FewLargeKeysThatExpireAreWorthOneCompaction) {
   fill(0, "k", kManyKeys);
   fill(0, "large", 20, 10, 100'000);
