@@ -56,7 +56,7 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
       store_(parts.keyspace, parts.member, &parts.trees),
       snapshots_(parts.keyspace, parts.member, parts.trees),
       replication_({store_, snapshots_, parts.transport, parts.work, parts.random},
-                   options.replication,
+                   options.fitted_replication(),
                    {.locate = [this](const NodeId& node) { return locate(node); },
                     .name = [this](const NodeId& node) { return node_name(*membership_, node); },
                     .note = log_replication,
@@ -146,7 +146,7 @@ void ClusterNode::stop() {
 void ClusterNode::set_options(const ClusterNodeOptions& options) {
   post([this, options] {
     options_ = options;
-    replication_.set_options(options.replication);
+    replication_.set_options(options.fitted_replication());
     mover_.set_options(options.mover);
     seeding_.formation().set_options(options.formation);
     membership_->set_options(options.membership, now());

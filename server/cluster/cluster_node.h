@@ -26,6 +26,7 @@
 // Thread safety: as Cluster says; open(), start() and stop() by the thread that owns the node.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -84,6 +85,15 @@ struct ClusterNodeOptions {
   bool prefers_hostnames = false;  // cluster-preferred-endpoint-type
   RelayLinks::Events relay;        // only at the start
   SharedSettings* settings = nullptr;  // only at the start; it outlives the node
+
+  /// `replication`, fitted to the node timeout. A shard that needs a replica's snapshot for its majority
+  /// takes no writes while that snapshot waits, and a failover has only a few node timeouts.
+  shipping::Options fitted_replication() const {
+    shipping::Options fitted = replication;
+    fitted.snapshot_commit_timeout_ms =
+        std::min(fitted.snapshot_commit_timeout_ms, (membership.detector.node_timeout + 1) / 2);
+    return fitted;
+  }
 };
 
 class ClusterNode final : public Cluster, private TransportHandler {

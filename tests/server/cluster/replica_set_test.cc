@@ -406,9 +406,8 @@ TEST_F(SlowLinks, APrimaryDoesNotWaitForACopyThatItsLeaseDoesNotNeed) {
   ASSERT_TRUE(
       run_until([&] { return node(0).membership().is_unfit(); }, 2 * settings_.node_timeout));
   EXPECT_TRUE(copies()) << "the primary has waited for the end of the copy";
-  // The heir needs that replica, whose snapshot first waits for a commit.
-  const TimeMs limit_ms =
-      shipping::Options().snapshot_commit_timeout_ms + 2 * settings_.node_timeout;
+  // The heir needs that replica, whose snapshot first waits half a node timeout for a commit.
+  const TimeMs limit_ms = settings_.node_timeout / 2 + 2 * settings_.node_timeout;
   EXPECT_TRUE(run_until([&] { return admits(node(1)) || admits(node(2)); }, limit_ms));
 }
 
