@@ -76,8 +76,6 @@ class Memory(E2ETest):
         try:
             for replica in replicas:
                 replica.server.suspend()
-                # It returns when all threads have stopped. Until then one could still acknowledge.
-                os.waitid(os.P_PID, replica.server.pid(), os.WSTOPPED | os.WNOWAIT)
             writer.send("SET", "k", 1)
             wait_until(lambda: log_offset(primary) != offset, WAIT_S, "the write is in the log")
             time.sleep(1.5)  # the stall itself

@@ -94,7 +94,6 @@ class Formed(E2ETest):
         self.client.text("SET", "k", 1)
         wait_until(lambda: reader.text("GET", "k") == "1", 30, "the copy has it")
         self.primary.server.suspend()
-        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         self.client.send_raw(b"INCR k\r\nPUBLISH c m\r\n")
         self.assertEqual(reader.text("GET", "k"), "1")
         self.assertEqual(self.client.expect_close(), [])

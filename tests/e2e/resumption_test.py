@@ -131,7 +131,6 @@ class Resumption(E2ETest):
     def test_a_primary_that_wakes_up_runs_no_request_again(self):
         writer, publisher = self.client(), self.client()
         self.primary.server.suspend()
-        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         writer.send_raw(b"INCR k\r\n*2\r\n$4\r\nINCR\r\n$1")
         publisher.send("PUBLISH", "c", "no log says whether this was sent")
         self.assertEqual(publisher.expect_close(), [])
@@ -144,7 +143,6 @@ class Resumption(E2ETest):
 
     def test_a_client_that_connects_during_the_failover_logs_in(self):
         self.primary.server.suspend()
-        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         client = self.client()
         replies = client.pipeline([("AUTH", "default", "any"), ("HELLO", 3),
                                    ("CLIENT", "SETNAME", "worker"), ("INCR", "k"),
@@ -156,7 +154,6 @@ class Resumption(E2ETest):
     def test_a_transaction_may_publish_what_it_has_written(self):
         writer, publisher = self.client(), self.client()
         self.primary.server.suspend()
-        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         writer.send_raw(b"MULTI\r\nINCR k\r\nPUBLISH c m\r\nEXEC\r\n")
         publisher.send_raw(b"MULTI\r\nINCR n\r\nEXEC\r\nMULTI\r\nPUBLISH c m\r\nEXEC\r\n")
         self.assertEqual(publisher.expect_close(), [])

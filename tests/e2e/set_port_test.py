@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """On replica-set-port, a replica set is exactly one Redis primary."""
 
-import os
 import tempfile
 
 from differential.steps import Runner
@@ -116,7 +115,6 @@ class Formed(E2ETest):
         client = self.at(self.replica)
         client.text("PING")
         self.other.server.suspend()
-        os.waitpid(self.other.server.pid(), os.WUNTRACED)
         client.send("ROLE")
         self.other.kill()
         self.assertEqual(client.read()[1][0], ("$", b"master"))
