@@ -13,6 +13,12 @@ def seeds_of(nodes):
     return ",".join(f"localhost:{node.port}@{node.bus_port}" for node in nodes)
 
 
+def knows_that_it_counts(node):
+    """A replica learns that it counts, and that its shard is formed, later than its primary."""
+    problems = str(node.fields("INFO", "problems"))
+    return "kind=not-formed" not in problems and "kind=not-counted" not in problems
+
+
 def wait_formed(nodes, shards=1):
     """Until all nodes know just each other, and each counts in its shard."""
     def is_formed():
@@ -25,7 +31,8 @@ def wait_formed(nodes, shards=1):
                             for info in infos) == len(nodes) - shards
                     and sum(int(info.get("shard_members", 0)) for info in primaries) == len(nodes)
                     and all(info.get("master_link_status", "up") == "up" for info in infos)
-                    and all(node.is_ok() and len(node.nodes()) == len(nodes) for node in nodes))
+                    and all(node.is_ok() and len(node.nodes()) == len(nodes) for node in nodes)
+                    and all(map(knows_that_it_counts, nodes)))
         return False
     wait_until(is_formed, SETTLE_TIMEOUT_S, "the nodes have formed")
 
