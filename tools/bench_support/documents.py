@@ -56,10 +56,10 @@ def cost_us(server: Server, row: Row) -> float:
     for command in (("DEL", "key"), *row.setup):
         server.ask(*command)
     server.rest()
-    before = sum(server.thread_cpu_seconds().values())
+    before = server.process_cpu_seconds()
     subprocess.run(load.command_line(server.port, row.requests, 16, *row.command),
                    capture_output=True, check=True)
-    return (sum(server.thread_cpu_seconds().values()) - before) / row.requests * 1e6
+    return (server.process_cpu_seconds() - before) / row.requests * 1e6
 
 
 def measure(options: Options) -> None:

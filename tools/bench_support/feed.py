@@ -25,11 +25,11 @@ FEEDS: dict[str, tuple[str, ...]] = {
 
 def cost_us(server: Server, requests: int) -> float:
     server.rest()
-    before = sum(server.thread_cpu_seconds().values())
+    before = server.process_cpu_seconds()
     subprocess.run(load.command_line(server.port, requests, 16, "-r", KEYS, "SET",
                                      "key:__rand_int__", "v" * 100),
                    capture_output=True, check=True)
-    return (sum(server.thread_cpu_seconds().values()) - before) / requests * 1e6
+    return (server.process_cpu_seconds() - before) / requests * 1e6
 
 
 def measure(options: Options) -> None:

@@ -59,7 +59,7 @@ class Pair:
         return figures_of(step)
 
     def cpu_us(self) -> list[float]:
-        return [1e6 * sum(server.thread_cpu_seconds().values()) for server in self.servers]
+        return [1e6 * server.process_cpu_seconds() for server in self.servers]
 
     def rows_read(self) -> int:
         return sum(int(one.info("merkle")["merkle_session_rows_read"]) for one in self.clients)

@@ -1,6 +1,7 @@
 """A server under measurement, and what it costs in processor time, memory and disk."""
 
 import contextlib
+import ctypes
 import functools
 import os
 import shutil
@@ -95,6 +96,14 @@ class Server(harness.server.Server):
         """The processor time of the whole process, as INFO tells it."""
         return cpu_seconds_in(self.info("cpu"))
 
+    def process_cpu_seconds(self) -> float:
+        """The processor time of all threads, also of those that have ended. Costs the server
+        nothing, so it may be stopped."""
+        clock = ctypes.c_int()
+        if ctypes.CDLL(None).clock_getcpuclockid(self.pid(), ctypes.byref(clock)) != 0:
+            raise BenchError(f"{self.name} has ended")
+        return time.clock_gettime(clock.value)
+
     def thread_cpu_seconds(self) -> dict[str, float]:
         """The processor time of the living threads, by their name. Costs the server nothing."""
         spent: dict[str, float] = {}
@@ -125,11 +134,11 @@ class Server(harness.server.Server):
         """Waits until the server has done what it put off, like flushing and compacting, and has
         no child that rewrites its log. It may still take `share` of a processor."""
         begin = time.monotonic()
-        spent = sum(self.thread_cpu_seconds().values())
+        spent = self.process_cpu_seconds()
         while time.monotonic() - begin < REST_TIMEOUT_S:
             time.sleep(REST_PROBE_S)
-            before, spent = spent, sum(self.thread_cpu_seconds().values())
-            if abs(spent - before) < share * REST_PROBE_S and not self.has_work():
+            before, spent = spent, self.process_cpu_seconds()
+            if spent - before < share * REST_PROBE_S and not self.has_work():
                 return
         raise BenchError(f"{self.name} was still busy {REST_TIMEOUT_S} s after the last request")
 

@@ -94,19 +94,21 @@ def on_all(teams: Iterable[Team], work: Callable[[Team], object]) -> None:
 def take_turn(team: Team, turn: Turn, repeat: int) -> Sample:
     """Lets a paused team run for one turn. Adds to the sample: "resident_bytes" of the primary, and
     microseconds a request, as "cpu_us" of all nodes and as "threads_us" of the primary by name."""
-    def cpu_seconds() -> list[dict[str, float]]:
-        return [node.thread_cpu_seconds() for node in team.nodes]
+    def cpu_seconds() -> float:
+        return sum(node.process_cpu_seconds() for node in team.nodes)
 
-    before = cpu_seconds()
+    before_s, threads_before = cpu_seconds(), team.primary.thread_cpu_seconds()
     team.resume()
     try:
         sample = turn(team, repeat)
     finally:
         team.pause()
-    spent_us = [{name: (seconds - then.get(name, 0.0)) * 1e6 / sample["requests"]
-                 for name, seconds in now.items()} for now, then in zip(cpu_seconds(), before)]
-    return {**sample, "cpu_us": sum(sum(node.values()) for node in spent_us),
-            "threads_us": spent_us[0], "resident_bytes": team.primary.resident_bytes()}
+    us_per_request = 1e6 / sample["requests"]
+    # Threads may share a name. When one of them ends, the time of that name falls.
+    threads_us = {name: max(0.0, seconds - threads_before.get(name, 0.0)) * us_per_request
+                  for name, seconds in team.primary.thread_cpu_seconds().items()}
+    return {**sample, "cpu_us": (cpu_seconds() - before_s) * us_per_request,
+            "threads_us": threads_us, "resident_bytes": team.primary.resident_bytes()}
 
 
 def take_turns(title: str, teams: Sequence[Team], repeats: int, turn: Turn,
