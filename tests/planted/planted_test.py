@@ -11,7 +11,7 @@ import unittest
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(TOP, "tools"))
 
-from planted import programs, report  # noqa: E402
+from planted import programs, report, workshop  # noqa: E402
 from planted.faults import FaultError, plant, read_faults, read_list, read_sources  # noqa: E402
 
 TEST_CASE = re.compile(r"\b(?:TYPED_)?TEST(?:_F|_P)?\(\s*(\w+),\s*(\w+)\)")
@@ -114,6 +114,18 @@ class Planting(unittest.TestCase):
     def test_a_change_of_nothing_is_an_error(self):
         with self.assertRaisesRegex(FaultError, "changes nothing"):
             self.planted("- g()\n+g()", "g()")
+
+
+class Building(unittest.TestCase):
+    def test_an_option_goes_with_its_value(self):
+        command = ["c++", "-include", "a.h", "-O2", "-o", "a.o"]
+        self.assertEqual(workshop.without_option(command, "-include"), ["c++", "-O2", "-o", "a.o"])
+
+    def test_each_object_has_its_own_files(self):
+        listing = ("a.o: #deps 2, deps mtime 1 (VALID)\n    /t/a.cc\n    /t/a.h\n\n"
+                   "b.o: #deps 1, deps mtime 1 (VALID)\n    /t/b.cc\n\n")
+        self.assertEqual(workshop.parse_dependencies(listing),
+                         {"a.o": {"/t/a.cc", "/t/a.h"}, "b.o": {"/t/b.cc"}})
 
 
 class Hearing(unittest.TestCase):

@@ -1,9 +1,9 @@
-"""Plants small faults in a copy of the tree, one at a time, and shows which test notices each.
+"""Plants small faults in the test programs, one at a time, and shows which test notices each.
 
 The faults are the entries of tests/planted/*.txt; the README.md there says how to add one. For
-each, the copy is built with the fault, and the tests that it names run until one fails. What no
-test notices is shown to the simulation of whole clusters at the end. Ctrl-C ends the run and prints
-the table so far.
+each, the programs that it names are linked with the fault, and their tests run until one fails.
+What no test notices is shown to the simulation of whole clusters at the end. The tree and its build
+get no fault; don't edit them during a run. Ctrl-C ends the run and prints the table so far.
 
 Ends with 0 if every fault is found or says why not, 1 if one isn't, 2 if one can't be tried.
 """
@@ -12,6 +12,7 @@ import argparse
 import os
 import signal
 import sys
+import tempfile
 import time
 from typing import Optional
 
@@ -34,8 +35,6 @@ def arguments() -> argparse.Namespace:
                         help="compilers and simulations at a time (one for each core)")
     parser.add_argument("--seeds", type=int, default=150, metavar="N",
                         help="of the simulation; 0: leave it out (150)")
-    parser.add_argument("--folder", default=os.path.join(TOP, "build-planted"),
-                        help="where the copy and its build are kept (build-planted)")
     options = parser.parse_args()
     if options.jobs < 1 or options.seeds < 0:
         parser.error("--jobs takes a number from 1 on, --seeds one from 0 on")
@@ -45,10 +44,10 @@ def arguments() -> argparse.Namespace:
 class Trial:
     """Tries faults one after the other; `results` grow."""
 
-    def __init__(self, options: argparse.Namespace, faults: list[Fault]) -> None:
+    def __init__(self, options: argparse.Namespace, faults: list[Fault], scratch: str) -> None:
         self.faults = faults
         self.seeds: int = options.seeds
-        self.workshop = Workshop(TOP, os.path.abspath(options.folder), options.jobs)
+        self.workshop = Workshop(TOP, os.path.join(TOP, "build"), scratch, options.jobs)
         self.programs = Programs(self.workshop, options.seeds)
         self.results: dict[str, Result] = {}  # by the fault's origin
 
@@ -56,7 +55,7 @@ class Trial:
         """Builds them without a fault and asks them."""
         began = time.monotonic()
         print(f"Without a fault: {' '.join(programs)}", end=" ", flush=True)
-        self.workshop.build(programs)
+        self.workshop.build_sound(programs)
         built = time.monotonic()
         failed = []
         for program in programs:
@@ -69,12 +68,11 @@ class Trial:
     def attempt(self, fault: Fault, programs: list[str]) -> None:
         """Plants the fault and asks the programs in turn."""
         result = self.results.get(fault.origin, Result(fault))
-        sources = read_sources(fault, self.workshop.folder)  # the tree may be edited meanwhile
         try:
-            self.workshop.write(plant(fault, sources))
+            self.workshop.plant(plant(fault, read_sources(fault, TOP)))
             for program in programs:
                 began = time.monotonic()
-                self.workshop.build([program])
+                self.workshop.build_faulty(program)
                 built = time.monotonic()
                 result.build_s += built - began
                 result.finding = self.programs.ask(program, fault.tests.get(program, []))
@@ -84,7 +82,7 @@ class Trial:
         except (BuildError, TestError, FaultError) as error:
             result.error = str(error)
         finally:
-            self.workshop.write(sources)
+            self.workshop.plant({})
         self.results[fault.origin] = result
 
     def round(self, faults: list[Fault], simulated: bool) -> None:
@@ -95,7 +93,6 @@ class Trial:
             print(report.outcome(self.results[fault.origin]), flush=True)
 
     def run(self) -> None:
-        self.workshop.update()
         programs = {program: None for fault in self.faults for program in fault.tests}
         programs.pop(SIMULATION, None)
         if programs:
@@ -130,8 +127,9 @@ def main() -> int:
             signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # for `| head`
             print(report.listing(faults))
             return 0
-        trial = Trial(options, faults)
-        trial.run()
+        with tempfile.TemporaryDirectory(prefix="planted-") as scratch:
+            trial = Trial(options, faults, scratch)
+            trial.run()
     except (FaultError, BuildError, TestError) as error:
         print(f"\ntools/test --planted: {error}", file=sys.stderr)
         status = 2
