@@ -10,6 +10,11 @@
 namespace syntropy {
 namespace {
 
+// A client's write waits for the appends on this lane. So its thread must not give way when it wakes.
+JobThreads lane_of_changes() {
+  return {1, [] { name_this_thread("replication"); }};
+}
+
 JobThreads lane_named(const char* name) {
   return {1, [name] {
             name_this_thread(name);
@@ -21,7 +26,7 @@ JobThreads lane_named(const char* name) {
 
 StoreThreads::StoreThreads(Durability& durability)
     : durability_(durability),
-      changes_(lane_named("replication")),
+      changes_(lane_of_changes()),
       reads_(lane_named("rows")),
       own_(lane_named("own-records")) {}
 

@@ -81,6 +81,7 @@ shipping::Options SimNode::shipping_options() {
   options.message_bytes = 2 * 1024;
   options.hold_bytes = 16 * settings_.backlog_bytes;
   options.buffer_bytes = disk_->options().buffer_bytes;
+  options.round_bytes = 1024;
   options.replay_bytes = 4 * 1024;
   options.max_replay_lag_bytes = 32 * 1024;
   options.heartbeat_ms = 300;

@@ -49,14 +49,21 @@ Driver::Driver(const Parts& parts, const Options& options, Events events)
 Driver::~Driver() { store_.log().remove_listener(this); }
 
 // From the thread that has committed.
-void Driver::applied(const AppliedCommit& /*commit*/) {
-  if (is_watching_log_.load(std::memory_order_relaxed)) wake(/*replies=*/0);
+void Driver::applied(const AppliedCommit& commit) {
+  if (!is_watching_log_.load(std::memory_order_relaxed)) return;
+  if (commit.end >= full_round_at_.load(std::memory_order_relaxed)) return post_pump();
+  wake(/*replies=*/0);
 }
 
 // Any thread.
 void Driver::wake(size_t replies) {
   const auto count = static_cast<int64_t>(replies);
-  if (missing_replies_.fetch_sub(count) > count || is_pump_posted_.exchange(true)) return;
+  if (missing_replies_.fetch_sub(count) <= count) post_pump();
+}
+
+// Any thread.
+void Driver::post_pump() {
+  if (is_pump_posted_.exchange(true)) return;
   transport_.post([this] {
     is_pump_posted_.exchange(false);
     pump();
@@ -260,6 +267,7 @@ void Driver::pump() {
     if (primary_) {
       Primary::Ready ready = primary_->take_ready(now);
       missing_replies_ += static_cast<int64_t>(primary_->missing_replies());
+      full_round_at_.store(primary_->full_round_at(), std::memory_order_relaxed);
       carry_out(std::move(ready), now);
     } else if (replica_) {
       carry_out(replica_->take_ready(now), now);

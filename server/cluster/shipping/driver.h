@@ -165,6 +165,7 @@ class Driver final : private LogListener {
   std::function<void(Outcome)> to_loop(const Take& take);
 
   void wake(size_t replies);
+  void post_pump();
   void pump();
   std::vector<std::function<void()>> take_posted_waits();
   void carry_out(Primary::Ready ready, TimeMs now);
@@ -206,10 +207,11 @@ class Driver final : private LogListener {
   std::map<AckTracker::Token, std::function<void(bool, uint64_t)>> waits_;
   std::map<NodeId, std::string> last_notes_;  // a refused replica comes again and again
   std::atomic<bool> is_watching_log_{false};
-  std::atomic<bool> is_pump_posted_{false};  // by wake()
+  std::atomic<bool> is_pump_posted_{false};  // by post_pump()
   /// Primary::missing_replies(), less the replies that were posted since. While it is above 0, a pump is going to come
   /// by itself, and other threads needn't wake the loop.
   std::atomic<int64_t> missing_replies_{0};
+  std::atomic<uint64_t> full_round_at_{0};  // Primary::full_round_at(), as of the last pump
   std::mutex posted_waits_mutex_;
   std::vector<std::function<void()>> posted_waits_;
 

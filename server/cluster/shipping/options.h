@@ -26,11 +26,13 @@ struct Options {
   /// The write buffer of this node's engine. A replica replays each segment into memory, so its primary cuts none
   /// that is larger. 0: this node takes any.
   uint64_t buffer_bytes = 0;
-  /// Of one batch of a replica's replay.
-  uint64_t replay_bytes = uint64_t{128} << 10;
+  /// Of one batch of a replica's replay. An append that arrives during a batch waits for its end.
+  uint64_t replay_bytes = uint64_t{32} << 10;
   /// With more than this to replay, a replica that has caught up slows its appends down.
   uint64_t max_replay_lag_bytes = uint64_t{8} << 20;
 
+  /// So much of the log makes a full round, which waits for nothing (rounds.h).
+  uint64_t round_bytes = uint64_t{16} << 10;
   /// A round that isn't committed holds up the next one for so long (rounds.h).
   TimeMs round_timeout_ms = 4;
   /// A round waits at most so long for the clients that the last one has released. 0: not at all.

@@ -71,7 +71,8 @@ class Primary {
   /// The references outlive this. `options` may change between calls.
   Primary(CommitLog& log, const Options& options, Random& random, const Mandate& mandate);
 
-  // take_ready() must follow each of these, and each commit of the store unless missing_replies() is above 0.
+  // take_ready() must follow each of these. It must also follow each commit of the store, unless missing_replies()
+  // is above 0 and the commit ends before full_round_at().
 
   void promoted(const Status& status, TimeMs now);
   void synced(const Status& status, TimeMs now);
@@ -116,6 +117,8 @@ class Primary {
   bool is_leading() const { return phase_ == Phase::kLeading; }
   /// Rounds::missing_replies(). next_deadline() includes the deadline of the round.
   size_t missing_replies() const { return rounds_.missing_replies(); }
+  /// Rounds::full_at().
+  uint64_t full_round_at() const { return rounds_.full_at(); }
   const Mandate& mandate() const { return mandate_; }
   const Leadership& leadership() const { return leadership_; }
   const CommitPoint& commit_point() const { return acks_.commit_point(); }

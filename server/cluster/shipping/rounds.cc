@@ -25,7 +25,8 @@ void Rounds::advance(const LogState& log, TimeMs now) {
     expected_replies_ = present_replies_ + next_replies_;
     deadline_ = now + std::min<TimeMs>(present_replies_ / kRepliesPerMs, options_.max_gather_ms);
   }
-  if (now < deadline_ && missing_replies() != 0) return;
+  const bool is_full = log.end >= full_at();
+  if (!is_full && now < deadline_ && missing_replies() != 0) return;
   if (log.end == end_) {
     phase_ = Phase::kIdle;
     deadline_ = kNever;

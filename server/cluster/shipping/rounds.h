@@ -7,6 +7,8 @@
 //      that takes long holds up the next one for a timeout only, so distant members have several rounds in flight.
 //   2. Clients that a round releases tend to write again at once. They would just miss the next round, so it first
 //      *gathers* them. It waits until as many replies wait as did before, or for a time that grows with their number.
+//   3. A *full* round begins at once. Its bytes cost more than its sync, so to wait would save little, and the primary
+//      would stand idle until all its clients are released together.
 //
 // So a write that comes alone never waits. A few clients wait for the round under way, and are not gathered.
 //
@@ -35,14 +37,16 @@ class Rounds {
 
   /// The offset up to which the log is to be sent and synced.
   uint64_t end() const { return end_; }
-  /// Before deadline(), no round begins unless the commit point moves or so many more replies wait. 0: the next
-  /// commit begins one.
+  /// The end of the log at which the next round is full.
+  uint64_t full_at() const { return end_ + options_.round_bytes; }
+  /// Before deadline() and full_at(), no round begins unless the commit point moves or so many more replies wait.
+  /// 0: the next commit begins one.
   size_t missing_replies() const;
   /// When advance() is due at the latest. kNever: with the next commit.
   TimeMs deadline() const { return deadline_; }
 
  private:
-  /// A commit leads to kUnderWay, and the commit point on to kGathering. The deadline ends both.
+  /// A commit leads to kUnderWay, and the commit point on to kGathering. The deadline or a full round ends both.
   enum class Phase : uint8_t { kIdle, kUnderWay, kGathering };
 
   const Options& options_;

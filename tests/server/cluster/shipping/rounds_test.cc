@@ -70,6 +70,21 @@ TEST_F(RoundsTest, ARoundGathersTheClientsThatTheLastOneHasReleased) {
   EXPECT_TRUE(has_begun_all());
 }
 
+TEST_F(RoundsTest, AFullRoundWaitsNeitherForTheLastOneNorForItsClients) {
+  options_.round_bytes = 300;
+  write(100);
+  for (const bool is_gathering : {false, true}) {
+    if (is_gathering) commit_round();
+    write(20);
+    write(20);
+    EXPECT_FALSE(has_begun_all());
+    ASSERT_EQ(rounds_.full_at(), log_.end + 100);
+    write(0);
+    EXPECT_TRUE(has_begun_all());
+    rounds_.add_replies(log_.end, 100);
+  }
+}
+
 TEST_F(RoundsTest, ClientsThatDoNotComeBackAreAwaitedOnce) {
   write(1000);
   write(1);

@@ -22,6 +22,7 @@ ShardSetting draw_setting(uint64_t seed) {
   Options& options = setting.options;
   options.window_bytes = uint64_t{512} << random.below(6);
   options.message_bytes = size_t{100} << random.below(6);
+  options.round_bytes = uint64_t{128} << random.below(8);
   options.replay_bytes = uint64_t{128} << random.below(6);
   options.max_replay_lag_bytes = uint64_t{256} << random.below(8);
   options.check_interval_ms = 100 * random.below(4);
