@@ -20,9 +20,17 @@ enum { kMostFiles = 8192, kLeastDescriptor = 1024 };
 struct file {
   dev_t device;
   ino_t inode;
-  int descriptor; /* one of our own, as long as the file has a name */
+  int descriptor; /* our copy of the last one that was opened, as long as the file has a name */
   off_t synced;
 };
+
+/* A file may have a reserve of zeros behind what was appended, and its size includes that. */
+static off_t appended_bytes(int descriptor, const struct stat* status) {
+  const int flags = fcntl(descriptor, F_GETFL);
+  const off_t position = lseek(descriptor, 0, SEEK_CUR);
+  const int is_sequential = (flags & O_ACCMODE) == O_WRONLY && (flags & O_APPEND) == 0;
+  return is_sequential && position > 0 && position < status->st_size ? position : status->st_size;
+}
 
 static struct file files[kMostFiles];
 static int file_count;
@@ -74,9 +82,13 @@ static void note_open(int descriptor, int flags) {
       file = &files[file_count++];
       file->device = status.st_dev;
       file->inode = status.st_ino;
-      file->descriptor = fcntl(descriptor, F_DUPFD_CLOEXEC, kLeastDescriptor);
+      file->descriptor = -1;
       file->synced = status.st_size;
     }
+  }
+  if (file != NULL) {
+    close(file->descriptor);
+    file->descriptor = fcntl(descriptor, F_DUPFD_CLOEXEC, kLeastDescriptor);
   }
   if (file != NULL && file->synced > status.st_size) {
     file->synced = status.st_size;
@@ -90,13 +102,13 @@ static int open_file(int directory, const char* path, int flags, mode_t mode) {
   return descriptor;
 }
 
-#define MODE_OF(flags, mode)                          \
-  mode_t mode = 0;                                    \
-  if (((flags) & O_CREAT) || ((flags)&O_TMPFILE)) {   \
-    va_list arguments;                                \
-    va_start(arguments, flags);                       \
-    mode = (mode_t)va_arg(arguments, int);            \
-    va_end(arguments);                                \
+#define MODE_OF(flags, mode)                      \
+  mode_t mode = 0;                                \
+  if (((flags)&O_CREAT) || ((flags)&O_TMPFILE)) { \
+    va_list arguments;                            \
+    va_start(arguments, flags);                   \
+    mode = (mode_t)va_arg(arguments, int);        \
+    va_end(arguments);                            \
   }
 
 int open(const char* path, int flags, ...) {
@@ -131,16 +143,15 @@ ssize_t pwrite(int descriptor, const void* bytes, size_t size, off_t offset) {
 static int sync_file(long call, int descriptor) {
   wait_for_the_end();
   struct stat before;
-  if (fstat(descriptor, &before) != 0) {
-    before.st_size = 0;
-  }
+  const off_t covered = fstat(descriptor, &before) == 0 ? appended_bytes(descriptor, &before) : 0;
   int result = (int)syscall(call, descriptor);
   wait_for_the_end();
   pthread_mutex_lock(&mutex);
   struct stat now;
   struct file* file = find(descriptor, &now);
-  if (result == 0 && file != NULL && file->synced < before.st_size) {
-    file->synced = before.st_size;
+  /* The second case is a file that was cut since its last sync. */
+  if (result == 0 && file != NULL && (file->synced < covered || file->synced > now.st_size)) {
+    file->synced = covered;
   }
   pthread_mutex_unlock(&mutex);
   return result;
@@ -158,9 +169,15 @@ static void cut_power(int signal_number) {
   long long lost = 0;
   for (int i = 0; i < file_count; ++i) {
     struct stat status;
-    if (fstat(files[i].descriptor, &status) == 0 && status.st_size > files[i].synced &&
-        syscall(SYS_ftruncate, files[i].descriptor, files[i].synced) == 0) {
-      lost += status.st_size - files[i].synced;
+    const int descriptor = files[i].descriptor;
+    const off_t appended =
+        fstat(descriptor, &status) == 0 ? appended_bytes(descriptor, &status) : 0;
+    if (appended <= files[i].synced || syscall(SYS_ftruncate, descriptor, files[i].synced) != 0) {
+      continue;
+    }
+    lost += appended - files[i].synced;
+    if (appended < status.st_size) {
+      syscall(SYS_ftruncate, descriptor, status.st_size); /* the reserve stays */
     }
   }
   char text[64];

@@ -4,7 +4,32 @@
 #include <cassert>
 #include <utility>
 
+#include "storage/engine/wal/log_scan.h"
+
 namespace syntropy::testing {
+namespace {
+
+// A file without a reserve ends anywhere behind what was synced.
+void lose_end(size_t synced, Random& random, std::string* bytes) {
+  const size_t left = random.one_in(2) ? 0 : random.below(bytes->size() - synced + 1);
+  bytes->resize(synced + left);
+  if (left == 0 || !random.one_in(2)) return;
+  const size_t hole = random.below(left);
+  std::fill_n(&(*bytes)[synced + hole], 1 + random.below(left - hole), '\0');
+}
+
+// In a reserve, the disk writes the sectors in any order. A file gets its reserve with its first append.
+void lose_sectors(size_t synced, Random& random, std::string* bytes) {
+  if (bytes->empty()) return;
+  bytes->resize((bytes->size() / kSectorBytes + 1 + random.below(3)) * kSectorBytes);
+  for (size_t at = synced; at < bytes->size();) {
+    const size_t to_next_sector = kSectorBytes - at % kSectorBytes;
+    if (random.one_in(2)) std::fill_n(&(*bytes)[at], to_next_sector, '\0');
+    at += to_next_sector;
+  }
+}
+
+}  // namespace
 
 class MemorySegments::File final : public SegmentFile {
  public:
@@ -114,7 +139,7 @@ void MemorySegments::remove(uint64_t segment) {
   ++syncs_;
 }
 
-Status MemorySegments::copy(uint64_t, const std::string& dir) {
+Status MemorySegments::copy(uint64_t, uint64_t, const std::string& dir) {
   return Status::io_error("segments in memory cannot be copied to " + dir);
 }
 
@@ -172,13 +197,7 @@ void MemorySegments::lose_unsynced(Random& random) {
       segment.bytes = *std::move(uncut);
       segment.synced = segment.bytes.size();
     }
-    const size_t left =
-        random.one_in(2) ? 0 : random.below(segment.bytes.size() - segment.synced + 1);
-    segment.bytes.resize(segment.synced + left);
-    if (left != 0 && random.one_in(2)) {
-      const size_t hole = random.below(left);
-      std::fill_n(&segment.bytes[segment.synced + hole], 1 + random.below(left - hole), '\0');
-    }
+    (random.one_in(2) ? lose_end : lose_sectors)(segment.synced, random, &segment.bytes);
     segment.synced = segment.bytes.size();
   }
   if (random.one_in(2)) mark_ = durable_mark_;

@@ -27,7 +27,7 @@ class MemorySegments final : public SegmentFiles {
   Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) override;
   Result<std::unique_ptr<SegmentFile>> reopen(uint64_t segment, uint64_t bytes) override;
   void remove(uint64_t segment) override;
-  Status copy(uint64_t segment, const std::string& dir) override;
+  Status copy(uint64_t segment, uint64_t max_bytes, const std::string& dir) override;
   void write_mark(std::string_view bytes, bool is_durable) override;
   std::string read_mark() override;
   void remove_mark() override { write_mark({}, /*is_durable=*/false); }
@@ -55,7 +55,8 @@ class MemorySegments final : public SegmentFiles {
   void before_each_change(std::function<void()> act) { before_change_ = std::move(act); }
 
   /// The loss of power. Of the unsynced bytes of each segment a random part stays, which may have a
-  /// hole of zeros. The synced mark may go back. No file may be open.
+  /// hole of zeros. Or the segment has a reserve, in which random sectors are written. The synced mark may go back.
+  /// No file may be open.
   void lose_unsynced(Random& random);
   /// From now on, lose_unsynced() may bring back a segment that was removed after the last create().
   void let_removed_files_return() { removed_files_return_ = true; }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <ranges>
 #include <string>
 #include <utility>
 
@@ -472,9 +471,12 @@ Status LoggedEngine::checkpoint(const std::string& dir) {
   if (!done.ok()) return done;
   const Result<std::vector<uint64_t>> files = files_->list();
   if (!files.ok()) return files.status();
-  // The newest first: an older file is then complete, as the commits behind it say.
-  for (const uint64_t file : *files | std::views::reverse) {
-    if (done.ok() && file >= first_file) done = files_->copy(file, dir);
+  // The copy ends where the log ends now. A read of a file's reserve could miss one append, and see the next one.
+  const std::vector<SegmentSpan> segments = log_.index().segments_after(0);
+  for (const uint64_t file : *files) {
+    const auto segment = std::ranges::find(segments, file, &SegmentSpan::file);
+    const uint64_t bytes = segment != segments.end() ? segment->end - segment->begin : 0;
+    if (done.ok() && file >= first_file) done = files_->copy(file, bytes, dir);
   }
   if (truncations_ != truncations || is_installing_)
     return Status::unavailable("the replica has cut its log during the snapshot; try again");

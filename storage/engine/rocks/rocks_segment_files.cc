@@ -72,7 +72,10 @@ class SegmentsInDirectory final : public SegmentFiles {
 
   Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) override {
     std::unique_ptr<rocksdb::FSWritableFile> file;
-    rocksdb::IOStatus status = disk_->NewWritableFile(path(segment), {}, &file, nullptr);
+    // The reserve counts in the file's size. So a sync within it needn't write the file's inode too.
+    rocksdb::FileOptions options;
+    options.fallocate_with_keep_size = false;
+    rocksdb::IOStatus status = disk_->NewWritableFile(path(segment), options, &file, nullptr);
     if (!status.ok()) return from_rocks(status);
     std::unique_ptr<SegmentFile> made = std::make_unique<SegmentOnDisk>(std::move(file), 0);
     std::unique_ptr<rocksdb::FSDirectory> directory;
@@ -84,6 +87,7 @@ class SegmentsInDirectory final : public SegmentFiles {
 
   Result<std::unique_ptr<SegmentFile>> reopen(uint64_t segment, uint64_t bytes) override {
     std::unique_ptr<rocksdb::FSWritableFile> file;
+    // RocksDB appends to such a file at its size, so the reserve must not count in the size.
     rocksdb::IOStatus status = disk_->ReopenWritableFile(path(segment), {}, &file, nullptr);
     // This also tells RocksDB the size of the file, to which it cuts the reserve when it closes it.
     if (status.ok()) status = file->Truncate(bytes, {}, nullptr);
@@ -96,8 +100,8 @@ class SegmentsInDirectory final : public SegmentFiles {
     disk_->DeleteFile(path(segment), {}, nullptr).PermitUncheckedError();
   }
 
-  Status copy(uint64_t segment, const std::string& dir) override {
-    const Result<std::string> bytes = read(segment);
+  Status copy(uint64_t segment, uint64_t max_bytes, const std::string& dir) override {
+    const Result<std::string> bytes = read_part(segment, 0, max_bytes);
     if (!bytes.ok()) return bytes.status();
     const Result<std::unique_ptr<SegmentFile>> file =
         SegmentsInDirectory(dir, disk_).create(segment);

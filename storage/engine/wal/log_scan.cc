@@ -39,6 +39,20 @@ class SegmentWindow {
   Status status_;
 };
 
+bool is_blank(std::string_view bytes) { return bytes.find_first_not_of('\0') == bytes.npos; }
+
+// Rule 5, of a commit that has failed its check. If its header has failed, `bytes` is the size of a header.
+bool is_torn_write(SegmentWindow& window, uint64_t position, uint64_t bytes) {
+  const std::string_view rest = window.from(position, bytes + kSectorBytes);
+  if (rest.size() < bytes) return true;
+  for (uint64_t at = 0; at < bytes;) {
+    const uint64_t to_next_sector = kSectorBytes - (position + at) % kSectorBytes;
+    if (is_blank(rest.substr(at, to_next_sector))) return true;
+    at += to_next_sector;
+  }
+  return false;
+}
+
 class LogScan {
  public:
   using Visit = std::function<Status(LogPlace, const LogCommit&)>;
@@ -84,21 +98,22 @@ class LogScan {
   Status read_file(uint64_t file) {
     SegmentWindow window(files_, file);
     LogPlace place{file, 0};
+    uint64_t lacking_file =
+        file;  // which has lost commits, if this one has bytes that are not taken
     while (true) {
       std::string_view rest = window.from(place.position, grammar_.header_bytes);
       if (rest.empty()) break;
       const std::optional<LogGrammar::Header> header = grammar_.read_header(rest, place);
       if (header && !continues(*header, place.position)) {
-        note_hole(place.position == 0 && last_found_ != 0 ? last_found_ : file);
+        if (place.position == 0 && last_found_ != 0) lacking_file = last_found_;
         break;
       }
       if (header) rest = window.from(place.position, header->bytes);
       if (!window.status().ok()) break;
       const std::optional<LogCommit> commit = header ? grammar_.read_commit(rest) : std::nullopt;
       if (!header || !commit) {
-        note_hole(file);
         const uint64_t whole_bytes = header ? header->bytes : grammar_.header_bytes;
-        const bool is_torn = rest.size() < whole_bytes || rest.find_first_not_of('\0') == rest.npos;
+        const bool is_torn = is_torn_write(window, place.position, whole_bytes);
         has_doubtful_hole_ = has_doubtful_hole_ || !is_torn;
         break;
       }
@@ -107,7 +122,8 @@ class LogScan {
       note_found(file, *header);
       place.position += header->bytes;
     }
-    read_promises(window, place);
+    const bool has_lost_bytes = read_promises(window, place);
+    if (has_lost_bytes && hole_ == 0) hole_ = lacking_file;
     return window.status();
   }
 
@@ -124,15 +140,13 @@ class LogScan {
     has_doubtful_hole_ = false;
   }
 
-  void note_hole(uint64_t file) {
-    if (hole_ == 0) hole_ = file;
-  }
-
-  // Looks for intact headers among the bytes behind the last commit of a file.
-  void read_promises(SegmentWindow& window, LogPlace place) {
-    while (true) {
+  // Looks for intact headers among the bytes behind the last commit of a file. Returns whether there is more
+  // than the reserve.
+  bool read_promises(SegmentWindow& window, LogPlace place) {
+    for (bool has_bytes = false;;) {
       const std::string_view rest = window.from(place.position, grammar_.header_bytes);
-      if (rest.size() < grammar_.header_bytes) return;
+      has_bytes = has_bytes || !is_blank(rest);
+      if (rest.size() < grammar_.header_bytes) return has_bytes;
       const auto header = grammar_.read_header(rest, place);
       if (header) promised_ = std::max(promised_, header->durable);
       place.position += std::min(rest.find(grammar_.first_byte, 1), rest.size());

@@ -1,6 +1,9 @@
 // SegmentFiles: the place where the write-ahead log keeps its segments, which are numbered from 1 on.
 // It is a directory in a server, and memory in the simulation.
 //
+// A file may have a *reserve* of zeros behind what was appended, while it is open and after a crash. So its size
+// doesn't say where its commits end.
+//
 // Errors are kIoError or kNoSpace, and name the file.
 //
 // Thread safety: any thread. One thread may sync a SegmentFile while another one appends to it.
@@ -45,8 +48,8 @@ class SegmentFiles {
   virtual Result<std::unique_ptr<SegmentFile>> reopen(uint64_t segment, uint64_t bytes) = 0;
   /// A segment that could not be removed, or that comes back after a crash, is removed at a start.
   virtual void remove(uint64_t segment) = 0;
-  /// Makes a durable copy of the segment in another directory, which exists.
-  virtual Status copy(uint64_t segment, const std::string& dir) = 0;
+  /// Makes a durable copy of the segment's first `max_bytes` in another directory, which exists.
+  virtual Status copy(uint64_t segment, uint64_t max_bytes, const std::string& dir) = 0;
   /// Replaces the synced mark (log_scan.h), whose size never changes. It survives the end of the process,
   /// and with `is_durable` the loss of power. After an error the former mark stays, or none. One call at a time.
   virtual void write_mark(std::string_view bytes, bool is_durable) = 0;

@@ -300,6 +300,44 @@ TEST_F(LoggedEngineTest, EveryDamagedByteOfTheLastCommitIsFoundWithoutTheSyncedM
   }
 }
 
+TEST_F(LoggedEngineTest, ReserveOfAFileIsNoLossAndHidesNoDamage) {
+  for (const bool is_flipped : {false, true}) {
+    put_synced(3);
+    const Contents written = contents_of(engine());
+    disk_.kill();
+    disk_.log().remove_mark();
+    std::string& bytes = disk_.log().bytes(newest_segment());
+    bytes.back() ^= is_flipped ? 1 : 0;
+    bytes.append(2 * kScanWindowBytes, '\0');
+    ASSERT_TRUE(disk_.open().ok());
+    EXPECT_FALSE(engine().survey().lost_tail);
+    EXPECT_EQ(engine().stats().has_damaged_log, is_flipped);
+    EXPECT_TRUE(is_flipped || contents_of(engine()) == written);
+  }
+}
+
+TEST_F(LoggedEngineTest, AnyUnwrittenSectorOfTheLastCommitIsATornWrite) {
+  constexpr size_t kSectors = 4;
+  SeededRandom random(1);
+  for (size_t round = 0; round < 100; ++round) {
+    put_synced(1);
+    const size_t synced = disk_.log().bytes(newest_segment()).size();
+    std::string value(kSectors * kSectorBytes, '\0');
+    for (char& byte : value) byte = static_cast<char>(1 + random.below(255));
+    ASSERT_TRUE(testing::put(engine(), "torn", value).ok());
+    disk_.kill();
+    std::string& bytes = disk_.log().bytes(newest_segment());
+    bytes.append(kSectorBytes, '\0');
+    const size_t sector = synced / kSectorBytes + round % kSectors;
+    const size_t from = std::max<size_t>(synced, sector * kSectorBytes);
+    std::fill_n(&bytes[from], (sector + 1) * kSectorBytes - from, '\0');
+    ASSERT_TRUE(disk_.open().ok());
+    ASSERT_TRUE(engine().survey().lost_tail) << round;
+    ASSERT_FALSE(engine().stats().has_damaged_log) << round;
+    ASSERT_FALSE(contents_of(engine()).contains("torn")) << round;
+  }
+}
+
 TEST_F(LoggedEngineTest, MarkOfTheLogBeforeACleanStopIsNoDamage) {
   put_synced(3);
   const std::string mark = disk_.log().read_mark();
