@@ -110,10 +110,13 @@ class ArchiveFailover(BackupCase):
 
     def test_this_tool_goes_on_in_the_folder_of_the_releases_archiver(self):
         self.begin(tool=self.release("syntropy"))
-        self.fail_over()
+        primary, draw = self.members.primary(), random.Random(1)
+        self.connect(primary.server).pipeline([random_change(draw) for _ in range(3000)])
+        self.await_archived()
+        self.restore(self.target)
+        self.assert_same(primary.server, self.target)
         self.archiver.terminate()
         self.archiver.wait()
-        primary = self.members.primary()
         self.archive(primary.server)
         run(primary, "SET later 1")
         self.await_archived()
