@@ -13,12 +13,20 @@ KEYS = 300
 VALUE_BYTES = 50_000
 
 
+def used_bytes(path):
+    """The newest file of the write-ahead log may end with a reserve of zeros."""
+    if not path.endswith(".log"):
+        return os.path.getsize(path)
+    with open(path, "rb") as file:
+        return len(file.read().rstrip(b"\0"))
+
+
 def stored_bytes(server):
     total = 0
     for pattern in ("*.sst", "*.log"):
         for path in glob.glob(os.path.join(server.directory, pattern)):
             try:
-                total += os.path.getsize(path)
+                total += used_bytes(path)
             except FileNotFoundError:
                 pass  # a compaction has just removed it
     return total

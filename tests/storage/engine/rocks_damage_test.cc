@@ -13,6 +13,7 @@
 #include <set>
 
 #include "storage/base/coding.h"
+#include "storage/engine/commit_log.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "storage/engine/rocks/rocks_salvage.h"
@@ -53,15 +54,18 @@ class RocksDamage : public ::testing::Test {
   // Rows k0, k1, ... k<n-1>, each in a batch of its own that is synced if it is below `synced`.
   std::string make_store(int n, int synced) {
     const std::string dir = dir_ / ("store" + std::to_string(stores_++));
-    const Opened opened = open(dir);
+    Opened opened = open(dir);
     EXPECT_TRUE(opened.ok()) << opened.status().message();
     Engine& engine = **opened;
+    std::vector<uint64_t> offsets;
     for (int i = 0; i < n; ++i) {
       EXPECT_TRUE(put(engine, "k" + std::to_string(i), value_of(i)).ok());
-      // One byte per record: the WAL's sizes tell where each record ends.
-      ends_.push_back(fs::file_size(newest(dir, ".log")));
+      offsets.push_back(engine.log()->state().end);
       EXPECT_TRUE(i >= synced || engine.sync().ok());
     }
+    opened->reset();  // an open file has a reserve behind its last record
+    for (const uint64_t offset : offsets)
+      ends_.push_back(fs::file_size(newest(dir, ".log")) - (offsets.back() - offset));
     return dir;
   }
 
@@ -165,7 +169,8 @@ TEST_F(RocksDamage, HoleInTheUnsyncedTailDropsWhatIsBehindIt) {
     const Opened opened = open(copy);
     ASSERT_TRUE(opened.ok()) << "lost " << lost << ": " << opened.status().message();
     EXPECT_EQ(prefix(**opened), lost);
-    EXPECT_TRUE((*opened)->stats().dropped_tail);
+    // Zeros in the place of the last record look like the file's reserve.
+    EXPECT_EQ((*opened)->stats().dropped_tail, lost != 19);
     ASSERT_TRUE(put(**opened, "k" + std::to_string(lost), value_of(lost)).ok());
   }
 }
