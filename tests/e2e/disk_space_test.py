@@ -14,7 +14,7 @@ VALUE_BYTES = 50_000
 
 
 def used_bytes(path):
-    """The newest file of the write-ahead log may end with a reserve of zeros."""
+    """The newest file of the write-ahead log may end with preallocated zeros."""
     if not path.endswith(".log"):
         return os.path.getsize(path)
     with open(path, "rb") as file:

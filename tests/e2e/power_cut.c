@@ -24,7 +24,7 @@ struct file {
   off_t synced;
 };
 
-/* A file may have a reserve of zeros behind what was appended, and its size includes that. */
+/* A file may have preallocated zeros behind what was appended, which count in its size. */
 static off_t appended_bytes(int descriptor, const struct stat* status) {
   const int flags = fcntl(descriptor, F_GETFL);
   const off_t position = lseek(descriptor, 0, SEEK_CUR);
@@ -177,7 +177,7 @@ static void cut_power(int signal_number) {
     }
     lost += appended - files[i].synced;
     if (appended < status.st_size) {
-      syscall(SYS_ftruncate, descriptor, status.st_size); /* the reserve stays */
+      syscall(SYS_ftruncate, descriptor, status.st_size); /* the zeros stay */
     }
   }
   char text[64];

@@ -9,7 +9,7 @@
 namespace syntropy::testing {
 namespace {
 
-// A file without a reserve ends anywhere behind what was synced.
+// A file that is not preallocated ends anywhere behind what was synced.
 void lose_end(size_t synced, Random& random, std::string* bytes) {
   const size_t left = random.one_in(2) ? 0 : random.below(bytes->size() - synced + 1);
   bytes->resize(synced + left);
@@ -18,7 +18,7 @@ void lose_end(size_t synced, Random& random, std::string* bytes) {
   std::fill_n(&(*bytes)[synced + hole], 1 + random.below(left - hole), '\0');
 }
 
-// In a reserve, the disk writes the sectors in any order. A file gets its reserve with its first append.
+// The disk writes preallocated sectors in any order. A file gets those with its first append.
 void lose_sectors(size_t synced, Random& random, std::string* bytes) {
   if (bytes->empty()) return;
   bytes->resize((bytes->size() / kSectorBytes + 1 + random.below(3)) * kSectorBytes);

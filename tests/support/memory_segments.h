@@ -55,7 +55,7 @@ class MemorySegments final : public SegmentFiles {
   void before_each_change(std::function<void()> act) { before_change_ = std::move(act); }
 
   /// The loss of power. Of the unsynced bytes of each segment a random part stays, which may have a
-  /// hole of zeros. Or the segment has a reserve, in which random sectors are written. The synced mark may go back.
+  /// hole of zeros. Or the segment is preallocated, and random sectors are written. The synced mark may go back.
   /// No file may be open.
   void lose_unsynced(Random& random);
   /// From now on, lose_unsynced() may bring back a segment that was removed after the last create().

@@ -471,7 +471,7 @@ Status LoggedEngine::checkpoint(const std::string& dir) {
   if (!done.ok()) return done;
   const Result<std::vector<uint64_t>> files = files_->list();
   if (!files.ok()) return files.status();
-  // The copy ends where the log ends now. A read of a file's reserve could miss one append, and see the next one.
+  // The copy ends where the log ends now. A read beyond that could miss one append, and see the next one.
   const std::vector<SegmentSpan> segments = log_.index().segments_after(0);
   for (const uint64_t file : *files) {
     const auto segment = std::ranges::find(segments, file, &SegmentSpan::file);

@@ -72,7 +72,7 @@ class SegmentsInDirectory final : public SegmentFiles {
 
   Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) override {
     std::unique_ptr<rocksdb::FSWritableFile> file;
-    // The reserve counts in the file's size. So a sync within it needn't write the file's inode too.
+    // Preallocated bytes count in the file's size. So a sync within them needn't write the inode too.
     rocksdb::FileOptions options;
     options.fallocate_with_keep_size = false;
     rocksdb::IOStatus status = disk_->NewWritableFile(path(segment), options, &file, nullptr);
@@ -87,7 +87,7 @@ class SegmentsInDirectory final : public SegmentFiles {
 
   Result<std::unique_ptr<SegmentFile>> reopen(uint64_t segment, uint64_t bytes) override {
     std::unique_ptr<rocksdb::FSWritableFile> file;
-    // RocksDB appends to such a file at its size, so the reserve must not count in the size.
+    // RocksDB appends to such a file at its size, so preallocated bytes must not count in it.
     rocksdb::IOStatus status = disk_->ReopenWritableFile(path(segment), {}, &file, nullptr);
     // This also tells RocksDB the size of the file, to which it cuts the reserve when it closes it.
     if (status.ok()) status = file->Truncate(bytes, {}, nullptr);

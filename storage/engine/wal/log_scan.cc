@@ -98,8 +98,8 @@ class LogScan {
   Status read_file(uint64_t file) {
     SegmentWindow window(files_, file);
     LogPlace place{file, 0};
-    uint64_t lacking_file =
-        file;  // which has lost commits, if this one has bytes that are not taken
+    // The file that has lost commits, if this one has bytes that are not taken.
+    uint64_t lacking_file = file;
     while (true) {
       std::string_view rest = window.from(place.position, grammar_.header_bytes);
       if (rest.empty()) break;
@@ -141,7 +141,7 @@ class LogScan {
   }
 
   // Looks for intact headers among the bytes behind the last commit of a file. Returns whether there is more
-  // than the reserve.
+  // than preallocated zeros.
   bool read_promises(SegmentWindow& window, LogPlace place) {
     for (bool has_bytes = false;;) {
       const std::string_view rest = window.from(place.position, grammar_.header_bytes);

@@ -3,7 +3,7 @@
 //
 //   1. Each segment is read up to its first commit that is cut off, damaged, or doesn't continue the
 //      commits before it. So a scan always finds a prefix of the commits. Zeros up to the end of a file
-//      are its reserve (segment_files.h).
+//      are preallocated (segment_files.h).
 //   2. A later segment may continue that prefix: a store that recovers from a failed write
 //      leaves the old tail as it is and begins a new segment.
 //   3. Every intact header says how far the log was durable, also one that lies behind a hole. If the
@@ -15,9 +15,9 @@
 //
 //   4. After each sync, and before anybody is told of it, the log writes the *synced mark*. The mark is not
 //      synced itself. So it is exact after the end of a process, and may be too low after a power loss.
-//   5. A torn write ends the file within a commit, or leaves a sector of the commit as it was in the
-//      reserve: all zeros from the commit's first byte in it. Any other commit that fails its check may have
-//      been synced.
+//   5. A torn write ends the file within a commit, or leaves a sector of the commit as it was
+//      preallocated: all zeros from the commit's first byte in it. Any other commit that fails its check may
+//      have been synced.
 //
 // Thread safety: changes nothing; any thread.
 #pragma once

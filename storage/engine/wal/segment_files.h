@@ -1,7 +1,7 @@
 // SegmentFiles: the place where the write-ahead log keeps its segments, which are numbered from 1 on.
 // It is a directory in a server, and memory in the simulation.
 //
-// A file may have a *reserve* of zeros behind what was appended, while it is open and after a crash. So its size
+// A file may have preallocated zeros behind what was appended, while it is open and after a crash. So its size
 // doesn't say where its commits end.
 //
 // Errors are kIoError or kNoSpace, and name the file.

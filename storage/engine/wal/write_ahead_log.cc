@@ -125,7 +125,7 @@ Result<CommitLog::Piece> WriteAheadLog::read(uint64_t offset, size_t max_bytes, 
     return CommitLog::Piece{from, *std::move(held)};
   if (tier == ReadTier::kMemory) return Status::incomplete("that part of the log is on disk");
   Result<std::string> bytes = files_.read_part(segment->file, from - segment->begin, wanted);
-  // After a failed append, the file may have its reserve in the place of those bytes.
+  // After a failed append, the file may have preallocated zeros in the place of those bytes.
   if (bytes.ok() && !health().ok())
     bytes->resize(std::min<uint64_t>(bytes->size(), std::max(synced(), from) - from));
   if (bytes.ok() && (!bytes->empty() || wanted == 0))

@@ -300,7 +300,7 @@ TEST_F(LoggedEngineTest, EveryDamagedByteOfTheLastCommitIsFoundWithoutTheSyncedM
   }
 }
 
-TEST_F(LoggedEngineTest, ReserveOfAFileIsNoLossAndHidesNoDamage) {
+TEST_F(LoggedEngineTest, PreallocatedZerosAreNoLossAndHideNoDamage) {
   for (const bool is_flipped : {false, true}) {
     put_synced(3);
     const Contents written = contents_of(engine());

@@ -63,7 +63,7 @@ class RocksDamage : public ::testing::Test {
       offsets.push_back(engine.log()->state().end);
       EXPECT_TRUE(i >= synced || engine.sync().ok());
     }
-    opened->reset();  // an open file has a reserve behind its last record
+    opened->reset();  // an open file has preallocated zeros behind its last record
     for (const uint64_t offset : offsets)
       ends_.push_back(fs::file_size(newest(dir, ".log")) - (offsets.back() - offset));
     return dir;
@@ -169,7 +169,7 @@ TEST_F(RocksDamage, HoleInTheUnsyncedTailDropsWhatIsBehindIt) {
     const Opened opened = open(copy);
     ASSERT_TRUE(opened.ok()) << "lost " << lost << ": " << opened.status().message();
     EXPECT_EQ(prefix(**opened), lost);
-    // Zeros in the place of the last record look like the file's reserve.
+    // Zeros in the place of the last record look like preallocated ones.
     EXPECT_EQ((*opened)->stats().dropped_tail, lost != 19);
     ASSERT_TRUE(put(**opened, "k" + std::to_string(lost), value_of(lost)).ok());
   }
