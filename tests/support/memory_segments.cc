@@ -4,7 +4,7 @@
 #include <cassert>
 #include <utility>
 
-#include "storage/engine/wal/log_scan.h"
+#include "storage/engine/wal/log_format.h"
 
 namespace syntropy::testing {
 namespace {

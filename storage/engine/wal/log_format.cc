@@ -19,6 +19,7 @@ constexpr size_t kBodyCheckAt = kDurableAt + sizeof(uint64_t);
 constexpr size_t kBodyAt = kBodyCheckAt + sizeof(uint64_t);
 // No offset comes near the end of its type, so sums of offsets and sizes don't overflow.
 constexpr uint64_t kMaxLogOffset = uint64_t{1} << 62;
+constexpr uint64_t kBlankSectorBit = uint64_t{1} << 63;  // beside `durable`
 constexpr size_t kMaxChangeOverhead = 2 * kMaxVarint64Bytes;
 constexpr size_t kMinCommitRoom = size_t{4} << 10;
 constexpr size_t kMaxKeptCommitRoom = size_t{1} << 20;
@@ -48,12 +49,23 @@ bool are_attachments(std::string_view bytes) {
 
 }  // namespace
 
+bool has_blank_sector(std::string_view bytes, uint64_t position) {
+  for (size_t at = 0; at < bytes.size();) {
+    const std::string_view part = bytes.substr(at, kSectorBytes - (position + at) % kSectorBytes);
+    if (part.find_first_not_of('\0') == part.npos) return true;
+    at += part.size();
+  }
+  return false;
+}
+
 std::optional<CommitHeader> peek_commit_header(std::string_view bytes) {
   if (bytes.size() < CommitHeader::kBytes || bytes[0] != CommitHeader::kFirstByte) {
     return std::nullopt;
   }
   CommitHeader header;
-  header.durable = load_le<uint64_t>(bytes.data() + kDurableAt);
+  const auto durable_and_flag = load_le<uint64_t>(bytes.data() + kDurableAt);
+  header.durable = durable_and_flag & ~kBlankSectorBit;
+  header.has_blank_sector = (durable_and_flag & kBlankSectorBit) != 0;
   uint8_t kind = 0;
   ByteReader fields(bytes.substr(kBodyAt));
   fields.read_u8(&kind);
@@ -98,10 +110,16 @@ std::optional<LogCommit> read_commit(std::string_view bytes) {
   return commit;
 }
 
-void seal_commit(char* commit, uint64_t durable, LogPlace place) {
-  commit[0] = CommitHeader::kFirstByte;
-  store_le<uint64_t>(commit + kDurableAt, durable);
-  store_le<uint32_t>(commit + kSealCheckAt, seal_check(commit, place));
+void seal_commit(std::span<char> commit, uint64_t durable, LogPlace place) {
+  assert(commit.size() >= CommitHeader::kBytes && durable <= kMaxLogOffset);
+  const auto write_seal = [&](uint64_t durable_and_flag) {
+    commit[0] = CommitHeader::kFirstByte;
+    store_le<uint64_t>(&commit[kDurableAt], durable_and_flag);
+    store_le<uint32_t>(&commit[kSealCheckAt], seal_check(commit.data(), place));
+  };
+  write_seal(durable);
+  if (has_blank_sector(std::string_view(commit), place.position))
+    write_seal(durable | kBlankSectorBit);
 }
 
 void add_attachment(AttachmentTag tag, std::string_view data, std::string* attachments) {
@@ -234,7 +252,7 @@ std::string_view CommitBuilder::finish(CommitHeader header, std::string_view att
   assert(fields.end() == commit + CommitHeader::kBytes);
   store_le<uint64_t>(commit + kBodyCheckAt,
                      XXH3_64bits(commit + kBodyAt, header.bytes() - kBodyAt));
-  seal_commit(commit, header.durable, place);
+  seal_commit({commit, header.bytes()}, header.durable, place);
   return {commit, header.bytes()};
 }
 

@@ -1,7 +1,7 @@
 // The bytes of the write-ahead log. A segment is a sequence of commits; a commit is one batch.
 //
 //   commit := seal body_check:u64 body                                        (little-endian)
-//   seal   := 'M' seal_check:u32 durable:u64
+//   seal   := 'M' seal_check:u32 (2^63 * has_blank_sector + durable):u64
 //   body   := kind:u8 change_bytes:u64 attached_bytes:u32 offset:u64 committed:u64 time_ms:u64
 //             changes attachment*
 //   changes := change*
@@ -24,6 +24,8 @@
 // - `offset` is where the commit begins in the log. `committed` is how far the log was committed then.
 // - `durable` is how far this member had synced the log when it appended the commit. So a reader can tell a
 //   tail that was never synced from damage to what was.
+// - `has_blank_sector` says that the commit has only zeros in one of its sectors of the file. A reader can't take
+//   such a sector for one that a power loss has left unwritten.
 // - `kind` 0: the commit continues its segment.
 //   `kind` 1: it begins a segment, and has no change. Its attachment is the id of the segment's lineage.
 //   `kind` 2: it begins the segment after a failed append or sync, and has the same attachment. It continues
@@ -49,6 +51,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -73,6 +76,7 @@ struct CommitHeader {
   uint64_t durable = 0;
   uint64_t change_bytes = 0;
   uint32_t attached_bytes = 0;
+  bool has_blank_sector = false;  // only readers set it
 
   /// Of the whole commit.
   uint64_t bytes() const { return kBytes + change_bytes + attached_bytes; }
@@ -96,6 +100,12 @@ struct LogPlace {
   uint64_t position = 0;  // bytes from the beginning of the file
 };
 
+/// A disk writes so many bytes of a file whole or not at all.
+inline constexpr uint64_t kSectorBytes = 512;
+
+/// Whether `bytes`, which begin at `position` of their file, have only zeros in one of the sectors that they touch.
+bool has_blank_sector(std::string_view bytes, uint64_t position);
+
 /// A header that says more is ill-formed. That bounds what a reader has to hold.
 inline constexpr uint64_t kMaxCommitBytes = uint64_t{1} << 40;
 
@@ -106,8 +116,8 @@ std::optional<CommitHeader> peek_commit_header(std::string_view bytes);
 std::optional<CommitHeader> read_sealed_header(std::string_view bytes, LogPlace place);
 /// The commit with which `bytes` begin, whatever its seal. nullopt if it is cut off, damaged or ill-formed.
 std::optional<LogCommit> read_commit(std::string_view bytes);
-/// Replaces the seal of the commit that begins at `commit`.
-void seal_commit(char* commit, uint64_t durable, LogPlace place);
+/// Replaces the seal of a whole commit.
+void seal_commit(std::span<char> commit, uint64_t durable, LogPlace place);
 /// LogCommit::changes without their compression. They point into `stored`, or into `*room` if they were compressed. nullopt if
 /// they cannot be decompressed.
 std::optional<std::string_view> uncompressed_changes(std::string_view stored, std::string* room);

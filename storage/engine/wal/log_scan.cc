@@ -41,18 +41,6 @@ class SegmentWindow {
 
 bool is_blank(std::string_view bytes) { return bytes.find_first_not_of('\0') == bytes.npos; }
 
-// Rule 5, of a commit that has failed its check. If its header has failed, `bytes` is the size of a header.
-bool is_torn_write(SegmentWindow& window, uint64_t position, uint64_t bytes) {
-  const std::string_view rest = window.from(position, bytes + kSectorBytes);
-  if (rest.size() < bytes) return true;
-  for (uint64_t at = 0; at < bytes;) {
-    const uint64_t to_next_sector = kSectorBytes - (position + at) % kSectorBytes;
-    if (is_blank(rest.substr(at, to_next_sector))) return true;
-    at += to_next_sector;
-  }
-  return false;
-}
-
 class LogScan {
  public:
   using Visit = std::function<Status(LogPlace, const LogCommit&)>;
@@ -112,8 +100,7 @@ class LogScan {
       if (!window.status().ok()) break;
       const std::optional<LogCommit> commit = header ? grammar_.read_commit(rest) : std::nullopt;
       if (!header || !commit) {
-        const uint64_t whole_bytes = header ? header->bytes : grammar_.header_bytes;
-        const bool is_torn = is_torn_write(window, place.position, whole_bytes);
+        const bool is_torn = is_torn_write(window, place.position, header);
         has_doubtful_hole_ = has_doubtful_hole_ || !is_torn;
         break;
       }
@@ -125,6 +112,19 @@ class LogScan {
     const bool has_lost_bytes = read_promises(window, place);
     if (has_lost_bytes && hole_ == 0) hole_ = lacking_file;
     return window.status();
+  }
+
+  // Rule 5, of a commit that has failed its check. `header` is nullopt if that has failed too.
+  bool is_torn_write(SegmentWindow& window, uint64_t position,
+                     const std::optional<LogGrammar::Header>& header) const {
+    const uint64_t bytes = header ? header->bytes : grammar_.header_bytes;
+    const std::string_view rest = window.from(position, bytes + kSectorBytes);
+    if (rest.size() < bytes) return true;
+    if (header && header->may_have_blank_sector) return false;
+    // A header ends with zeros of its own, so the rest of the last sector has to be blank as well.
+    const uint64_t to_sector_end =
+        (kSectorBytes - (position + bytes) % kSectorBytes) % kSectorBytes;
+    return has_blank_sector(rest.substr(0, bytes + to_sector_end), position);
   }
 
   bool continues(const LogGrammar::Header& header, uint64_t position) const {
@@ -193,7 +193,8 @@ std::optional<LogGrammar::Header> read_scanned_header(std::string_view bytes, Lo
                               .durable = header.durable,
                               .bytes = header.bytes(),
                               .may_begin_file = header.begins_segment(),
-                              .may_continue_file = !header.begins_segment()};
+                              .may_continue_file = !header.begins_segment(),
+                              .may_have_blank_sector = header.has_blank_sector};
   });
 }
 

@@ -16,8 +16,8 @@
 //   4. After each sync, and before anybody is told of it, the log writes the *synced mark*. The mark is not
 //      synced itself. So it is exact after the end of a process, and may be too low after a power loss.
 //   5. A torn write ends the file within a commit, or leaves a sector of the commit as it was
-//      preallocated: all zeros from the commit's first byte in it. Any other commit that fails its check may
-//      have been synced.
+//      preallocated: the commit has only zeros in it. Such a sector proves nothing if the header says that the
+//      commit was written with one. Any other commit that fails its check may have been synced.
 //
 // Thread safety: changes nothing; any thread.
 #pragma once
@@ -32,9 +32,6 @@
 #include "storage/engine/wal/segment_files.h"
 
 namespace syntropy {
-
-/// A disk writes so many bytes of a file whole or not at all.
-inline constexpr uint64_t kSectorBytes = 512;
 
 /// A scan reads so many bytes of a segment at a time, or one longer commit.
 inline constexpr uint64_t kScanWindowBytes = uint64_t{1} << 20;
@@ -68,6 +65,7 @@ struct LogGrammar {
     uint64_t bytes = 0;  // of the whole commit
     bool may_begin_file = false;
     bool may_continue_file = false;
+    bool may_have_blank_sector = true;  // as it was written
   };
 
   size_t header_bytes;

@@ -272,7 +272,7 @@ Status WriteAheadLog::append_copies(std::string_view commits) {
       if (!made.ok()) (void)fail(made);
       switch_to(std::move(spare_), read_commit(commits.substr(at)).value_or(LogCommit()).lineage);
     }
-    seal_commit(&copies_[at], synced(),
+    seal_commit(std::span(copies_).subspan(at, header->bytes()), synced(),
                 {newest_segment_.file, header->offset - newest_segment_.begin});
     committed = std::max(committed, header->committed);
     time_ms_ = header->time_ms;

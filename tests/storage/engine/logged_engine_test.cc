@@ -316,6 +316,19 @@ TEST_F(LoggedEngineTest, PreallocatedZerosAreNoLossAndHideNoDamage) {
   }
 }
 
+TEST_F(LoggedEngineTest, ZerosOfAValueHideNoDamage) {
+  // A commit of this size is not compressed.
+  const std::string zeros(kMaxCompressedChangesBytes + 1, '\0');
+  ASSERT_TRUE(testing::put(engine(), "zeros", zeros).ok());
+  disk_.kill();
+  disk_.log().remove_mark();
+  std::string& bytes = disk_.log().bytes(newest_segment());
+  bytes[bytes.size() - zeros.size() / 2] ^= 1;
+  ASSERT_TRUE(disk_.open().ok());
+  EXPECT_FALSE(engine().survey().lost_tail);
+  EXPECT_TRUE(engine().stats().has_damaged_log);
+}
+
 TEST_F(LoggedEngineTest, AnyUnwrittenSectorOfTheLastCommitIsATornWrite) {
   constexpr size_t kSectors = 4;
   SeededRandom random(1);
