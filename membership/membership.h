@@ -238,6 +238,8 @@ class Membership final : private ElectionView {
   ClusterHealth health(TimeMs now) const;
   /// The moment from which health() is kCutOff unless more is heard (FailureDetector).
   TimeMs serve_until() const { return behind_ || twin_ ? 0 : detector_.serve_until(); }
+  /// Whether it has its observers' leases again, and only sits out the wait of FailureDetector::may_serve().
+  bool is_about_to_serve(TimeMs now) const { return detector_.is_certain(now) && !detector_.may_serve(now); }
   /// Another process of this node goes first: from now on this one isn't to serve. (What is ready may
   /// be dropped.)
   void yield_to_twin();

@@ -145,6 +145,20 @@ size_t count_nodes(const Membership& membership) {
       std::ranges::count(membership.group().known().nodes, NodeId(), &KnownShard::Node::host));
 }
 
+// The members that failed before they had joined a shard, as far as they have told.
+std::vector<MemberView> failed_newcomers(const Membership& membership) {
+  std::vector<MemberView> failed = silent_members(membership);
+  std::erase_if(failed, [&](const MemberView& member) {
+    const auto is_in_its_shard = [&](const MemberRecordPtr& other) {
+      return other->id != member.id && shard_id_of(membership, other->id) == member.role.shard;
+    };
+    const MemberList& all = membership.members();
+    return member.liveness != Liveness::kFailed || !member.claim.slots.empty() ||
+           std::any_of(all.begin(), all.end(), is_in_its_shard);
+  });
+  return failed;
+}
+
 }  // namespace
 
 std::map<NodeId, Assignment> assign_members(const Membership& membership,
@@ -198,12 +212,22 @@ std::map<NodeId, Assignment> assign_members(const Membership& membership,
 NodeId find_replaced_member(const Membership& membership, const DeclaredShape& shape) {
   const ShardGroup& group = membership.group();
   const size_t shard_size = size_t{shape.replicas} + 1;
-  if (group.leadership().term == 0 || count_nodes(membership) <= shard_size) return {};
+  if (group.leadership().term == 0) return {};
+  const bool has_surplus = count_nodes(membership) > shard_size;
+  const std::vector<MemberView> newcomers = failed_newcomers(membership);
+  if (!has_surplus && newcomers.empty()) return {};
   std::vector<MemberView> complete = living_members(membership);
   std::erase_if(complete, [&](const MemberView& member) {
     return member.role.shard != membership.shard() || !member.replication.complete;
   });
   if (complete.size() < shard_size) return {};
+  // A newcomer is in no shard, so the shard of the node that has its seat forgets it.
+  for (const MemberView& newcomer : newcomers) {
+    const auto has_its_seat = [&](const MemberView& member) {
+      return share_seat(member, newcomer);
+    };
+    if (std::ranges::any_of(complete, has_its_seat)) return newcomer.id;
+  }
   for (const KnownShard::Node& node : group.known().nodes) {
     if (membership.liveness(node.id) != Liveness::kFailed) continue;
     for (const NodeId& other : group.known().others_in_seat_of(node.id)) {

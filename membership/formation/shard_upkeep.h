@@ -25,8 +25,8 @@ std::map<NodeId, Assignment> assign_members(const Membership& membership,
                                             const std::map<NodeId, Assignment>& given,
                                             const std::set<NodeId>& gone);
 
-/// Asked at a primary: a replaced member without which its shard still has the declared size.
-/// No node: there is none.
+/// Asked at a primary: a member that a node of its shard has replaced, and without which the shard still has
+/// the declared size. That member was in the shard, or had joined none yet. No node: there is none.
 NodeId find_replaced_member(const Membership& membership, const DeclaredShape& shape);
 
 /// Asked at a replica: a primary without a replica, or with fewer than declared, if this node is the one to

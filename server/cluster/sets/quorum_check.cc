@@ -91,6 +91,8 @@ bool QuorumCheck::lacks_majority(const Membership& membership, bool hands_over,
   if (wants_lease && !has_lease &&
       !waits_for_copiers(membership, replication_.board().status(now), limit_ms)) {
     leaseless_since_ = leaseless_since_.value_or(now);
+    // A failover in another shard may have brought a voter within reach. No successor would serve sooner.
+    if (!lacks_shard && membership.is_about_to_serve(now)) return false;
     return now >= *leaseless_since_ + limit_ms;
   }
   if (wants_lease && has_lease && !is_held_down(outvoted_at_, node_timeout_ms, now)) {

@@ -52,6 +52,21 @@ TEST_P(LeaderAtMomentTest, ShardServesThoughOnlyOneReplicaReachesItsPrimary) {
   EXPECT_EQ(set_nx(*leader, key_), Reply::kPresent);
 }
 
+// One link joins the nodes 1, 3 and 5 to the others. Node 1 reaches a second primary once node 5 is elected.
+TEST_P(LeaderAtMomentTest, PrimaryStaysWhenAFailoverBringsAVoterWithinReach) {
+  form(3, 6);
+  run(10'000 + GetParam());
+  for (const size_t odd : {1, 3, 5}) {
+    for (const size_t even : {0, 2, 4}) {
+      if (odd != 3 || even != 2) cut(odd, even);
+    }
+  }
+  const auto steps_aside = [&] { return node(1).membership().is_unfit(); };
+  EXPECT_FALSE(run_until(steps_aside, 5 * settings_.node_timeout));
+  EXPECT_FALSE(node(5).membership().primary());
+  EXPECT_TRUE(node(1).may_serve());
+}
+
 TEST_F(LeaderTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPrimary) {
   form_shards(3);
   for (const size_t replica : {3, 6}) {

@@ -80,6 +80,18 @@ TEST_F(SeededNodes, ANodeWithANewDiskTakesThePlaceOfItsFormerSelf) {
   EXPECT_TRUE(has_row(node(0), key_));
 }
 
+TEST_F(SeededNodes, ANewNodeThatLosesItsDiskBeforeItJoinsIsForgotten) {
+  form_set();
+  lose_disk(2);
+  const NodeId newcomer = node(2).id();
+  const auto has_told_its_role = [&] { return bool{node(0).membership().shard_of(newcomer)}; };
+  ASSERT_TRUE(run_until(has_told_its_role, 5'000));
+  ASSERT_FALSE(node(2).membership().primary());
+  lose_disk(2);
+  start_all();
+  EXPECT_EQ(node(0).membership().members().size(), 3U);
+}
+
 TEST_F(SeededNodes, ANewNodeMeetsAgainWhenTheMembersHaveLostTheNewsOfIt) {
   form_set();
   std::unique_ptr<MemoryDisk> copies[] = {node(0).copy_disk(), node(1).copy_disk()};
