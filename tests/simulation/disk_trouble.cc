@@ -4,6 +4,17 @@
 #include <utility>
 
 namespace syntropy::testing {
+namespace {
+
+// Damage to the log breaks the tables only if they hold a part of a write-back, which chance seldom leaves.
+void break_off_write_back(MemoryDisk& disk) {
+  disk.tables().fail_next_store(Status::io_error("the process ends"));
+  (void)disk.engine().flush();
+  disk.tables().mend();
+  (void)disk.tables().sync();
+}
+
+}  // namespace
 
 void DiskTrouble::keep_copy() {
   if (!world_.random().one_in(4)) return;
@@ -195,6 +206,7 @@ bool DiskTrouble::lose_writes_of(SimNode& node, DiskLoss loss) {
   const bool is_damage = loss == DiskLoss::kFlippedBit || loss == DiskLoss::kCutLog;
   const bool loses_power = is_damage && world_.random().one_in(4);
   world_.watch_faults();  // how the node stands at its end
+  if (is_damage && world_.random().one_in(2)) break_off_write_back(node.disk());
   if (loses_power) world_.trace("power cut of " + node.name());
   loses_power ? node.lose_power() : node.kill();
   change_disk(node, loss);

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "storage/engine/wal/log_format.h"
+
 namespace syntropy::testing {
 namespace {
 
@@ -22,6 +24,14 @@ class DurableTables final : public MemoryEngine {
  private:
   const MemoryEngine& tables_;
 };
+
+// 0: the tables hold no part of a write-back.
+uint64_t segment_in_write_back(MemoryEngine& tables) {
+  std::string record;
+  (void)tables.get(checkpoint_record_key(), ReadTier::kDisk, &record);
+  const LogCheckpoint checkpoint = decode_checkpoint(record).value_or(LogCheckpoint());
+  return checkpoint.begun_offset > checkpoint.offset ? checkpoint.first_file : 0;
+}
 
 }  // namespace
 
@@ -127,7 +137,11 @@ bool MemoryDisk::damage_log(LogDamage damage) {
   std::erase_if(segments, [this](uint64_t segment) { return log_->bytes(segment).empty(); });
   if (segments.empty()) return false;
   const bool is_anywhere = damage == LogDamage::kFlippedBit;
-  const uint64_t segment = is_anywhere ? segments[random_.below(segments.size())] : segments.back();
+  uint64_t segment = is_anywhere ? segments[random_.below(segments.size())] : segments.back();
+  // The segment of an unfinished write-back is the worst place for damage, and only one among many.
+  const uint64_t worst = segment_in_write_back(*tables_);
+  if (damage != LogDamage::kCut && std::ranges::contains(segments, worst) && !random_.one_in(4))
+    segment = worst;
   std::string& bytes = log_->bytes(segment);
   const bool is_far = is_anywhere || (damage == LogDamage::kCut && random_.one_in(2));
   const size_t at =
