@@ -452,6 +452,7 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   log_membership(ready, *membership_, gate().routing().get());
   // A stored state may have another config, whose members and witness clients are told.
   if (ready.routing_changed || ready.store || !ready.moves.empty()) routing_due_ = true;
+  if (ready.members_reset) disk_watch_.note_members_reset();
   if (!ready.moves.empty()) wake_mover();
   if (ready.follow) change_role(*ready.follow);
   shard_ = membership_->shard();  // a new replica may learn the id of its shard later

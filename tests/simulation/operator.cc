@@ -65,8 +65,9 @@ void Operator::tend() {
   }
   if (world_.mix().is_set()) return remove_id_without_heir(world_);
   forget_former_ids();
+  const NodeBits without_past = world_.past().forgotten.since(0) | met_while_blank_;
   for (const auto& node : world_.nodes()) {
-    if (node->running() && has_node(world_.past().forgotten.since(0), node->index())) employ(*node);
+    if (node->running() && has_node(without_past, node->index())) employ(*node);
   }
 }
 
@@ -266,6 +267,9 @@ void Operator::forget_and_meet() {
 void Operator::meet(SimNode& other) {
   SimNode& node = world_.any_node();
   if (&node == &other || !node.running() || !other.running()) return;
+  // CLUSTER MEET tells a node with an empty disk that it is new, so it stops asking what it was.
+  if (node.membership().members().size() == 1)
+    met_while_blank_ |= bit_of(node.index()) & world_.past().lost_disk.since(0);
   (void)node.membership().meet(other.host(), SimNode::kBusPort, node.now());
   node.cluster().obey_membership();
 }

@@ -54,6 +54,7 @@ class Operator {
   ProcessTrouble& processes_;
   DiskTrouble& disks_;
   std::map<size_t, NodeId> homes_;  // by node: the last shard with slots that it was in
+  NodeBits met_while_blank_ = 0;  // had lost their disks and knew nobody when they got CLUSTER MEET
   std::map<NodeId, int> stalls_;  // by shard: at how many rounds in a row it has needed a recovery
 };
 

@@ -53,6 +53,8 @@ class DiskWatch {
   /// At each alarm of the loop. `health` is the engine's.
   void tick(Membership& membership, const DiskActivity& disk, const Status& health, Duties duties,
             TimeMs node_timeout_ms, TimeMs now);
+  /// See QuorumCheck::note_members_reset().
+  void note_members_reset() { quorum_check_.note_members_reset(); }
   /// UINT64_MAX: the loop's other alarms are enough.
   TimeMs next_deadline() const { return look_at_; }
 

@@ -40,6 +40,8 @@ class QuorumCheck {
   bool tick(const Membership& membership, bool hands_over, TimeMs node_timeout_ms, TimeMs now);
   /// The primary has stepped aside. `is_outvoted`: tick() has asked for that.
   void note_step_aside(bool is_outvoted, TimeMs now);
+  /// The shard goes on with other members, so the time without a majority of the former ones counts no more.
+  void note_members_reset() { leaseless_since_.reset(); }
   /// Whether there is time without a majority that has not been paid back.
   bool is_counting() const { return leaseless_since_.has_value(); }
 

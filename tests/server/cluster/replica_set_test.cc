@@ -558,6 +558,18 @@ TEST_F(LostMajorityScene, NoMemberIsGivenUpThatIsStillHeard) {
   EXPECT_EQ(set_nx(node(0), key_), Reply::kAbsent);
 }
 
+TEST_F(LostMajorityScene, TheChosenPrimaryDoesNotStepAsideForItsTimeWithoutAMajority) {
+  form_set();
+  const std::vector<NodeId> lost = {node(1).id(), node(2).id()};
+  lose_disk(1);
+  lose_disk(2);
+  run(15'000);
+  ASSERT_TRUE(recover(0, lost).ok());
+  const auto steps_aside = [&] { return node(0).membership().is_unfit(); };
+  EXPECT_FALSE(run_until(steps_aside, 3 * settings_.node_timeout));
+  expect_writes_at(0);
+}
+
 TEST_F(LostMajorityScene, WhatOnlyASalvagedSurvivorHasIsSetAside) {
   form_set();
   ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
