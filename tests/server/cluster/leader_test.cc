@@ -52,19 +52,21 @@ TEST_P(LeaderAtMomentTest, ShardServesThoughOnlyOneReplicaReachesItsPrimary) {
   EXPECT_EQ(set_nx(*leader, key_), Reply::kPresent);
 }
 
-// One link joins the nodes 1, 3 and 5 to the others. Node 1 reaches a second primary once node 5 is elected.
+// One link joins the nodes 2, 3 and 4 to the others. Node 2 reaches a second primary once node 3 is elected.
 TEST_P(LeaderAtMomentTest, PrimaryStaysWhenAFailoverBringsAVoterWithinReach) {
   form(3, 6);
   run(10'000 + GetParam());
-  for (const size_t odd : {1, 3, 5}) {
-    for (const size_t even : {0, 2, 4}) {
-      if (odd != 3 || even != 2) cut(odd, even);
+  for (const size_t primary : {0, 2})
+    ASSERT_EQ(node(primary).membership().witness_host(), node(4).id());
+  for (const size_t near : {2, 3, 4}) {
+    for (const size_t far : {0, 1, 5}) {
+      if (near != 3 || far != 1) cut(near, far);
     }
   }
-  const auto steps_aside = [&] { return node(1).membership().is_unfit(); };
+  const auto steps_aside = [&] { return node(2).membership().is_unfit(); };
   EXPECT_FALSE(run_until(steps_aside, 5 * settings_.node_timeout));
-  EXPECT_FALSE(node(5).membership().primary());
-  EXPECT_TRUE(node(1).may_serve());
+  EXPECT_FALSE(node(3).membership().primary());
+  EXPECT_TRUE(node(2).may_serve());
 }
 
 TEST_F(LeaderTest, MembersReplaceAPrimaryThatStepsAsideThoughTheyReachNoOtherPrimary) {

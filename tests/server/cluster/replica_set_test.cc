@@ -561,10 +561,19 @@ TEST_F(LostMajorityScene, NoMemberIsGivenUpThatIsStillHeard) {
 TEST_F(LostMajorityScene, TheChosenPrimaryDoesNotStepAsideForItsTimeWithoutAMajority) {
   form_set();
   const std::vector<NodeId> lost = {node(1).id(), node(2).id()};
-  lose_disk(1);
-  lose_disk(2);
-  run(15'000);
-  ASSERT_TRUE(recover(0, lost).ok());
+  for (const size_t index : {1, 2}) node(index).kill();
+  run(5 * settings_.node_timeout);
+  for (const size_t index : {1, 2}) lose_disk(index);
+  const auto have_copies = [&] {
+    return std::ranges::all_of(node(0).membership().members(), [&](const MemberRecordPtr& one) {
+      return node(0).membership().member(one->id)->replication.complete;
+    });
+  };
+  ASSERT_TRUE(run_until(
+      [&] { return node(0).cluster().replication().replicas.size() == 2 && have_copies(); },
+      kFailoverMs));
+  const Status recovered = recover(0, lost);
+  ASSERT_TRUE(recovered.ok()) << recovered.message();
   const auto steps_aside = [&] { return node(0).membership().is_unfit(); };
   EXPECT_FALSE(run_until(steps_aside, 3 * settings_.node_timeout));
   expect_writes_at(0);
