@@ -317,8 +317,7 @@ TEST_F(LoggedEngineTest, PreallocatedZerosAreNoLossAndHideNoDamage) {
 }
 
 TEST_F(LoggedEngineTest, ZerosOfAValueHideNoDamage) {
-  // A commit of this size is not compressed.
-  const std::string zeros(kMaxCompressedChangesBytes + 1, '\0');
+  const std::string zeros(4 * kSectorBytes, '\0');
   ASSERT_TRUE(testing::put(engine(), "zeros", zeros).ok());
   disk_.kill();
   disk_.log().remove_mark();
