@@ -37,6 +37,15 @@ bool is_out_of_direct_reach(const Membership& membership, TimeMs now) {
   return 2 * static_cast<size_t>(alive) > membership.slots().owner_count();
 }
 
+// A failover in another shard may have brought a voter within reach, and no successor would serve sooner.
+// But a primary that has voted for its own replica was asked to go, by CLUSTER FAILOVER FORCE.
+bool should_stay_for_regained_lease(const Membership& membership, TimeMs now) {
+  const OwnershipState& own = membership.epochs();
+  const bool has_voted_for_successor = own.last_vote_epoch > own.config_epoch &&
+                                       membership.group().known().find(own.voted_for) != nullptr;
+  return membership.is_about_to_serve(now) && !has_voted_for_successor;
+}
+
 // Whether the other members are a majority without those that answer this primary and hold up its commits.
 // A member that only third nodes have heard since `since` counts, because a successor may reach it.
 // If all disks are slow, all members hold up the commits.
@@ -91,8 +100,7 @@ bool QuorumCheck::lacks_majority(const Membership& membership, bool hands_over,
   if (wants_lease && !has_lease &&
       !waits_for_copiers(membership, replication_.board().status(now), limit_ms)) {
     leaseless_since_ = leaseless_since_.value_or(now);
-    // A failover in another shard may have brought a voter within reach. No successor would serve sooner.
-    if (!lacks_shard && membership.is_about_to_serve(now)) return false;
+    if (!lacks_shard && should_stay_for_regained_lease(membership, now)) return false;
     return now >= *leaseless_since_ + limit_ms;
   }
   if (wants_lease && has_lease && !is_held_down(outvoted_at_, node_timeout_ms, now)) {
