@@ -572,6 +572,8 @@ TEST_F(LostMajorityScene, TheChosenPrimaryDoesNotStepAsideForItsTimeWithoutAMajo
   ASSERT_TRUE(run_until(
       [&] { return node(0).cluster().replication().replicas.size() == 2 && have_copies(); },
       kFailoverMs));
+  // The new members grant their lease only after a sync, so the primary has to wait for it.
+  for (const size_t index : {1, 2}) node(index).set_sync_delay(settings_.node_timeout / 20);
   const Status recovered = recover(0, lost);
   ASSERT_TRUE(recovered.ok()) << recovered.message();
   const auto steps_aside = [&] { return node(0).membership().is_unfit(); };
