@@ -565,15 +565,15 @@ TEST_F(LostMajorityScene, TheChosenPrimaryDoesNotStepAsideForItsTimeWithoutAMajo
   run(5 * settings_.node_timeout);
   for (const size_t index : {1, 2}) lose_disk(index);
   const auto have_copies = [&] {
-    return std::ranges::all_of(node(0).membership().members(), [&](const MemberRecordPtr& one) {
-      return node(0).membership().member(one->id)->replication.complete;
-    });
+    using Replica = ReplicationStatus::Replica;
+    return std::ranges::count(node(0).cluster().replication().replicas, Replica::State::kOnline,
+                              &Replica::state) == 2;
   };
-  ASSERT_TRUE(run_until(
-      [&] { return node(0).cluster().replication().replicas.size() == 2 && have_copies(); },
-      kFailoverMs));
-  // The new members grant their lease only after a sync, so the primary has to wait for it.
-  for (const size_t index : {1, 2}) node(index).set_sync_delay(settings_.node_timeout / 20);
+  ASSERT_TRUE(run_until(have_copies, kFailoverMs));
+  run(settings_.node_timeout / 4);
+  // The primary gets its lease only when the new members have synced its lineage.
+  for (const size_t index : {0, 1, 2}) node(index).set_sync_delay(settings_.node_timeout / 10);
+  ASSERT_TRUE(node(0).membership().group().state().config.contains(lost.front()));
   const Status recovered = recover(0, lost);
   ASSERT_TRUE(recovered.ok()) << recovered.message();
   const auto steps_aside = [&] { return node(0).membership().is_unfit(); };
