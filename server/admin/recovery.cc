@@ -62,7 +62,7 @@ std::string copy_of(const Survivor& survivor) {
   if (survivor.is_witness) return "a witness";
   if (!survivor.has_data()) return "empty";
   const bool may_lack_writes = survivor.is_recovering && survivor.is_member;
-  const std::string log = survivor.log && survivor.log->is_whole
+  const std::string log = survivor.has_whole_log()
                               ? fmt::format("log up to offset {}", survivor.log->offset)
                               : "an incomplete copy";
   return fmt::format("keys: {}, {}{}", survivor.keys, log,
@@ -88,7 +88,7 @@ std::vector<std::string> describe_recovery(const LostMajority& shard) {
   const Survivor& heir = shard.survivors.front();
   std::vector<std::string> lines = {
       fmt::format("{} has no sound majority of its {} members", shard.name, shard.members),
-      fmt::format("go on with {} as the primary: no survivor has a longer log ({})",
+      fmt::format("go on with {} as the primary: no survivor has a more complete copy ({})",
                   heir.node.address(), copy_of(heir))};
   for (const Survivor& other : shard.survivors) {
     if (&other == &heir) continue;

@@ -1,6 +1,6 @@
 // Plans the way back for the shards that have lost their majority: `syntropy cluster recover`.
 //
-// The survivor with the longest log becomes the primary, and forgets the lost members (CLUSTER RECOVER). The
+// The most complete survivor becomes the primary, and forgets the lost members (CLUSTER RECOVER). The
 // other survivors follow it. Writes that only they have are set aside.
 //
 // Errors and thread safety: as in operations.h.

@@ -32,7 +32,7 @@ syntropy_library(
           troubles.cc
           virtual_work.cc
           world.cc
-  LINK feed_copy syntropy_admission memory_engine memory_network syntropy_cluster syntropy_trees syntropy::xxhash)
+  LINK feed_copy syntropy_admission memory_engine memory_network syntropy_cluster syntropy_health syntropy_trees syntropy::xxhash)
 syntropy_lump(simulation 16)
 
 # A whole run links the server's commands, which the other users of `simulation` don't need.

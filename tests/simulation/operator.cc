@@ -1,13 +1,32 @@
 #include "tests/simulation/operator.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
-#include "server/cluster/replication/term_lineage.h"
+#include "server/services/health/lost_majority.h"
 
 namespace syntropy::testing {
 namespace {
+
+// As the node's INFO tells it. Its host is its name.
+Survivor survivor_of(SimNode& node) {
+  Survivor survivor;
+  survivor.node.host = node.name();
+  if (const std::shared_ptr<const ShardStanding> standing = node.cluster().standing()) {
+    survivor.is_recovering = standing->is_recovering;
+    survivor.log = standing->log;
+  }
+  survivor.keys = node.keyspace().key_count(0);
+  return survivor;
+}
+
+// The one that `syntropy cluster recover` chooses.
+SimNode* choose_heir(const std::vector<SimNode*>& nodes) {
+  std::vector<Survivor> survivors;
+  for (SimNode* const node : nodes) survivors.push_back(survivor_of(*node));
+  sort_by_completeness(&survivors);
+  return *std::ranges::find(nodes, survivors.front().node.host, &SimNode::name);
+}
 
 // Whether a set can't tell which node has replaced the former id: no node is at its address, no node has
 // its seed, and one node has no seed at all.
@@ -107,17 +126,19 @@ bool Operator::needs_recovery(const WatchedShard& shard) {
 // The tool chooses the most complete survivor. CLUSTER RECOVER also takes any other one, and the better
 // one must then set its writes aside.
 void Operator::recover(const WatchedShard& shard) {
-  const auto rank = [](SimNode* node) {
-    const LogPosition position = node->log().position();
-    return std::tuple(!node->is_installing(), term_of(position), position.offset);
-  };
   std::vector<SimNode*> survivors;
   for (const auto& node : world_.nodes()) {
     if (has_node(shard.nodes, node->index()) && !node->is_witness())
       survivors.push_back(node.get());
   }
   if (survivors.empty()) return;
-  SimNode* heir = std::ranges::max(survivors, {}, rank);
+  SimNode* heir = choose_heir(survivors);
+  const auto is_whole = [](SimNode* node) { return survivor_of(*node).has_whole_log(); };
+  const auto is_salvaged = [&](SimNode* node) { return !is_whole(node) && !node->is_installing(); };
+  if (!is_whole(heir) && std::ranges::any_of(survivors, is_whole) &&
+      std::ranges::none_of(survivors, is_salvaged)) {
+    return world_.fail("the tool recovers with " + heir->name() + ", whose copy is incomplete");
+  }
   SimNode* const any = survivors[world_.random().below(survivors.size())];
   if (world_.random().one_in(4) && has_node(shard.intact(), any->index())) heir = any;
   std::vector<NodeId> lost = world_.past().former_ids;

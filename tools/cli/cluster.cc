@@ -625,7 +625,7 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
   }
   declare("recover", "Go on with the survivors after a majority is lost for good", recover_majority)
       .first->footer(
-          "In each such shard, the survivor with the longest log becomes the primary, and the lost\n"
+          "In each such shard, the most complete survivor becomes the primary, and the lost\n"
           "members are forgotten. Writes that only other survivors have are set aside, and those that\n"
           "no survivor has are lost. Refused if a majority is sound.");
 }

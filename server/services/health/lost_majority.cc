@@ -137,18 +137,6 @@ bool is_blocked_by_witness(const std::map<std::string, Survivor>& voters) {
   return has_sound_copy && mark > longest;
 }
 
-// The longest log wins. If a salvage has left a store without any log, the number of keys decides.
-void sort_by_completeness(std::vector<Survivor>* survivors) {
-  const bool compares_logs = std::ranges::all_of(*survivors, [](const Survivor& survivor) {
-    return !survivor.has_data() ||
-           (survivor.log && (survivor.log->is_whole || survivor.log->offset != 0));
-  });
-  std::ranges::stable_sort(*survivors, std::greater(), [compares_logs](const Survivor& survivor) {
-    return std::tuple(survivor.has_data(), compares_logs ? 0 : survivor.keys, survivor.log,
-                      survivor.node.is_primary(), !survivor.is_recovering);
-  });
-}
-
 void add_names(const ClusterMember& member, std::set<std::string>* names) {
   names->insert({member.address(), member.id, member.id.substr(0, kShortIdDigits)});
 }
@@ -230,6 +218,19 @@ std::string cause_of(const LostMajority& shard) {
 }
 
 }  // namespace
+
+void sort_by_completeness(std::vector<Survivor>* survivors) {
+  const bool has_salvage = std::ranges::any_of(*survivors, [](const Survivor& survivor) {
+    return survivor.has_data() && (!survivor.log || *survivor.log == LogMark());
+  });
+  std::ranges::stable_sort(*survivors, std::greater(), [has_salvage](const Survivor& survivor) {
+    // A node that is installing a snapshot has its primary's offset before it has the rows.
+    const bool counts_log = survivor.has_whole_log() && !has_salvage;
+    return std::tuple(survivor.has_data(), counts_log, counts_log ? 0 : survivor.keys,
+                      survivor.has_whole_log(), survivor.log, survivor.node.is_primary(),
+                      !survivor.is_recovering);
+  });
+}
 
 std::vector<LostMajority> find_lost_majorities(const std::vector<NodeReport>& reports) {
   std::map<std::string, Reports> shards;  // by id

@@ -28,8 +28,13 @@ struct Survivor {
   uint64_t keys = 0;
   bool is_member = false;  // else it has joined the shard since, and doesn't count yet
 
-  bool has_data() const { return !is_witness && (log || keys != 0); }
+  bool has_whole_log() const { return log && log->is_whole; }
+  bool has_data() const { return !is_witness && (has_whole_log() || keys != 0); }
 };
+
+/// Puts the best heir first: the one with the longest log, of those that have all rows of their logs. The
+/// number of keys decides if none has, or if a salvage has left a survivor with rows but no log.
+void sort_by_completeness(std::vector<Survivor>* survivors);
 
 struct LostMajority {
   std::string name = {};     // for people: "the replica set", or "the shard of host:port"

@@ -169,9 +169,33 @@ TEST_F(LostMajorityTest, RecoveryIsTheOnlyAdviceIfNoMemberHasTheLogOfTheWitness)
   EXPECT_FALSE(needs_reset()) << "the recovering members elect one of themselves";
 }
 
+TEST_F(LostMajorityTest, ACompleteCopyGoesBeforeTheLongerLogOfASnapshot) {
+  const auto installs = [this](size_t index, uint64_t offset, const std::string& keys) {
+    answer(index, offset,
+           {{"shard_recovering", "1"}, {"shard_log_whole", "0"}, {"db0", "keys=" + keys}});
+  };
+  answer(1, 10, {{"db0", "keys=5"}});
+  for (const char* const keys : {"0", "3", "9"}) {
+    installs(2, 20, keys);
+    EXPECT_EQ(heir(), "b") << "c has " << keys << " keys";
+  }
+  installs(1, 10, "5");
+  installs(2, 20, "3");
+  EXPECT_EQ(heir(), "b") << "of two incomplete copies, the one with more keys";
+}
+
+TEST_F(LostMajorityTest, ANodeThatHasCopiedNothingYetHasNoData) {
+  answer(2, 20, {{"shard_recovering", "1"}, {"shard_log_whole", "0"}});
+  EXPECT_FALSE(find_lost_majorities(reports_).at(0).has_data());
+}
+
 TEST_F(LostMajorityTest, KeysDecideAfterASalvage) {
   answer(1, 10, {{"db0", "keys=5,expires=0"}});
-  answer(2, 0, {{"shard_recovering", "1"}, {"shard_log_whole", "0"}, {"db3", "keys=9,expires=0"}});
+  answer(2, 0,
+         {{"shard_recovering", "1"},
+          {"shard_log_whole", "0"},
+          {"shard_log_term", "0"},
+          {"db3", "keys=9,expires=0"}});
   EXPECT_EQ(heir(), "c");
 }
 
