@@ -72,7 +72,9 @@ Status ComparedRows::prepare() {
 Status ComparedRows::visit(uint64_t first, uint64_t end, const Visitor& visitor) const {
   return rows_.visit(first, end,
                      [&](const RowMark& mark, std::string_view key, std::string_view value) {
-                       return !filter_.admits(key) || visitor(mark, key, value);
+                       if (!filter_.admits(key)) return true;
+                       if (watched_ != nullptr && watched_(key, value)) has_met_watched_row_ = true;
+                       return visitor(mark, key, value);
                      });
 }
 

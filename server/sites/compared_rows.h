@@ -29,6 +29,10 @@ class ComparedRows final : public ReconcileStore {
   Status prepare();
   /// From now on merge() collects rows there. Before, it refuses them.
   void collect_into(std::vector<SiteRow>* rows) { pulled_ = rows; }
+  using RowTest = bool (*)(std::string_view row_key, std::string_view row_value);
+  /// From now on visit() applies the test to each row that it shows.
+  void watch_for(RowTest test) { watched_ = test; }
+  bool has_met_watched_row() const { return has_met_watched_row_; }
   /// As CoveredRows::rest().
   void rest() const { rows_.rest(); }
 
@@ -47,6 +51,8 @@ class ComparedRows final : public ReconcileStore {
   const RowFilter filter_;
   const CoveredRows rows_;
   std::vector<SiteRow>* pulled_ = nullptr;
+  RowTest watched_ = nullptr;  // null: no row is watched for
+  mutable bool has_met_watched_row_ = false;
 };
 
 /// The side that asks. What it pulls is merged in one commit if it is little, so that transactions stay whole.

@@ -6,6 +6,7 @@
 #include "server/sites/log_spill.h"
 #include "server/system/logger.h"
 #include "storage/keyspace/spool/spool_table.h"
+#include "storage/merge/sites/site_rows.h"
 
 namespace syntropy {
 namespace {
@@ -29,6 +30,7 @@ void LinkSender::receive(const LinkFollow& follow) {
 }
 
 void LinkSender::begin_round(TimeMs now) {
+  if (peer_level_ == FormatLevel{0}) return;
   // The peer would compare with a part of its own rows.
   const SlotRanges unloaded = context_.keyspace().site().marks()->unloaded();
   if (unloaded.difference(terms_.peer_marks.unloaded()).intersects(terms_.slots)) return;
@@ -79,6 +81,7 @@ void LinkSender::prepare(const std::shared_ptr<Snapshot>& snapshot) {
               [this, snapshot](const Status& prepared) {
                 status_ = prepared;
                 if (!prepared.ok()) return;
+                if (peer_level_ < kFormatLevel) snapshot->rows->watch_for(is_unreadable_at_level_9);
                 snapshot->responder.emplace(snapshot->rows.get());
                 snapshot_ = snapshot;
                 when_safe(snapshot->shard_offset, [this] { start(snapshot_->start); });
@@ -129,8 +132,16 @@ void LinkSender::answer_next() {
   asks_.pop_front();
   calls_.read(job, [this](LinkAnswer answer) {
     is_waiting_ = false;
+    if (snapshot_ && snapshot_->rows->has_met_watched_row()) return refuse_old_peer();
     channel_.push(std::move(answer));
   });
+}
+
+void LinkSender::refuse_old_peer() {
+  status_ = Status::invalid_argument(
+      "the site '" + terms_.peer.name +
+      "' runs version 1.1.0, which can't read a JSON document of this site: upgrade all its nodes. "
+      "It then links again, and no write is lost");
 }
 
 void LinkSender::receive(const LinkCompared& compared) {
@@ -234,6 +245,11 @@ void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
   Result<LogShipper::Batch> batch = shipper_->next(cycle.end, context_.options.batch_bytes);
   if (batch.status().is(StatusCode::kNotFound)) return read_from_disk();
   if (!batch.ok() || batch->bytes > context_.options.max_batch_bytes) return restart();
+  const auto is_unreadable = [](const SiteRow& row) {
+    return is_unreadable_at_level_9(row.key, row.value);
+  };
+  if (peer_level_ < kFormatLevel && std::ranges::any_of(batch->rows, is_unreadable))
+    return refuse_old_peer();
   const uint64_t offset = shipper_->offset();
   assert(offset <= cycle.end);
   const bool is_last = offset == cycle.end;
@@ -263,7 +279,8 @@ void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
 
 void LinkSender::pump(TimeMs now) {
   if (state_ == State::kDeferred) begin_round(now);
-  if (state_ == State::kAnswering && !is_waiting_ && !asks_.empty() && channel_.has_room())
+  if (state_ == State::kAnswering && !is_waiting_ && !asks_.empty() && status_.ok() &&
+      channel_.has_room())
     answer_next();
   while (has_room() && (cycle_ || wants_cycle(now))) {
     const Cycle cycle = cycle_ ? *cycle_ : cycle_.emplace(begin_cycle(now));

@@ -8,6 +8,7 @@
 //   1. No row leaves that a failover could still discard. No row goes to an edge before it is synced
 //      here, because an edge never gives back the rows that it only reads.
 //   2. A slow peer holds up no writer. If it falls behind the log that is kept (log_spill.h), it compares.
+//   3. No row leaves that the peer's version would misread. The link ends instead.
 //
 // Thread safety: the loop of the bus between sites.
 #pragma once
@@ -36,11 +37,16 @@ class LinkSender {
   /// The peer wants LinkRows with this number.
   void poll(uint64_t number);
 
+  /// From the peer's LinkPing. No round begins before the first call.
+  void set_peer_level(FormatLevel level) { peer_level_ = level; }
+  /// What all nodes of the peer's shard read; 0: that is not known yet.
+  FormatLevel peer_level() const { return peer_level_; }
+
   /// Sends what is due.
   void pump(TimeMs now);
   TimeMs next_deadline() const;
 
-  /// Not ok: the link must end.
+  /// Not ok: the link must end. kInvalidArgument: for invariant 3, with a text for both sites.
   const Status& status() const { return status_; }
   bool is_shipping() const { return state_ == State::kShipping; }
   bool is_idle() const { return is_shipping() && !is_waiting_ && !cycle_ && !is_polled_; }
@@ -54,7 +60,7 @@ class LinkSender {
  private:
   enum class State : uint8_t {
     kIdle,       // until a LinkFollow comes
-    kDeferred,   // until this node has loaded the slots
+    kDeferred,   // until this node has loaded the slots, and knows the peer's level
     kFreezing,   // until the rows are frozen and may leave
     kAnswering,  // until LinkCompared comes
     kShipping,
@@ -91,6 +97,7 @@ class LinkSender {
   void start(const LinkStart& start);
   void when_safe(uint64_t shard_offset, const std::function<void()>& send);
   void answer_next();
+  void refuse_old_peer();
   bool wants_cycle(TimeMs now) const;
   bool has_room() const;
   Cycle begin_cycle(TimeMs now);
@@ -106,6 +113,7 @@ class LinkSender {
   LoopCalls calls_{context_};
   Status status_;
   HlcStamp delivered_ = 0;
+  FormatLevel peer_level_{0};
 
   // Of the round.
   State state_ = State::kIdle;

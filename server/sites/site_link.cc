@@ -27,7 +27,7 @@ void SiteLink::check_clock(uint64_t peer_ms) {
 
 void SiteLink::take(const LinkPing& ping) {
   check_clock(ping.wall_ms);
-  peer_level_ = ping.level;
+  sender_.set_peer_level(ping.level);
   peer_evicts_ = ping.evicts;
   if (ping.poll != 0) sender_.poll(ping.poll);
   if (ping.level >= kMinSiteFormatLevel) return;
@@ -129,8 +129,11 @@ std::optional<uint64_t> SiteLink::differences() const {
 }
 
 std::optional<LinkRefusal> SiteLink::refusal() const {
-  if (!receiver_.status().is(StatusCode::kInvalidArgument)) return refusal_;
-  return LinkRefusal{RefusalKind::kInvalid, std::string(receiver_.status().message())};
+  for (const Status* const half : {&receiver_.status(), &sender_.status()}) {
+    if (half->is(StatusCode::kInvalidArgument))
+      return LinkRefusal{RefusalKind::kInvalid, std::string(half->message())};
+  }
+  return refusal_;
 }
 
 void SiteLink::pump(TimeMs now) {

@@ -19,7 +19,7 @@ class SiteLink {
   const LinkSender& sender() const { return sender_; }
   const LinkReceiver& receiver() const { return receiver_; }
   /// What all nodes of the peer's shard read, as of its last LinkPing; 0 before the first one.
-  FormatLevel peer_level() const { return peer_level_; }
+  FormatLevel peer_level() const { return sender_.peer_level(); }
   /// Whether the peer evicts by the use of keys, and so wants LinkUses.
   bool peer_evicts() const { return peer_evicts_; }
   /// Sends one of the messages that belong to neither half, unless the link is too slow.
@@ -60,7 +60,6 @@ class SiteLink {
   LinkSender sender_{context_, terms_, peer_, channel_};
   LinkReceiver receiver_{context_, terms_, peer_, channel_};
   std::optional<LinkRefusal> refusal_;
-  FormatLevel peer_level_{0};
   bool peer_evicts_ = false;
   bool sent_evicts_ = false;
   LoopCalls calls_{context_};

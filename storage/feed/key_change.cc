@@ -156,7 +156,7 @@ void KeyChange::add_text(Tick& tick, const StoredValue& stored) {
         StringPieces(tick.store(), stored.physical_db, stored.key, stored.row).is_complete();
     if (is_complete && string.size() <= kMaxFeedValueBytes) text = string.all();
   } else if (stored.row.kind == RowKind::kJson) {
-    if (is_short_document(tick, stored)) text = DocumentReader(tick, stored).text();
+    if (is_short_document(tick, stored)) text = DocumentReader(tick, stored).text_if_complete();
     if (text && text->size() > kMaxFeedValueBytes) text.reset();
   } else {
     return;

@@ -20,17 +20,8 @@ constexpr size_t kMaxKeptTextBytes = size_t{256} << 10;
 // Each function returns false if the budget is exceeded, or if the value has more than `room` levels.
 class TreeBuilder {
  public:
-  bool build_focus(dom::element element, JsonFocus focus, size_t room, JsonValue* value) {
-    if (focus.empty()) return build(element, room, value);
-    if (!element.is_object()) {
-      value->content = nullptr;
-      return true;
-    }
-    auto& object = value->content.emplace<JsonObject>();
-    dom::element member;
-    if (element.at_key(focus.front()).get(member) != simdjson::SUCCESS) return true;
-    object.push_back({focus.front(), {}});
-    return room > 0 && build_focus(member, focus.subspan(1), room - 1, &object.front().value);
+  bool build_root(dom::element element, JsonValue* value) {
+    return build(element, kMaxJsonNesting, value);
   }
 
  private:
@@ -182,10 +173,10 @@ Status parse_and_use(std::string_view text, bool builds_all, const Use& use) {
 
 }  // namespace
 
-Result<JsonValue> parse_json(std::string_view text, JsonFocus focus) {
+Result<JsonValue> parse_json(std::string_view text) {
   JsonValue value;
-  const Status parsed = parse_and_use(text, focus.empty(), [&](dom::element root) {
-    return TreeBuilder().build_focus(root, focus, kMaxJsonNesting, &value);
+  const Status parsed = parse_and_use(text, /*builds_all=*/true, [&](dom::element root) {
+    return TreeBuilder().build_root(root, &value);
   });
   if (!parsed.ok()) return parsed;
   return value;
@@ -197,20 +188,6 @@ Status check_json(std::string_view text) {
   const RequestBudget::Frame frame(RequestBudget::current());
   if (text.size() > kMaxQuickBytes) return check_json_syntax(text).status();
   return parse_and_use(text, /*builds_all=*/false, [](dom::element) { return true; });
-}
-
-Result<bool> has_json_member(std::string_view text,
-                             const std::function<bool(std::string_view name)>& is_wanted) {
-  bool is_found = false;
-  const Status parsed = parse_and_use(text, /*builds_all=*/false, [&](dom::element root) {
-    if (!root.is_object()) return true;
-    const dom::object members = root.get_object().value_unsafe();
-    for (auto member = members.begin(); member != members.end() && !is_found; ++member)
-      is_found = is_wanted(member.key());
-    return true;
-  });
-  if (!parsed.ok()) return parsed;
-  return is_found;
 }
 
 void allow_for_json_tree(std::string_view encoded, uint64_t values) {

@@ -9,8 +9,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -19,20 +17,10 @@
 
 namespace syntropy {
 
-/// The names of the members that lead to the part of a document that is wanted. Empty: all of it.
-using JsonFocus = std::span<const std::string>;
-
-/// Builds only what lies in `focus`. An object on the way there keeps at most the named member. Any other
-/// value on the way becomes null.
-Result<JsonValue> parse_json(std::string_view text, JsonFocus focus = {});
+Result<JsonValue> parse_json(std::string_view text);
 
 /// Checks the syntax, and builds no tree. It needs about as much memory as the text has.
 Status check_json(std::string_view text);
-
-/// The members of the object in `text` are offered to `is_wanted` until it returns true. False: none was
-/// wanted, or the text has no object.
-Result<bool> has_json_member(std::string_view text,
-                             const std::function<bool(std::string_view name)>& is_wanted);
 
 /// For the reader of a large document in any encoding. The tree of an ordinary document takes more memory than
 /// the current RequestBudget allows for that much input, so this counts the document as up to four times its size.

@@ -338,10 +338,7 @@ Result<JsonPath> parse_json_path(std::string_view text) {
   }
   PathParser parser(path.text);
   if (Status parsed = parser.parse(&path.segments); !parsed.ok()) return parsed;
-  for (const JsonSegment& segment : path.segments) {
-    if (parser.refers_to_root() || !segment.is_only(JsonSelector::Kind::kName)) break;
-    path.focus.push_back(segment.selectors.front().name);
-  }
+  path.refers_to_root = parser.refers_to_root();
   return path;
 }
 

@@ -110,8 +110,7 @@ struct JsonPath {
   std::string text;  // it begins with "$", also that of a legacy path
   bool is_legacy = false;
   std::vector<JsonSegment> segments = {};
-  /// The members that the path begins with. It looks at nothing outside of them.
-  std::vector<std::string> focus = {};
+  bool refers_to_root = false;  // a filter has a query that begins with "$"
 
   bool is_root() const { return segments.empty(); }
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <compare>
+#include <cstdlib>
 #include <map>
 #include <optional>
 #include <string>
@@ -63,8 +64,7 @@ class PathEvaluator {
 
   Status status() const { return budget_.is_exceeded() ? budget_.status() : status_; }
 
-  JsonMatches select(std::span<const JsonSegment> path, JsonValue& start) {
-    JsonMatches matches = {&start};
+  JsonMatches select(std::span<const JsonSegment> path, JsonMatches matches) {
     for (const JsonSegment& segment : path) {
       if (matches.empty()) break;
       for (JsonValue* const source : std::exchange(matches, {})) {
@@ -114,10 +114,8 @@ class PathEvaluator {
         if (auto* const object = source.as<JsonObject>()) add_named(selector, *object, matches);
         return;
       case JsonSelector::Kind::kIndex:
-        if (array != nullptr) add_item(selector.index, *array, matches);
-        return;
       case JsonSelector::Kind::kSlice:
-        if (array != nullptr) add_slice(selector, *array, matches);
+        if (array != nullptr) add_items(selected_indexes(selector, array->size()), *array, matches);
         return;
       case JsonSelector::Kind::kAll:
       case JsonSelector::Kind::kFilter:
@@ -134,28 +132,8 @@ class PathEvaluator {
     if (found != object.end()) add(found->value, matches);
   }
 
-  void add_item(int64_t index, JsonArray& array, JsonMatches* matches) {
-    if (index < 0) index += std::ssize(array);
-    if (index >= 0 && index < std::ssize(array)) add(array[static_cast<size_t>(index)], matches);
-  }
-
-  // RFC 9535, section 2.3.4.2.2.
-  void add_slice(const JsonSelector& slice, JsonArray& array, JsonMatches* matches) {
-    const int64_t size = std::ssize(array);
-    // A longer step selects the same, and could overflow.
-    const int64_t step = std::clamp(slice.slice_step, -size, size);
-    if (step == 0) return;
-    const bool is_forward = step > 0;
-    const int64_t lowest = is_forward ? 0 : -1;
-    const int64_t highest = lowest + size;
-    const auto bound = [&](std::optional<int64_t> given, int64_t otherwise) {
-      return given ? std::clamp(*given < 0 ? *given + size : *given, lowest, highest) : otherwise;
-    };
-    const int64_t end = bound(slice.slice_end, is_forward ? highest : lowest);
-    for (int64_t i = bound(slice.slice_start, is_forward ? lowest : highest);
-         is_forward ? i < end : i > end; i += step) {
-      if (!add(array[static_cast<size_t>(i)], matches)) return;
-    }
+  void add_items(SelectedIndexes indexes, JsonArray& array, JsonMatches* matches) {
+    for (uint64_t i = 0; i < indexes.count && add(array[indexes.at(i)], matches);) ++i;
   }
 
   OperandValues evaluate(const JsonOperand& operand, JsonValue& current) {
@@ -167,9 +145,9 @@ class PathEvaluator {
       case Source::kLiteral:
         return {.literal = &operand.literal};
       case Source::kCurrent:
-        return {select(operand.segments, current)};
+        return {select(operand.segments, {&current})};
       case Source::kRoot:
-        return {select(operand.segments, root_)};
+        return {select(operand.segments, {&root_})};
       case Source::kCount:
         return {.computed = json_unsigned(argument.matches.size())};
       case Source::kValue:
@@ -284,19 +262,42 @@ void add_outermost(JsonValue& value, const JsonMatches& sorted, JsonMatches* out
 
 }  // namespace
 
-Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonValue& root,
+// RFC 9535, section 2.3.4.2.2.
+SelectedIndexes selected_indexes(const JsonSelector& selector, uint64_t array_size) {
+  const auto size = static_cast<int64_t>(array_size);
+  if (selector.kind == JsonSelector::Kind::kIndex) {
+    const int64_t index = selector.index < 0 ? selector.index + size : selector.index;
+    return {.first = index, .count = index >= 0 && index < size ? 1U : 0U};
+  }
+  // A longer step selects the same, and could overflow.
+  const int64_t step = std::clamp(selector.slice_step, -size, size);
+  if (step == 0) return {};
+  const bool is_forward = step > 0;
+  const int64_t lowest = is_forward ? 0 : -1;
+  const int64_t highest = lowest + size;
+  const auto bound = [&](std::optional<int64_t> given, int64_t otherwise) {
+    return given ? std::clamp(*given < 0 ? *given + size : *given, lowest, highest) : otherwise;
+  };
+  const int64_t first = bound(selector.slice_start, is_forward ? lowest : highest);
+  const int64_t end = bound(selector.slice_end, is_forward ? highest : lowest);
+  const int64_t span = is_forward ? end - first : first - end;
+  return {first, step, span > 0 ? static_cast<uint64_t>(1 + ((span - 1) / std::abs(step))) : 0};
+}
+
+Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonMatches starts,
                                 const std::function<bool()>& may_take_long) {
-  PathEvaluator evaluator(root, may_take_long);
-  JsonMatches matches = evaluator.select(path, root);
+  if (starts.empty()) return starts;
+  PathEvaluator evaluator(*starts.front(), may_take_long);
+  JsonMatches matches = evaluator.select(path, std::move(starts));
   if (Status status = evaluator.status(); !status.ok()) return status;
   return matches;
 }
 
-JsonMatches outermost_matches(JsonValue& root, JsonMatches matches) {
+JsonMatches outermost_matches(const JsonMatches& trees, JsonMatches matches) {
   if (matches.size() < 2) return matches;
   std::ranges::sort(matches);
   JsonMatches outermost;
-  add_outermost(root, matches, &outermost);
+  for (JsonValue* const tree : trees) add_outermost(*tree, matches, &outermost);
   return outermost;
 }
 

@@ -24,14 +24,28 @@ namespace syntropy {
 /// They point into one document. A value may occur twice, or lie within another one.
 using JsonMatches = std::vector<JsonValue*>;
 
+/// The indexes that a selector takes from an array, in their order.
+struct SelectedIndexes {
+  int64_t first = 0;
+  int64_t step = 1;
+  uint64_t count = 0;
+
+  uint64_t at(uint64_t number) const {
+    return static_cast<uint64_t>(first + (step * static_cast<int64_t>(number)));
+  }
+};
+/// `selector` is an index or a slice.
+SelectedIndexes selected_indexes(const JsonSelector& selector, uint64_t array_size);
+
+/// Applies the path to each of `starts`. A filter's "$" is the first of them.
 /// In the order of RFC 9535. If the selection is about to take more than some milliseconds, it calls
 /// `may_take_long` once, unless that is empty.
 /// kIncomplete: `may_take_long` has returned false. kInvalidArgument: the budget is exceeded, or the path has an
 /// invalid regular expression.
-Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonValue& root,
+Result<JsonMatches> select_json(std::span<const JsonSegment> path, JsonMatches starts,
                                 const std::function<bool()>& may_take_long = {});
 
-/// Those matches that lie within no other one, each once, in the order of the document.
-JsonMatches outermost_matches(JsonValue& root, JsonMatches matches);
+/// Those matches that lie within no other one, each once. All lie in `trees`, of which none lies in another.
+JsonMatches outermost_matches(const JsonMatches& trees, JsonMatches matches);
 
 }  // namespace syntropy

@@ -104,7 +104,7 @@ struct PartLimits {
   size_t wide_bytes = size_t{64} << 10;
   /// A stream's elements have the longest names, and it loses most by its parts.
   size_t wide_stream_bytes = size_t{128} << 10;
-  /// A longer string, once some of its bytes are changed...
+  /// A longer value in a JSON document; a longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.
   size_t string_bytes = size_t{256} << 10;

@@ -6,7 +6,11 @@ syntropy_library(
           geo.cc
           hash.cc
           json/document_editor.cc
+          json/document_node.cc
           json/document_reader.cc
+          json/document_writes.cc
+          json/element_table.cc
+          json/item_order.cc
           lex_range.cc
           list.cc
           ordered_reader.cc
@@ -32,4 +36,4 @@ syntropy_library(
           watched_rows.cc
   LINK syntropy_json syntropy_upkeep
   PRECOMPILED precompiled_hot)
-syntropy_lump(syntropy_types 17)
+syntropy_lump(syntropy_types 12)

@@ -32,8 +32,8 @@ def plain_client(port):
 def any_value(chance, depth=0):
     kind = chance.randrange(9 if depth < 2 else 5)
     if kind < 5:
-        return (chance.randrange(99), chance.randrange(9) / 4, "s" * chance.randrange(300), True,
-                None)[kind]
+        length = chance.randrange(chance.choice((300, 300, 10_000)))
+        return (chance.randrange(99), chance.randrange(9) / 4, "s" * length, True, None)[kind]
     if kind < 7:
         return [any_value(chance, depth + 1) for _ in range(chance.randrange(4))]
     names = chance.sample(NAMES, chance.randrange(4))
@@ -74,8 +74,8 @@ class Model:
     def any_path(self):
         path, found = "$", [(self.holder, 0)]
         for _ in range(self.chance.randrange(1, 4)):
-            step = self.chance.choice([*NAMES, *NAMES, 0, "*"])
-            path += "[0]" if step == 0 else f".{step}"
+            step = self.chance.choice([*NAMES, *NAMES, 0, 0, 1, 2, "*"])
+            path += f"[{step}]" if isinstance(step, int) else f".{step}"
             found = [place for parent in found for place in places(*parent)
                      if step in ("*", place[1])]
         return path, found
@@ -306,6 +306,25 @@ class Budget(CompareCase):
 
 
 class Sites(SitesCase):
+    def test_increments_of_different_items_both_stay(self):
+        eu, us = self.pair()
+        asks = [plain_client(site.port) for site in (eu, us)]
+        documents = {key: {"items": [{"n": 0} for _ in range(size)]}
+                     for key, size in (("short", 2), ("long", 5000))}
+        for key, document in documents.items():
+            asks[0]("JSON.SET", key, "$", text(document))
+        await_writes(eu, us)
+        self.part(eu, us)
+        for key, document in documents.items():
+            for index, delta in enumerate((5, 7)):
+                asks[index]("JSON.NUMINCRBY", key, f"$.items[{index}].n", delta)
+                document["items"][index]["n"] = delta
+        eu.do("resume", us.name)
+        await_links(eu, us)
+        await_writes(eu, us)
+        for key, document in documents.items():
+            self.assertTrue({ask("JSON.GET", key) for ask in asks} == {text(document)}, key)
+
     @heavy
     def test_three_under_cuts_lose_no_increment_and_no_item(self):
         eu, us = self.pair()

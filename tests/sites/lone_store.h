@@ -22,13 +22,15 @@ namespace syntropy::testing {
 
 // A standalone store that has all slots.
 struct LoneStore {
-  LoneStore(Clock& time, WriterId writer, size_t max_row_elements = 100, bool is_site = true)
+  LoneStore(Clock& time, WriterId writer, size_t max_row_elements = 100, bool is_site = true,
+            size_t max_text_bytes = PartLimits().changed_string_bytes)
       : clock(time), random(writer) {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = writer;
     options.is_site = is_site;
     options.part_limits.elements = max_row_elements;
+    options.part_limits.changed_string_bytes = max_text_bytes;
     options.log.min_patch_saving = 1;
     keyspace = std::move(*Keyspace::open(engine, clock, purge, options));
     store.emplace(*keyspace, home, [this] { return is_disk_spent; });
@@ -100,8 +102,9 @@ struct LoneStore {
 
 // The founder of a group.
 struct LinkedStore : LoneStore {
-  LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
-      : LoneStore(time, writer, max_row_elements) {
+  LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100,
+              size_t max_text_bytes = PartLimits().changed_string_bytes)
+      : LoneStore(time, writer, max_row_elements, /*is_site=*/true, max_text_bytes) {
     link();
   }
 };

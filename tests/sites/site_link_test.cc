@@ -5,6 +5,7 @@
 #include <spdlog/spdlog.h>
 
 #include "server/sites/log_spill.h"
+#include "tests/simulation/document_changes.h"
 #include "tests/sites/site_operator.h"
 
 namespace syntropy::testing {
@@ -55,6 +56,40 @@ TEST(SiteLinkTest, APeerBelowLevel9IsRefusedWithAdvice) {
     if (!refusal) continue;
     EXPECT_TRUE(refusal->text.contains("'us' runs a version before 1.1.0: upgrade"));
   }
+  for (const auto& each : world.nodes()) each->sim().kill();
+}
+
+TEST(SiteLinkTest, APeerOfLevel9GetsNoDocumentThatItWouldMisread) {
+  spdlog::set_level(spdlog::level::off);
+  SiteWorld world({.seed = 1});
+  SiteOperator site_operator(world);
+  SimSite& founder = *world.sites().front();
+  site_operator.start_sites();
+  site_operator.found(founder);
+  LinkedNode& node = *founder.leader_of(slot_of("key"));
+  ASSERT_TRUE(world.run_until([&node] { return node.links() != nullptr; }, 2000));
+  const auto write = [&](const std::function<void(Tick&)>& change) {
+    Tick tick(node.sim().keyspace());
+    tick.begin_command(node.sim().keyspace().clock().wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    change(tick);
+    ASSERT_TRUE(tick.commit().ok());
+  };
+  const LogPoint start{node.store().reign().lineage, node.sim().keyspace().site_log().offset()};
+  const auto refusal_of = [&](uint32_t level) {
+    UnreadLink own(node);
+    own.link.receive(LinkFollow{.round = 1, .from = start});
+    own.link.pump(1);
+    own.link.receive(LinkPing{.level = FormatLevel{level}});
+    own.link.pump(2);
+    return own.link.refusal().value_or(LinkRefusal()).text;
+  };
+  write([](Tick& tick) { append_item(tick, "key", "log", {int64_t{1}}); });
+  write([](Tick& tick) { add_to_member(tick, "key", "n", 1); });
+  EXPECT_EQ(refusal_of(9), "");
+  write([](Tick& tick) { grow_at_path(tick, "key", "$.log[0]", 1); });
+  EXPECT_TRUE(refusal_of(9).contains("'us' runs version 1.1.0"));
+  EXPECT_EQ(refusal_of(10), "");
   for (const auto& each : world.nodes()) each->sim().kill();
 }
 

@@ -44,13 +44,13 @@ std::string missing_path_error(std::string_view alternative) {
   return error;
 }
 
-std::optional<JsonMatches> select_matches(Call& call, std::span<const JsonSegment> path,
-                                          JsonValue& root) {
+std::optional<JsonMatches> select_matches(Call& call, DocumentReader& reader, const JsonPath& path,
+                                          DocumentReader::Extent extent) {
   const auto may_take_long = [&call] {
     constexpr uint64_t kAsManyParts = uint64_t{1} << 20;
     return call.tick.long_command().allow_read(kAsManyParts);
   };
-  return value_or_refusal(call, select_json(path, root, may_take_long));
+  return value_or_refusal(call, reader.select(path, extent, may_take_long));
 }
 
 bool DocumentQuery::open(std::string_view path) {
@@ -63,35 +63,44 @@ bool DocumentQuery::open(std::string_view path) {
     call_.reply.error(kWrongType);
     return false;
   }
-  reader_.emplace(call_.tick, *value);
+  reader_.emplace(call_.tick, *value, /*will_edit=*/(call_.spec.flags & kWrite) != 0);
   return true;
 }
 
-bool DocumentQuery::select(DocumentReader::Items items) {
+bool DocumentQuery::select(DocumentReader::Extent extent) {
   assert(exists());
-  const bool names_one_member = path_.focus.size() == path_.segments.size();
-  root_ = reader_->read(path_.focus, names_one_member ? items : DocumentReader::Items::kRead);
-  std::optional<JsonMatches> matches = select_matches(call_, path_.segments, root_);
+  std::optional<JsonMatches> matches = select_matches(call_, *reader_, path_, extent);
   if (!matches) return false;
   matches_ = *std::move(matches);
   return true;
 }
 
-bool DocumentQuery::open_and_select(std::string_view path, DocumentReader::Items items) {
+bool DocumentQuery::open_and_select(std::string_view path) {
   if (!open(path)) return false;
   if (!exists()) call_.reply.error(kNoDocument);
-  return exists() && select(items);
+  return exists() && select();
 }
 
-bool DocumentQuery::is_empty_without(const JsonMatches& targets) {
-  // The targets are in the order of the document, so they are the root's children or some child stays.
-  auto target = targets.begin();
-  bool keeps_child = targets.empty();
-  for_each_child(root_, [&](const JsonValue& child) {
-    keeps_child = keeps_child || target == targets.end() || *target++ != &child;
-  });
-  // With a focus, root_ lacks the other members.
-  return !keeps_child && (path_.focus.empty() || !reader_->has_member_beside(path_.focus.front()));
+bool DocumentQuery::select_parents() {
+  assert(!path_.is_root());
+  path_.segments.pop_back();
+  return select();
+}
+
+size_t DocumentQuery::max_text_bytes() const {
+  return call_.server.config.current()->clients.proto_max_bulk_len;
+}
+
+bool DocumentQuery::replace(const JsonValue& root) {
+  DocumentWrites writes(reader_->table(), call_.db(), key_, max_text_bytes());
+  writes.set_root(root);
+  if (const Status refused = writes.status(); !refused.ok()) {
+    call_.reply.error(error_text(refused));
+    return false;
+  }
+  writes.write();
+  notify(call_, kModuleEvent, event_, key_);
+  return true;
 }
 
 bool DocumentQuery::may_copy(const JsonValue& value, size_t copies) {
@@ -101,10 +110,8 @@ bool DocumentQuery::may_copy(const JsonValue& value, size_t copies) {
 }
 
 bool DocumentQuery::edit(const JsonMatches& targets, const DocumentEditor::Operation& operation) {
-  DocumentEditor editor(call_.tick, call_.db(), key_, *reader_,
-                        call_.server.config.current()->clients.proto_max_bulk_len);
-  const std::optional<bool> has_changed =
-      value_or_refusal(call_, editor.edit(root_, targets, operation));
+  DocumentEditor editor(*reader_, call_.db(), key_, max_text_bytes());
+  const std::optional<bool> has_changed = value_or_refusal(call_, editor.edit(targets, operation));
   if (has_changed.value_or(false)) notify(call_, kModuleEvent, event_, key_);
   return has_changed.has_value();
 }

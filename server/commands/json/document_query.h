@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "server/execution/command.h"
+#include "storage/json/json_parser.h"
 #include "storage/json/json_printer.h"
 #include "storage/types/json/document_editor.h"
 
@@ -30,9 +31,9 @@ std::optional<JsonValue> json_argument(Call& call, std::string_view text);
 
 /// "ERR Path does not exist", and " or " with `alternative` unless that is empty.
 std::string missing_path_error(std::string_view alternative = {});
-/// select_json(), so that a long selection doesn't hold up the other clients.
-std::optional<JsonMatches> select_matches(Call& call, std::span<const JsonSegment> path,
-                                          JsonValue& root);
+/// DocumentReader::select() of the whole path, so that a long selection doesn't hold up the other clients.
+std::optional<JsonMatches> select_matches(Call& call, DocumentReader& reader, const JsonPath& path,
+                                          DocumentReader::Extent extent);
 
 class DocumentQuery {
  public:
@@ -50,18 +51,18 @@ class DocumentQuery {
   const JsonPath& path() const { return path_; }
   bool exists() const { return reader_.has_value(); }
 
-  /// Reads the document, which exists(), and selects. With Items::kCounted, a match may lack unread_items().
-  bool select(DocumentReader::Items items = DocumentReader::Items::kRead);
+  /// Selects in the document, which exists().
+  bool select(DocumentReader::Extent extent = DocumentReader::Extent::kSurface);
   /// open() and select(). An absent key is an error.
-  bool open_and_select(std::string_view path,
-                       DocumentReader::Items items = DocumentReader::Items::kRead);
-  JsonValue& root() { return root_; }
+  bool open_and_select(std::string_view path);
+  /// Drops the last segment of the path, and selects again.
+  bool select_parents();
   const JsonMatches& matches() const { return matches_; }
-  uint64_t unread_items() const { return reader_->unread_items(); }
+  /// Of a document that exists().
+  DocumentReader& reader() { return *reader_; }
 
-  /// Whether the root would be an empty object or array without `targets`, which are outermost matches.
-  bool is_empty_without(const JsonMatches& targets);
-
+  /// Sets the root of the document, which exists(), without reading it. It also sends the keyspace event.
+  bool replace(const JsonValue& root);
   /// Whether the budget allows so many copies of `value`. A command asks before it makes them.
   bool may_copy(const JsonValue& value, size_t copies);
   /// DocumentEditor::edit(), and the keyspace event if anything has changed.
@@ -72,12 +73,13 @@ class DocumentQuery {
   void reply_results(const Results& results);
 
  private:
+  size_t max_text_bytes() const;
+
   Call& call_;
   const std::string_view key_;
   const std::string_view event_;
   JsonPath path_;
   std::optional<DocumentReader> reader_;
-  JsonValue root_;
   JsonMatches matches_;
 };
 
@@ -95,7 +97,9 @@ constexpr CommandSpec json_spec(std::string_view name, int arity, uint32_t flags
           .handler = handler,
           .since = "8.0.0",
           .summary = summary,
-          .complexity = "O(N) where N is the size of the texts that hold the selected values.",
+          .complexity =
+              "O(N + log M) where N is the size of the values that the path selects or searches, "
+              "and M that of the document.",
           .syntax = syntax};
 }
 

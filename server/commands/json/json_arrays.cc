@@ -10,87 +10,57 @@
 namespace syntropy {
 namespace {
 
-// Changes an array, and sets the command's result for it.
-using ArrayChange = std::function<Result<JsonEdit>(JsonArray& array, JsonValue* result)>;
+// Says how an array of `size` items is to change, and sets the command's result for it.
+using ArrayChange =
+    std::function<Result<JsonEdit>(const JsonValue& array, int64_t size, JsonValue* result)>;
 
 std::optional<DocumentQuery::Results> change_each_array(DocumentQuery& query,
                                                         const ArrayChange& change) {
-  return query.change_each("not an array",
-                           [&](JsonValue& value, JsonValue* result) -> Result<JsonEdit> {
-                             auto* const array = value.as<JsonArray>();
-                             if (array == nullptr) return JsonEdit();
-                             return change(*array, result);
-                           });
+  return query.change_each(
+      "not an array", [&](JsonValue& value, JsonValue* result) -> Result<JsonEdit> {
+        if (value.type() != JsonType::kArray) return JsonEdit();
+        return change(value, static_cast<int64_t>(query.reader().size_of(value)), result);
+      });
 }
 
 void change_arrays(DocumentQuery& query, const ArrayChange& change) {
   if (const auto results = change_each_array(query, change)) query.reply_results(*results);
 }
 
-// A path may select one long array many times. If this returns false, the edit fails with the budget's error.
-bool afford_moving(int64_t items) {
-  constexpr uint64_t kItemsPerStep = 4;
-  return RequestBudget::current().take_steps(static_cast<uint64_t>(items) / kItemsPerStep);
+RankRange index_range(int64_t from, int64_t to) {
+  return {static_cast<uint64_t>(from), static_cast<uint64_t>(to)};
 }
 
-// `items` is an array. False as afford_moving().
-bool insert_copies(const JsonValue& items, int64_t place, JsonArray* array) {
-  const JsonArray& added = *items.as<JsonArray>();
-  const bool must_grow = array->size() + added.size() > array->capacity();
-  if (!afford_copies(items, 1) || !afford_moving(std::ssize(*array) - place) ||
-      (must_grow && !RequestBudget::current().take_bytes(array->size() * sizeof(JsonValue)))) {
-    return false;
-  }
-  array->insert(array->begin() + place, added.begin(), added.end());
-  return true;
-}
-
-// Parses the arguments from `first` on into one array, and selects the arrays that are to get them.
-std::optional<JsonValue> select_for_items(Call& call, DocumentQuery& query, size_t first,
-                                          DocumentReader::Items reading) {
-  JsonArray items;
+// Inserts the arguments from `first` on. `index` may count from the end; unset: behind the last item.
+void insert_items(Call& call, size_t first, std::optional<int64_t> index) {
+  JsonValue all{JsonArray()};
+  JsonArray& items = *all.as<JsonArray>();
   items.reserve(call.argc() - first);
   for (const std::string_view text : call.args.subspan(first)) {
     std::optional<JsonValue> item = json_argument(call, text);
-    if (!item) return std::nullopt;
+    if (!item) return;
     items.push_back(*std::move(item));
   }
-  if (!query.open_and_select(call.args[2], reading)) return std::nullopt;
-  return JsonValue{std::move(items)};
-}
-
-void json_arrappend_command(Call& call) {
   DocumentQuery query(call, call.args[1]);
-  const std::optional<JsonValue> items =
-      select_for_items(call, query, 3, DocumentReader::Items::kCounted);
-  if (!items) return;
-  change_arrays(query, [&](JsonArray& array, JsonValue* length) {
-    if (!insert_copies(*items, std::ssize(array), &array)) return JsonEdit();
-    *length = json_unsigned(array.size() + query.unread_items());
-    return JsonEdit{JsonEdit::Kind::kAppend, std::ssize(*items->as<JsonArray>())};
+  if (!query.open_and_select(call.args[2])) return;
+  change_arrays(query, [&](const JsonValue&, int64_t size, JsonValue* length) -> Result<JsonEdit> {
+    int64_t at = index.value_or(size);
+    if (at < 0) at += size;
+    if (at < 0 || at > size) return Status::invalid_argument("index out of bounds");
+    length->content = size + std::ssize(items);
+    return JsonEdit{.kind = JsonEdit::Kind::kInsert, .range = index_range(at, at), .items = &all};
   });
 }
+
+void json_arrappend_command(Call& call) { insert_items(call, 3, std::nullopt); }
 
 void json_arrinsert_command(Call& call) {
-  const std::optional<int64_t> index = int64_argument(call, 3);
-  if (!index) return;
-  DocumentQuery query(call, call.args[1]);
-  const auto items = select_for_items(call, query, 4, DocumentReader::Items::kRead);
-  if (!items) return;
-  change_arrays(query, [&](JsonArray& array, JsonValue* length) -> Result<JsonEdit> {
-    const int64_t place = *index < 0 ? *index + std::ssize(array) : *index;
-    if (place < 0 || place > std::ssize(array))
-      return Status::invalid_argument("index out of bounds");
-    if (!insert_copies(*items, place, &array)) return JsonEdit();
-    *length = json_unsigned(array.size());
-    return JsonEdit{JsonEdit::Kind::kSet};
-  });
+  if (const std::optional<int64_t> index = int64_argument(call, 3)) insert_items(call, 4, index);
 }
 
 // An index may count from the end. One outside of the array stands for the nearest item.
-int64_t nearest_index(int64_t index, const JsonArray& array) {
-  const int64_t last = std::ssize(array) - 1;
-  return std::max<int64_t>(index < 0 ? index + last + 1 : std::min(index, last), 0);
+int64_t nearest_index(int64_t index, int64_t size) {
+  return std::max<int64_t>(index < 0 ? index + size : std::min(index, size - 1), 0);
 }
 
 void json_arrpop_command(Call& call) {
@@ -109,14 +79,15 @@ void json_arrpop_command(Call& call) {
   const bool is_text = *format == ReplyFormat::kText;
   if (query.path().is_legacy && !is_text)
     return call.reply.error("ERR Legacy paths are supported only with FORMAT STRINGS");
-  const auto results = change_each_array(query, [&](JsonArray& array, JsonValue* popped) {
+  const auto pop = [&](const JsonValue& array, int64_t size, JsonValue* popped) {
     popped->content = nullptr;
-    const auto item = array.begin() + nearest_index(*index, array);
-    if (array.empty() || !afford_moving(array.end() - item)) return JsonEdit();
-    *popped = is_text ? JsonValue{json_text(*item)} : std::move(*item);
-    array.erase(item);
-    return JsonEdit{JsonEdit::Kind::kSet};
-  });
+    if (size == 0) return JsonEdit();
+    const int64_t at = nearest_index(*index, size);
+    *popped = query.reader().item_of(array, static_cast<uint64_t>(at));
+    if (is_text) popped->content = json_text(*popped);
+    return JsonEdit{.kind = JsonEdit::Kind::kRemove, .range = index_range(at, at + 1)};
+  };
+  const auto results = change_each_array(query, pop);
   if (!results) return;
   if (is_text) return query.reply_results(*results);
   call.reply.array(results->size());
@@ -128,19 +99,14 @@ void json_arrtrim_command(Call& call) {
   const std::optional<int64_t> stop = start ? int64_argument(call, 4) : std::nullopt;
   DocumentQuery query(call, call.args[1]);
   if (!stop || !query.open_and_select(call.args[2])) return;
-  change_arrays(query, [&](JsonArray& array, JsonValue* length) {
-    const size_t before = array.size();
-    const int64_t first = nearest_index(*start, array);
-    const int64_t last = nearest_index(*stop, array);
-    if (first > 0 && !afford_moving(std::ssize(array))) return JsonEdit();
-    if (array.empty() || *start >= std::ssize(array) || first > last) {
-      array.clear();
-    } else {
-      array.erase(array.begin() + last + 1, array.end());
-      array.erase(array.begin(), array.begin() + first);
-    }
-    *length = json_unsigned(array.size());
-    return array.size() == before ? JsonEdit() : JsonEdit{JsonEdit::Kind::kSet};
+  change_arrays(query, [&](const JsonValue&, int64_t size, JsonValue* length) {
+    const int64_t first = nearest_index(*start, size);
+    const int64_t last = nearest_index(*stop, size);
+    const bool keeps_none = size == 0 || *start >= size || first > last;
+    const RankRange kept = keeps_none ? RankRange() : index_range(first, last + 1);
+    *length = json_unsigned(kept.size());
+    if (std::cmp_equal(kept.size(), size)) return JsonEdit();
+    return JsonEdit{.kind = JsonEdit::Kind::kKeep, .range = kept};
   });
 }
 

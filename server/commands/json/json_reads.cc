@@ -37,13 +37,6 @@ void print_matches(JsonPrinter& printer, const JsonMatches& matches, bool is_leg
   printer.close(']');
 }
 
-JsonFocus common_focus(std::span<const SelectedPath> paths) {
-  JsonFocus focus = paths.front().path.focus;
-  for (const SelectedPath& other : paths)
-    focus = {focus.begin(), std::ranges::mismatch(focus, other.path.focus).in1};
-  return focus;
-}
-
 // The stored text of a whole document is already its answer.
 void reply_whole_document(Call& call, DocumentReader& reader, bool is_legacy) {
   const std::string text = reader.text();
@@ -94,9 +87,9 @@ bool reply_selection(Call& call, const StoredValue& document, std::span<Selected
     reply_whole_document(call, reader, is_legacy);
     return true;
   }
-  JsonValue root = reader.read(common_focus(paths));
   for (SelectedPath& one : paths) {
-    std::optional<JsonMatches> matches = select_matches(call, one.path.segments, root);
+    std::optional<JsonMatches> matches =
+        select_matches(call, reader, one.path, DocumentReader::Extent::kWhole);
     if (!matches) return true;
     one.matches = *std::move(matches);
     if (is_text && is_legacy && one.matches.empty()) return false;
@@ -176,7 +169,7 @@ struct Inspection {
   JsonType type = JsonType::kNone;   // that a match must have; kNone: any
   std::string_view type_error = {};  // for a legacy path whose match has another type
   NoMatch no_match = NoMatch::kError;
-  DocumentReader::Items items = DocumentReader::Items::kRead;
+  DocumentReader::Extent extent = DocumentReader::Extent::kWhole;
   std::string_view no_key_error = kNoDocument;
 };
 
@@ -185,7 +178,7 @@ constexpr std::string_view kNoJsonObject = "ERR Path does not exist or not an ob
 // Of a document that exists.
 void reply_each_match(Call& call, DocumentQuery& query, const Inspection& inspection,
                       const std::function<void(const JsonValue&)>& reply_one) {
-  if (!query.select(inspection.items)) return;
+  if (!query.select(inspection.extent)) return;
   const JsonMatches& matches = query.matches();
   const auto fits = [&](const JsonValue& value) {
     return inspection.type == JsonType::kNone || value.type() == inspection.type;
@@ -205,7 +198,7 @@ void reply_each_match(Call& call, DocumentQuery& query, const Inspection& inspec
 
 // For the commands on one type of value. An absent key is null for a legacy path, and otherwise an error.
 void inspect_typed(Call& call, const Inspection& inspection,
-                   const std::function<void(const DocumentQuery&, const JsonValue&)>& reply_one) {
+                   const std::function<void(DocumentQuery&, const JsonValue&)>& reply_one) {
   if (call.argc() > 3) return reply_wrong_arity(call);
   DocumentQuery query(call, call.args[1]);
   if (!query.open(path_or_root(call, 2))) return;
@@ -217,7 +210,7 @@ void inspect_typed(Call& call, const Inspection& inspection,
 
 void json_strlen_command(Call& call) {
   inspect_typed(call, {JsonType::kString, "WRONGTYPE wrong type of path value - expected string"},
-                [&](const DocumentQuery&, const JsonValue& value) {
+                [&](DocumentQuery&, const JsonValue& value) {
                   reply_count(call, value.as<std::string>()->size());
                 });
 }
@@ -225,9 +218,9 @@ void json_strlen_command(Call& call) {
 void json_arrlen_command(Call& call) {
   inspect_typed(call,
                 {JsonType::kArray, "ERR Path does not exist or not an array", NoMatch::kError,
-                 DocumentReader::Items::kCounted},
-                [&](const DocumentQuery& query, const JsonValue& value) {
-                  reply_count(call, value.as<JsonArray>()->size() + query.unread_items());
+                 DocumentReader::Extent::kSurface},
+                [&](DocumentQuery& query, const JsonValue& value) {
+                  reply_count(call, query.reader().size_of(value));
                 });
 }
 
@@ -236,15 +229,16 @@ void json_objlen_command(Call& call) {
                 {.type = JsonType::kObject,
                  .type_error = "WRONGTYPE wrong type of path value - expected object",
                  .no_match = NoMatch::kNull,
+                 .extent = DocumentReader::Extent::kSurface,
                  .no_key_error = kNoJsonObject},
-                [&](const DocumentQuery&, const JsonValue& value) {
-                  reply_count(call, value.as<JsonObject>()->size());
+                [&](DocumentQuery& query, const JsonValue& value) {
+                  reply_count(call, query.reader().size_of(value));
                 });
 }
 
 void json_objkeys_command(Call& call) {
   inspect_typed(call, {JsonType::kObject, kNoJsonObject, NoMatch::kNull},
-                [&](const DocumentQuery&, const JsonValue& value) {
+                [&](DocumentQuery&, const JsonValue& value) {
                   call.reply.array(value.as<JsonObject>()->size());
                   for (const JsonMember& member : *value.as<JsonObject>())
                     call.reply.bulk(member.name);
@@ -286,7 +280,7 @@ void json_type_command(Call& call) {
   if (call.reply.is_resp3()) call.reply.array(1);
   if (!query.exists()) return call.reply.null();
   reply_each_match(call, query,
-                   {.no_match = NoMatch::kNull, .items = DocumentReader::Items::kCounted},
+                   {.no_match = NoMatch::kNull, .extent = DocumentReader::Extent::kSurface},
                    [&](const JsonValue& value) { call.reply.bulk(json_type_name(value)); });
 }
 

@@ -60,12 +60,12 @@ Outcome add_member(Call& call, DocumentQuery& query, JsonValue value) {
   if (!is_singular(path)) return fail_with(call, "ERR wrong static path");
   if (path.back().is_only(JsonSelector::Kind::kIndex))
     return fail_with(call, "ERR array index out of range");
-  const std::optional<JsonMatches> parents =
-      select_matches(call, path.first(path.size() - 1), query.root());
-  if (!parents) return Outcome::kFailed;
-  auto* const parent = parents->empty() ? nullptr : parents->front()->as<JsonObject>();
+  std::string name = path.back().selectors.front().name;
+  if (!query.select_parents()) return Outcome::kFailed;
+  auto* const parent =
+      query.matches().empty() ? nullptr : query.matches().front()->as<JsonObject>();
   if (parent == nullptr) return Outcome::kSkipped;
-  parent->push_back({path.back().selectors.front().name, {}});
+  parent->push_back({std::move(name), {}});
   const bool is_added = query.edit({&parent->back().value}, [&](size_t, JsonValue& member) {
     member = std::move(value);
     return kSetEdit;
@@ -84,16 +84,14 @@ Outcome set_value(Call& call, std::span<const std::string_view> args,
   if (options.floats != nullptr && !round_arrays(options.floats->format, &*value))
     return fail_with(call, "ERR value out of range for " + std::string(options.floats->in_errors));
   const bool is_whole = !query.exists() || query.path().is_root();
-  if (!is_whole && !query.select(DocumentReader::Items::kCounted)) return Outcome::kFailed;
+  if (!is_whole && !query.select()) return Outcome::kFailed;
   const bool is_present = is_whole ? query.exists() : !query.matches().empty();
   if (options.condition == (is_present ? Condition::kIfAbsent : Condition::kIfPresent))
     return Outcome::kSkipped;
   if (!query.exists()) return put_root(call, args[0], query, *value);
   if (!is_present) return add_member(call, query, *std::move(value));
-  // A document that is replaced is not read.
-  if (is_whole) query.root().content = nullptr;
-  const JsonMatches targets =
-      is_whole ? JsonMatches{&query.root()} : outermost_matches(query.root(), query.matches());
+  if (is_whole) return query.replace(*value) ? Outcome::kWritten : Outcome::kFailed;
+  const JsonMatches targets = query.reader().outermost(query.matches());
   const auto assign = [&](size_t, JsonValue& target) {
     target = targets.size() == 1 ? *std::move(value) : *value;
     return kSetEdit;
@@ -255,13 +253,16 @@ void json_merge_command(Call& call) {
   if (!query.select()) return;
   if (query.matches().empty())
     return reply_outcome(call, add_member(call, query, *std::move(patch)));
-  const JsonMatches targets = outermost_matches(query.root(), query.matches());
+  const JsonMatches targets = query.reader().outermost(query.matches());
   const size_t distinct = count_distinct(query.matches());
   // A plan takes about as much memory as a copy of the patch.
   if (!query.may_copy(*patch, 2 * distinct)) return;
   if (distinct > targets.size()) return merge_nested(call, query, targets, *patch);
   MergePlan plan;
-  for (JsonValue* const target : targets) plan.add(*target, *patch);
+  for (JsonValue* const target : targets) {
+    query.reader().read_patched_members(*target, *patch);
+    plan.add(*target, *patch);
+  }
   const bool is_merged = query.edit(plan.targets(), [&](size_t number, JsonValue& target) {
     target = plan.value_of(number);
     return kSetEdit;
@@ -280,9 +281,9 @@ void json_del_command(Call& call) {
     reply_count(call, deleted);
   };
   if (query.path().is_root()) return erase_key(1);
-  if (!query.select(DocumentReader::Items::kCounted)) return;
-  const JsonMatches targets = outermost_matches(query.root(), query.matches());
-  if (query.is_empty_without(targets)) return erase_key(targets.size());
+  if (!query.select()) return;
+  const JsonMatches targets = query.reader().outermost(query.matches());
+  if (query.reader().are_all_children_of_root(targets)) return erase_key(targets.size());
   const auto remove = [](size_t, JsonValue& target) {
     target = {};
     return kSetEdit;
@@ -291,23 +292,21 @@ void json_del_command(Call& call) {
 }
 
 // JsonType::kNone: the value is already so, or is of a type that is not cleared.
-JsonValue cleared_value(const JsonValue& value) {
+JsonValue cleared_value(DocumentQuery& query, const JsonValue& value) {
   if (value.is_number()) return json_number(value) != 0 ? JsonValue{int64_t{0}} : JsonValue();
-  if (const auto* const array = value.as<JsonArray>(); array != nullptr && !array->empty())
-    return {JsonArray()};
-  if (const auto* const object = value.as<JsonObject>(); object != nullptr && !object->empty())
-    return {JsonObject()};
-  return {};
+  if (query.reader().size_of(value) == 0) return {};
+  return value.type() == JsonType::kArray ? JsonValue{JsonArray()} : JsonValue{JsonObject()};
 }
 
 void json_clear_command(Call& call) {
   if (call.argc() > 3) return reply_wrong_arity(call);
   DocumentQuery query(call, call.args[1]);
   if (!query.open_and_select(path_or_root(call, 2))) return;
-  JsonMatches targets = outermost_matches(query.root(), query.matches());
-  std::erase_if(targets, [](const JsonValue* target) { return cleared_value(*target).is_none(); });
-  const auto clear = [](size_t, JsonValue& target) {
-    target = cleared_value(target);
+  JsonMatches targets = query.reader().outermost(query.matches());
+  std::erase_if(targets,
+                [&](const JsonValue* target) { return cleared_value(query, *target).is_none(); });
+  const auto clear = [&](size_t, JsonValue& target) {
+    target = cleared_value(query, target);
     return kSetEdit;
   };
   if (query.edit(targets, clear)) reply_count(call, targets.size());

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "storage/json/document_elements.h"
-#include "storage/json/json_parser.h"
+#include "storage/json/stored_text.h"
 
 namespace syntropy {
 namespace {
@@ -15,32 +15,44 @@ std::string set_above(const MergedDocument& document, std::string_view name) {
   do {
     std::string set = element_name(name.substr(0, name.size() - rest.size()), ElementForm::kSet);
     if (set != name && document.find(set)) nearest = std::move(set);
-  } while (take_member_step(&rest));
+  } while (take_path_step(&rest));
   return nearest;
 }
 
-// `rest` is an element's name, from the path of `value` on. An element fits where the value has nothing.
-bool element_fits(const JsonValue& value, std::string_view rest) {
-  if (const std::optional<std::string_view> member = take_member_step(&rest)) {
-    const auto* const object = value.as<JsonObject>();
-    if (object == nullptr) return form_of_element(rest) == ElementForm::kDeletion;
-    const auto found = std::ranges::find(*object, *member, &JsonMember::name);
-    return found == object->end() || element_fits(found->value, rest);
+StoredText::RunFinder run_finder_of(const MergedDocument& document) {
+  return [&document](std::string_view name) {
+    return document.find(name).transform([](const RowView& row) { return row.payload; });
+  };
+}
+
+// Whether the element `name` fits the stored value at the first `path_bytes` of that name. An element fits where
+// the value has nothing. An item's place names the text that the item was changed in, so all within an item fits.
+bool element_fits(const MergedDocument& document, std::string_view text, std::string_view name,
+                  size_t path_bytes) {
+  const StoredText::RunFinder find_run = run_finder_of(document);
+  std::string_view rest = name.substr(path_bytes);
+  while (!text.empty()) {
+    const std::string_view path = name.substr(0, name.size() - rest.size());
+    const std::optional<PathStep> step = take_path_step(&rest);
+    const JsonShape shape = shape_of_text(text);
+    if (!step && form_of_element(rest) == ElementForm::kSum) return shape == JsonShape::kNumber;
+    if (!step) return form_of_element(rest) != ElementForm::kItem || shape == JsonShape::kArray;
+    if (step->form == ElementForm::kItemStep) return shape == JsonShape::kArray;
+    if (shape != JsonShape::kObject) return false;
+    text = StoredText(text, path, find_run).member(quote_member_name(step->name));
   }
-  const std::optional<ElementForm> form = form_of_element(rest);
-  if (form == ElementForm::kSum) return value.is_number();
-  return form != ElementForm::kItem || value.type() == JsonType::kArray;
+  return true;
 }
 
 // Of the set and each addition that doesn't fit it, the earlier one loses.
 void add_hidden(const MergedDocument& document, const std::string& set,
                 const std::vector<std::string>& additions, std::vector<std::string>* hidden) {
   const std::optional<RowView> set_row = document.find(set);
-  if (additions.empty() || !set_row) return;
-  const Result<JsonValue> value = parse_json(decode_set_element(set_row->payload).text);
+  if (!set_row) return;
   for (const std::string& name : additions) {
     const std::optional<RowView> row = document.find(name);
-    if (!value.ok() || !row || element_fits(*value, std::string_view(name).substr(set.size() - 1)))
+    if (!row || !adds_value(form_of_element(name).value_or(ElementForm::kEnd)) ||
+        element_fits(document, decode_set_element(set_row->payload).text, name, set.size() - 1))
       continue;
     hidden->push_back(*newest_stamp_of(*row) > set_row->version.stamp ? set : name);
   }
@@ -58,8 +70,12 @@ std::vector<std::string> find_hidden_writes(const MergedDocument& document, std:
   // A sum has the version of its last reset, so its writer tells nothing.
   const bool may_be_apart = set && (set->version.writer != row->version.writer ||
                                     form_of_element(late) == ElementForm::kSum);
-  if (may_be_apart && set->version.stamp > parted_at)
+  if (may_be_apart && set->version.stamp > parted_at) {
     add_hidden(document, above, {std::string(late)}, &hidden);
+    // A run has the version of its own set. So that set has lost, or will lose when it comes.
+    if (form_of_element(late) == ElementForm::kRun && row->version < set->version)
+      hidden.emplace_back(late);
+  }
   if (form_of_element(late) != ElementForm::kSet) return hidden;
   // What the sender had seen below its set, it has removed.
   const std::string_view path = late.substr(0, late.size() - 1);
@@ -69,6 +85,16 @@ std::vector<std::string> find_hidden_writes(const MergedDocument& document, std:
                 [&](const std::string& name) { return set_above(document, name) != late; });
   add_hidden(document, std::string(late), additions, &hidden);
   return hidden;
+}
+
+std::optional<std::string> expand_set(const MergedDocument& document, std::string_view name,
+                                      std::string_view value) {
+  const SetElement set = decode_set_element(value);
+  if (form_of_element(name) != ElementForm::kSet || !has_references(set.text)) return std::nullopt;
+  std::string expanded = begin_set_element(set.born);
+  if (!expand_text(set.text, name.substr(0, name.size() - 1), run_finder_of(document), &expanded))
+    return std::nullopt;
+  return expanded;
 }
 
 }  // namespace syntropy

@@ -29,4 +29,9 @@ struct MergedDocument {
 std::vector<std::string> find_hidden_writes(const MergedDocument& document, std::string_view late,
                                             HlcStamp parted_at);
 
+/// The value of a set that has lost, with the JSON text in the place of its references, so that an operator can
+/// read it. Unset: the element is no set with references, or the document lacks some of its runs.
+std::optional<std::string> expand_set(const MergedDocument& document, std::string_view name,
+                                      std::string_view value);
+
 }  // namespace syntropy

@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "storage/json/document_elements.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/merge/copy_version.h"
 #include "storage/merge/row_merger.h"
-#include "storage/merge/sites/document_contests.h"
 #include "storage/merge/sites/history_conflicts.h"
 #include "storage/migrate/sites_counters.h"
 #include "storage/row/counter.h"
@@ -327,19 +327,47 @@ void LateWrites::note_hidden_writes() {
   for (const std::string& part_key : late_parts) {
     const RowKeyView key = *decode_row_key(part_key);
     const PartOwner owner = owner_of(key);
-    const MergedDocument document = {
-        .find =
-            [&](std::string_view name) {
-              const std::optional<RowView> row = stored_element(owner, name);
-              return row && row->kind != RowKind::kTombstone ? row : std::nullopt;
-            },
-        .names = [&](auto from, auto to) { return names_between(owner, from, to); }};
+    const MergedDocument document = merged_document(owner);
     for (const std::string& name : find_hidden_writes(document, name_of(key), received_)) {
       // The sender notes the hidden writes of this site.
       if (name == name_of(key) && noted.insert(owner.part_key(name)).second)
         note_loser(owner.part_key(name), document.find(name).value());
     }
   }
+}
+
+MergedDocument LateWrites::merged_document(const PartOwner& owner) {
+  return {.find =
+              [this, owner](std::string_view name) {
+                const std::optional<RowView> row = stored_element(owner, name);
+                return row && row->kind != RowKind::kTombstone ? row : std::nullopt;
+              },
+          .names = [this, owner](auto from, auto to) { return names_between(owner, from, to); }};
+}
+
+// A long value of a document that has lost is one loser, if all its runs have come. Otherwise each run is one.
+void LateWrites::join_runs_of_losers() {
+  std::set<Version> joined;
+  for (auto& [row_key, encoded] : losers_) {
+    const RowKeyView key = *decode_row_key(row_key);
+    if (key.subkey.empty() || owner_of(key).kind != RowKind::kJson) continue;
+    RowView row = *decode_row(encoded);
+    const std::optional<std::string> whole =
+        expand_set(merged_document(owner_of(key)), name_of(key), row.payload);
+    if (!whole) continue;
+    joined.insert(row.version);
+    row.payload = *whole;
+    std::string replacement;
+    encode_row(row, &replacement);
+    encoded = std::move(replacement);
+  }
+  if (joined.empty()) return;
+  std::erase_if(losers_, [&joined](const EncodedRow& loser) {
+    const RowKeyView key = *decode_row_key(loser.first);
+    return !key.subkey.empty() && owner_of(key).kind == RowKind::kJson &&
+           form_of_element(name_of(key)) == ElementForm::kRun &&
+           joined.contains(decode_row(loser.second)->version);
+  });
 }
 
 // Of a collection that is ordered by name.
@@ -361,6 +389,7 @@ std::vector<std::string> LateWrites::names_between(const PartOwner& owner, std::
 
 std::vector<EncodedRow> LateWrites::take_losers() {
   note_hidden_writes();
+  join_runs_of_losers();
   return std::exchange(losers_, {});
 }
 

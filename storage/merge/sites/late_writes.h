@@ -28,6 +28,7 @@
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/set_aside.h"
+#include "storage/merge/sites/document_contests.h"
 #include "storage/row/part.h"
 #include "storage/row/sites/history.h"
 
@@ -62,6 +63,8 @@ class LateWrites {
   void note_conflict(std::string_view row_key, const RowView& own, const RowView& late);
   void note_loser(std::string_view row_key, const RowView& row);
   void note_hidden_writes();
+  void join_runs_of_losers();
+  MergedDocument merged_document(const PartOwner& owner);
   std::vector<std::string> names_between(const PartOwner& owner, std::string_view from,
                                          std::string_view to);
 

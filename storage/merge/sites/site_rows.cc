@@ -4,12 +4,28 @@
 #include <string>
 
 #include "storage/base/last_stamp.h"
+#include "storage/json/document_elements.h"
+#include "storage/json/item_place.h"
+#include "storage/json/stored_text.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/merge/row_merger.h"
+#include "storage/row/collection.h"
 #include "storage/row/library_row.h"
+#include "storage/row/part.h"
 
 namespace syntropy {
 namespace {
+
+// Level 9 has only members on a path, and only appended items.
+bool is_newer_document_element(std::string_view name, const RowView& element) {
+  const std::string_view own = name.substr(member_path_of_element(name).size());
+  if (element.kind == RowKind::kTombstone || own.empty()) return false;
+  const auto form = static_cast<ElementForm>(own.front());
+  if (form == ElementForm::kSet) return has_references(decode_set_element(element.payload).text);
+  if (form == ElementForm::kItem)
+    return element.payload.empty() || !is_appended_place(own.substr(1));
+  return form > ElementForm::kItem;
+}
 
 // Empty: there is no such row.
 Result<std::string> read_site_row(Tick& tick, const std::string& row_key) {
@@ -67,6 +83,21 @@ Status take_over_marks(Tick& tick, std::string_view payload) {
 }
 
 }  // namespace
+
+bool is_unreadable_at_level_9(std::string_view row_key, std::string_view row_value) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  const Result<RowView> row = decode_row(row_value);
+  if (!key.ok() || !row.ok()) return false;
+  const bool is_part = !key->subkey.empty();
+  if ((!is_part && row->kind != RowKind::kJson) || !check_row(*key, *row).ok()) return false;
+  if (is_part)
+    return owner_of(*key).kind == RowKind::kJson && is_newer_document_element(name_of(*key), *row);
+  ElementReader elements(encoded_elements(*row));
+  for (ElementView element; elements.next(&element);) {
+    if (is_newer_document_element(element.name, element.row())) return true;
+  }
+  return false;
+}
 
 Status write_site_list(Tick& tick, const SiteList& list) {
   const std::string payload = encode_site_list(list);

@@ -28,6 +28,10 @@ inline Status refuse_foreign_rows() {
       "run 'syntropy site compare'");
 }
 
+/// Whether a site of version 1.1.0 would misread the row: it holds a long value of a JSON document, or a change
+/// within an array. False for an ill-formed row.
+bool is_unreadable_at_level_9(std::string_view row_key, std::string_view row_value);
+
 /// The marks as the tick has them.
 Result<SiteMarks> read_site_marks(Tick& tick);
 /// Replaces the marks. Returns a stamp that all later writes of the shard are above, once its nodes have

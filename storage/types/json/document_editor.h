@@ -1,14 +1,10 @@
-// DocumentEditor: changes values of a document that a DocumentReader has read, and writes the elements that these
-// changes amount to (document_elements.h).
+// DocumentEditor: applies an operation to the values that a DocumentReader has selected, and has the changes
+// written (document_writes.h).
 //
-//   1. To set or delete a member, it removes the elements at and below the member's path, and writes one.
-//   2. An appended item is an element. A whole increment changes the number's sum.
-//   3. Any other change within an array sets the outermost array, because an index names different items at
-//      different sites.
-//   4. A deletion below a contested path ends that contest, or another type could show. Any other write there is
-//      the latest one, and is of the type that shows.
-//
-// Invariant: a read afterwards gives exactly the changed tree, whatever was merged before.
+// Each change is written at its own path, except that a whole value is set anew
+//   1. if it is changed twice, or if a value within it is changed too;
+//   2. if it is an array of which more than kMaxSingleValues items change, and more than an eighth;
+//   3. if it is worn (DocumentReader::is_worn()).
 //
 // Thread safety: as the tick, which has begun to write.
 #pragma once
@@ -16,90 +12,78 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <string>
+#include <memory>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "storage/json/json_selection.h"
 #include "storage/types/json/document_reader.h"
+#include "storage/types/json/document_writes.h"
 
 namespace syntropy {
 
-/// What an operation has done to a value.
+/// What an operation has done to a value, or wants done to an array.
 struct JsonEdit {
   enum class Kind : uint8_t {
     kNone,
-    kSet,        // any change. A value that has become JsonType::kNone is deleted
-    kAppend,     // `amount` items, at the end of an array
-    kIncrement,  // of an integer, by `amount`
+    kSet,  // the operation has changed the value. One that has become JsonType::kNone is deleted
+    kIncrement,  // the operation has added `amount` to the integer
+    // The editor changes the array, which may have come without its items.
+    kInsert,  // copies of `items`, at the index `range.from`
+    kRemove,  // the items in `range`
+    kKeep,    // only the items in `range`
   };
 
   Kind kind = Kind::kNone;
   int64_t amount = 0;
+  RankRange range = {};
+  const JsonValue* items = nullptr;  // an array, which outlives the editor
 };
-
-/// Writes a whole document, whatever was at the key. `expires_at_ms` as Tick::put()'s. It writes nothing if
-/// the text exceeds the current RequestBudget.
-void put_document(Tick& tick, uint16_t db, std::string_view key, const JsonValue& root,
-                  uint64_t expires_at_ms);
 
 class DocumentEditor {
  public:
   /// Changes `value`, which is the match with that number. It is JsonType::kNone if it is a new member.
   using Operation = std::function<Result<JsonEdit>(size_t number, JsonValue& value)>;
 
-  /// `reader` has read the document at the key. All arguments must outlive this. `max_bytes`: of all texts
-  /// that are written.
-  DocumentEditor(Tick& tick, uint16_t db, std::string_view key, const DocumentReader& reader,
-                 size_t max_bytes)
-      : tick_(tick), db_(db), key_(key), reader_(reader), room_bytes_(max_bytes) {}
+  /// `reader` has selected in the document at the key, and was told that an editor follows. Both must outlive
+  /// this. `max_bytes`: of all texts that are written.
+  DocumentEditor(DocumentReader& reader, uint16_t db, std::string_view key, size_t max_bytes)
+      : reader_(reader), writes_(reader.table(), db, key, max_bytes) {}
 
   /// Call it once. Applies the operation to each match, to inner ones first, and says whether anything has
-  /// changed. `root` is what the reader gave, or anything if the root is the one match.
-  /// One match may lie within another one only if that is an array.
+  /// changed. The matches lie in the reader's sources. One may lie within another one only if that is an array.
   /// The root is never deleted.
-  /// After an error nothing is written. Errors are the operation's, and kInvalidArgument: the result is nested
-  /// too deep or is too large, or the current RequestBudget is exceeded.
-  Result<bool> edit(JsonValue& root, const JsonMatches& matches, const Operation& operation);
+  /// After an error nothing is written. Errors are the operation's, and those of DocumentWrites::status().
+  Result<bool> edit(const JsonMatches& matches, const Operation& operation);
 
  private:
-  struct Write {
-    std::string name;
-    ElementChange::What what = ElementChange::What::kPut;
-    std::string value = {};
-    int64_t delta = 0;
-    bool is_unique = false;
+  /// From a source to the value at hand.
+  struct Step {
+    const std::string* member = nullptr;  // null: an item
+    size_t index = 0;
+    std::unique_ptr<DocumentNode> node = nullptr;  // found when it is first needed
   };
 
   bool visit(JsonValue& value, bool is_enclosed);
   bool visit_children(JsonValue& value, bool are_enclosed);
+  bool has_many_matched_items(const JsonValue& value) const;
+  bool holds_match(const JsonValue& value) const;
   JsonEdit operate(JsonValue& value);
-  void note_set(const JsonValue& value, bool is_new);
-  void end_contest(DocumentReader::Contest contest);
-  void remove_names(ElementForm from, ElementForm to, std::string_view kept = {});
-  void note_items(const JsonArray& array, size_t count);
-  bool afford(uint64_t steps, uint64_t bytes);
-  void add(Write write);
-  void append_text(const JsonValue& value, size_t depth, std::string* out);
-  void write();
+  void change_array(JsonValue& value, JsonEdit* edit);
+  void write(const JsonValue& value, const JsonEdit& edit);
+  DocumentNode& node_at_hand();
+  bool ok() const { return status_.ok() && writes_.status().ok() && reader_.table().ok(); }
 
-  Tick& tick_;
-  const uint16_t db_;
-  const std::string_view key_;
-  const DocumentReader& reader_;
-  size_t room_bytes_;
+  DocumentReader& reader_;
+  DocumentWrites writes_;
   RequestBudget& budget_ = RequestBudget::current();
 
   const Operation* operation_ = nullptr;
   std::vector<std::pair<const JsonValue*, size_t>> matches_;  // with their numbers, by address
   size_t matches_left_ = 0;
-  std::string path_;  // of the value at hand, or of the one that encloses it by rule 3
-  size_t depth_ = 0;  // steps of that path
-  std::vector<Write> writes_;
-  size_t deletions_ = 0;        // of members that no array encloses
-  bool replaces_root_ = false;  // then `writes_` has the one new element
-  Status status_;
+  DocumentNode* source_ = nullptr;  // that is being visited
+  std::vector<Step> steps_;
+  Status status_;  // of the operation
 };
 
 }  // namespace syntropy

@@ -1,276 +1,210 @@
 #include "storage/types/json/document_reader.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
-#include "storage/json/json_printer.h"
-#include "storage/row/counter.h"
+#include "storage/json/json_parser.h"
 
 namespace syntropy {
 namespace {
 
-// Takes the first elements off `elements`, as long as their names are below `end`.
-std::span<const NamedValue> take_below(std::span<const NamedValue>* elements,
-                                       const std::string& end) {
-  const auto count = static_cast<size_t>(
-      std::ranges::lower_bound(*elements, end, {}, &NamedValue::name) - elements->begin());
-  return std::exchange(*elements, elements->subspan(count)).first(count);
+void add_patched_members(DocumentNode& node, const JsonObject& patch, JsonObject* object) {
+  for (const JsonMember& change : patch) {
+    const std::unique_ptr<DocumentNode> child = node.member(change.name);
+    if (child->shape() == JsonShape::kAbsent) continue;
+    JsonValue& value = object->emplace_back(change.name, JsonValue{nullptr}).value;
+    if (child->shape() != JsonShape::kObject) continue;
+    auto& members = value.content.emplace<JsonObject>();
+    if (const auto* const inner = change.value.as<JsonObject>())
+      add_patched_members(*child, *inner, &members);
+  }
 }
 
 }  // namespace
 
-JsonValue DocumentReader::read(JsonFocus focus, Items items) {
-  path_.clear();
-  unread_items_ = 0;
-  contests_.clear();
-  full_sums_.clear();
-  sets_.clear();
-  JsonValue root;
-  JsonValue* parent = nullptr;
-  JsonValue* value = &root;
-  size_t base = 0;
-  size_t depth = 0;
-  for (; depth < focus.size(); ++depth) {
-    const RankRange assignments = ranks_of(path_, ElementForm::kDeletion, ElementForm::kSum);
-    apply_assignments(value, copy(assignments), focus.subspan(depth), &base);
-    auto* const object = value->as<JsonObject>();
-    // Only all of its elements tell whether a contested value is an object.
-    const ElementForm fitting = object != nullptr ? ElementForm::kMember : ElementForm::kEnd;
-    if (ranks_of(path_, ElementForm::kSum, fitting).size() != 0) return read(focus.first(depth));
-    if (object == nullptr) break;
-    if (object->empty()) object->push_back({focus[depth], {}});
-    parent = std::exchange(value, &object->front().value);
-    append_member_step(&path_, focus[depth]);
-  }
-  if (depth == focus.size() && !read_focused(value, items, base)) return read(focus);
-  if (parent != nullptr) drop_absent_children(parent);
-  // Only deletions are left, which another site has made while this one deleted the key.
-  if (root.is_none()) root.content.emplace<JsonObject>();
-  return root;
-}
-
-// False: the items have been left out, and are needed.
-bool DocumentReader::read_focused(JsonValue* value, Items items, size_t base) {
-  RankRange ranks = ranks_of(path_, ElementForm::kDeletion, ElementForm::kEnd);
-  if (items == Items::kCounted) {
-    const RankRange appended = ranks_of(path_, ElementForm::kItem, ElementForm::kMember);
-    if (appended.to != ranks.to) return false;
-    unread_items_ = appended.size();
-    ranks.to = appended.from;
-  }
-  apply_elements(value, copy(ranks), base, 0);
-  return unread_items_ == 0 || (value->type() == JsonType::kArray && !contest_at(path_));
+JsonValue DocumentReader::read() {
+  JsonValue whole = DocumentNode(table_).read();
+  table_.fail_if_runs_are_missing();
+  return whole;
 }
 
 std::string DocumentReader::text() {
-  const std::optional<std::string_view> root =
-      elements_.size() == 1 ? elements_.find(element_name({}, ElementForm::kSet)) : std::nullopt;
-  if (!root) return json_text(read());
-  const std::string_view whole = decode_set_element(*root).text;
-  if (!allow_parsing(whole) || !budget_.take_bytes(whole.size())) return "null";
-  if (!check_json(whole).ok()) fail();
-  return std::string(whole);
+  std::optional<std::string> whole = text_if_complete();
+  table_.fail_if_runs_are_missing();
+  return std::move(whole).value_or("null");
 }
 
-// Any element but a deletion makes its member show, whichever type wins there. If the other members have only
-// deletions, those members show that are in the root's text and have no deletion.
-bool DocumentReader::has_member_beside(std::string_view member) {
-  std::string own;
-  append_member_step(&own, member);
-  const RankRange all = ranks_of({}, ElementForm::kMember, ElementForm::kEnd);
-  const RankRange excluded = ranks_of(own, ElementForm::kDeletion, ElementForm::kEnd);
-  std::set<std::string, std::less<>> deleted;
-  bool is_found = false;
-  const auto look_at = [&](std::string_view name, std::string_view) {
-    is_found = form_of_element(name) != ElementForm::kDeletion;
-    const std::optional<std::string_view> first_step = take_member_step(&name);
-    if (first_step && !name.starts_with(static_cast<char>(ElementForm::kMember)))
-      deleted.emplace(*first_step);
-    return !is_found && afford_element(first_step.value_or("").size());
-  };
-  // In short ranges, because a walk announces its whole range as work.
-  constexpr uint64_t kBatch = 64;
-  for (const RankRange range : {RankRange{all.from, excluded.from}, {excluded.to, all.to}}) {
-    for (uint64_t done = 0; done < range.size() && !is_found && !budget_.is_exceeded();
-         done += kBatch)
-      elements_.walk_names(range.part(done, kBatch), look_at);
+std::optional<std::string> DocumentReader::text_if_complete() {
+  std::string whole = DocumentNode(table_).json();
+  if (table_.lacks_runs()) return std::nullopt;
+  if (table_.ok() && table_.allow_pass(whole) && !check_json(whole).ok()) table_.fail_as_damaged();
+  if (!table_.ok()) whole = "null";
+  return whole;
+}
+
+Result<JsonMatches> DocumentReader::select(const JsonPath& path, Extent extent,
+                                           const std::function<bool()>& may_take_long) {
+  std::span<const JsonSegment> rest = path.segments;
+  std::vector<Source*> found = {&root()};
+  while (!rest.empty() && !path.refers_to_root && follow(rest.front(), &found))
+    rest = rest.subspan(1);
+  sources_ = found;
+  std::ranges::sort(sources_);
+  sources_.erase(std::ranges::unique(sources_).begin(), sources_.end());
+  // The second change of one value builds on the first, which only a whole tree shows.
+  if (!rest.empty() || sources_.size() != found.size()) extent = Extent::kWhole;
+  JsonMatches starts;
+  for (Source* const source : found) {
+    read(*source, is_worn(*source->node) ? Extent::kWhole : extent);
+    starts.push_back(&source->tree);
   }
-  const std::optional<std::string_view> root =
-      is_found ? std::nullopt : elements_.find(element_name({}, ElementForm::kSet));
-  if (!root) return is_found;
-  const Result<bool> is_in_text = has_json_member(
-      decode_set_element(*root).text,
-      [&](std::string_view name) { return name != member && !deleted.contains(name); });
-  return !is_in_text.ok() || *is_in_text;
+  table_.fail_if_runs_are_missing();
+  return select_json(rest, std::move(starts), may_take_long);
 }
 
-const DocumentReader::SetFacts* DocumentReader::set_at(std::string_view path) const {
-  const auto found = sets_.find(path);
-  return found == sets_.end() ? nullptr : &found->second;
+DocumentReader::Source& DocumentReader::root() {
+  if (kept_.empty()) keep(std::make_unique<DocumentNode>(table_));
+  return kept_.begin()->second;
 }
 
-std::optional<DocumentReader::Contest> DocumentReader::contest_at(std::string_view path) const {
-  const auto found = contests_.find(path);
-  return found == contests_.end() ? std::nullopt : std::optional(found->second);
+DocumentReader::Source* DocumentReader::keep(std::unique_ptr<DocumentNode> node) {
+  RequestBudget::current().take_bytes(sizeof(Source) + sizeof(DocumentNode) + node->path().size());
+  const auto [entry, is_new] = kept_.try_emplace(node->path());
+  if (is_new) entry->second.node = std::move(node);
+  return &entry->second;
 }
 
-// `elements`: all at or below path_. Returns when the member was added; 0: it keeps its place.
-HlcStamp DocumentReader::apply_elements(JsonValue* value, Elements elements, size_t base,
-                                        size_t depth) {
-  const Elements assignments = take_below(&elements, element_name(path_, ElementForm::kSum));
-  const HlcStamp born = apply_assignments(value, assignments, {}, &base);
-  if (elements.empty()) return born;
-  const Additions additions = {take_below(&elements, element_name(path_, ElementForm::kItem)),
-                               take_below(&elements, element_name(path_, ElementForm::kMember)),
-                               elements};
-  const bool all_fit = (additions.sum.empty() || value->is_number()) &&
-                       (additions.items.empty() || value->type() == JsonType::kArray) &&
-                       (additions.members.empty() || value->type() == JsonType::kObject);
-  if (!all_fit) settle_contest(value, additions, base);
-  if (value->is_number() && !additions.sum.empty()) apply_sum(value);
-  if (auto* const array = value->as<JsonArray>()) {
-    for (const NamedValue& item : additions.items) array->push_back(parse(item.value));
-  }
-  if (value->type() == JsonType::kObject) apply_members(value, additions.members, base, depth);
-  return born;
-}
-
-// Rule 1. A set beside a deletion is one that the deletion has not seen, so it stays.
-HlcStamp DocumentReader::apply_assignments(JsonValue* value, Elements assignments, JsonFocus focus,
-                                           size_t* base) {
-  if (assignments.empty()) return 0;
-  const bool hides_parent = !std::exchange(*value, {}).is_none();
-  if (assignments.back().name != element_name(path_, ElementForm::kSet)) return 0;
-  const SetElement set = decode_set_element(assignments.back().value);
-  *value = parse(set.text, focus);
-  *base = path_.size();
-  sets_[path_] = {set.born, hides_parent};
-  return set.born;
-}
-
-// Rule 3. A deletion has no type, so it loses against any addition that it has not seen.
-void DocumentReader::settle_contest(JsonValue* value, const Additions& additions, size_t base) {
-  HlcStamp latest =
-      value->is_none() ? 0 : stamp_of(element_name(path_.substr(0, base), ElementForm::kSet));
-  JsonValue winner;  // none: the value's own type
-  const auto compete = [&](Elements elements, bool fits, JsonValue empty) {
-    const HlcStamp stamp = latest_write(elements);
-    if (stamp <= latest) return;
-    latest = stamp;
-    winner = fits ? JsonValue() : std::move(empty);
-  };
-  compete(additions.sum, value->is_number(), {int64_t{0}});
-  compete(additions.items, value->type() == JsonType::kArray, {JsonArray()});
-  compete(additions.members, value->type() == JsonType::kObject, {JsonObject()});
-  contests_[path_] = winner.is_none() ? Contest::kOwnValue : Contest::kAdditions;
-  if (!winner.is_none()) *value = std::move(winner);
-}
-
-void DocumentReader::apply_sum(JsonValue* number) {
-  const std::optional<RowView> row =
-      CollectionReader(tick_, value_).find(element_name(path_, ElementForm::kSum));
-  if (!row) return fail();
-  const Result<int64_t> exact = counter_value_saturated(*row);
-  // The increments of several sites may add up to more than 64 bits.
-  const int64_t extreme = row->payload.starts_with('-') ? INT64_MIN : INT64_MAX;
-  const int64_t sum = exact.ok() ? *exact : extreme;
-  bool overflows = false;
-  if (const std::optional<JsonInteger> integer = json_integer(*number)) {
-    // An increment that takes a number beyond INT64_MAX is written as a set. So only the increments of
-    // several sites come to an end of the number's type.
-    const JsonInteger highest = number->type() == JsonType::kUnsigned ? UINT64_MAX : INT64_MAX;
-    const JsonInteger total = std::clamp<JsonInteger>(*integer + sum, INT64_MIN, highest);
-    overflows = total != *integer + sum;
-    *number = json_of_integer(total);
-  } else {
-    number->content = static_cast<double>(json_number(*number) + static_cast<long double>(sum));
-  }
-  if (overflows || sum >= kMaxJsonSum || sum <= -kMaxJsonSum) full_sums_.insert(path_);
-}
-
-void DocumentReader::apply_members(JsonValue* object, Elements elements, size_t base,
-                                   size_t depth) {
-  JsonObject& members = *object->as<JsonObject>();
-  MemberIndex index(members);
-  std::vector<std::pair<HlcStamp, JsonMember>> added;
-  const size_t path_bytes = path_.size();
-  while (!elements.empty()) {
-    std::string_view rest = std::string_view(elements.front().name).substr(path_bytes);
-    const std::optional<std::string_view> name = take_member_step(&rest);
-    if (!name || depth == kMaxJsonNesting || !form_of_element(rest)) return fail();
-    append_member_step(&path_, *name);
-    const std::optional<size_t> position = index.find(*name);
-    JsonValue value = position ? std::exchange(members[*position].value, {}) : JsonValue();
-    const Elements own = take_below(&elements, element_name(path_, ElementForm::kEnd));
-    const HlcStamp born = apply_elements(&value, own, base, depth + 1);
-    path_.resize(path_bytes);
-    if (position && born == 0) {
-      members[*position].value = std::move(value);
-    } else {
-      added.emplace_back(born, JsonMember{std::string(*name), std::move(value)});
+// False: the segment needs the trees of `found`, which stays as it is.
+bool DocumentReader::follow(const JsonSegment& segment, std::vector<Source*>* found) {
+  if (segment.descends || found->size() * segment.selectors.size() > kMaxSingleValues) return false;
+  std::vector<Source*> children;
+  for (Source* const parent : *found) {
+    if (is_worn(*parent->node)) return false;
+    for (const JsonSelector& selector : segment.selectors) {
+      if (!follow(selector, *parent->node, &children)) return false;
     }
   }
-  std::ranges::stable_sort(added, {}, [](const auto& member) { return member.first; });
-  for (auto& [born, member] : added) members.push_back(std::move(member));
-  drop_absent_children(object);
+  *found = std::move(children);
+  return true;
 }
 
-RankRange DocumentReader::ranks_of(std::string_view path, ElementForm from, ElementForm to) const {
-  return {elements_.rank(element_name(path, from)), elements_.rank(element_name(path, to))};
-}
-
-// 0 if there are only deletions.
-HlcStamp DocumentReader::latest_write(Elements elements) const {
-  HlcStamp latest = 0;
-  for (const NamedValue& element : elements) {
-    if (form_of_element(element.name) != ElementForm::kDeletion)
-      latest = std::max(latest, stamp_of(element.name));
+bool DocumentReader::follow(const JsonSelector& selector, DocumentNode& node,
+                            std::vector<Source*>* found) {
+  switch (selector.kind) {
+    case JsonSelector::Kind::kName:
+      if (node.shape() != JsonShape::kObject) return true;
+      if (auto child = node.member(selector.name); child->shape() != JsonShape::kAbsent)
+        found->push_back(keep(std::move(child)));
+      return true;
+    case JsonSelector::Kind::kIndex:
+    case JsonSelector::Kind::kSlice: {
+      if (node.shape() != JsonShape::kArray) return true;
+      const SelectedIndexes indexes = selected_indexes(selector, node.size());
+      if (found->size() + indexes.count > kMaxSingleValues) return false;
+      for (uint64_t i = 0; i < indexes.count; ++i) found->push_back(keep(node.item(indexes.at(i))));
+      return true;
+    }
+    case JsonSelector::Kind::kAll:
+    case JsonSelector::Kind::kFilter:
+      break;
   }
-  return latest;
+  return false;
 }
 
-HlcStamp DocumentReader::stamp_of(std::string_view name) const {
-  const std::optional<RowView> row = CollectionReader(tick_, value_).find(name);
-  return row ? *newest_stamp_of(*row) : 0;
+void DocumentReader::read(Source& source, Extent extent) {
+  if (source.state == Source::State::kWhole) return;
+  const JsonShape shape = source.node->shape();
+  if (extent == Extent::kWhole || (shape != JsonShape::kArray && shape != JsonShape::kObject)) {
+    source.tree = source.node->read();
+    source.state = Source::State::kWhole;
+  } else {
+    source.tree = shape == JsonShape::kArray ? JsonValue{JsonArray()} : JsonValue{JsonObject()};
+    source.state = Source::State::kSurface;
+  }
 }
 
-// An element is copied, and then has its entries in the tree and in the reader's tables.
-bool DocumentReader::afford_element(size_t bytes) {
-  constexpr uint64_t kStepsPerElement = 16;
-  constexpr uint64_t kBytesPerElement = 192;
-  return budget_.take_steps(kStepsPerElement) && budget_.take_pass(bytes) &&
-         budget_.take_bytes(kBytesPerElement + bytes);
-}
-
-std::vector<NamedValue> DocumentReader::copy(RankRange ranks) {
-  std::vector<NamedValue> copies;
-  elements_.walk(ranks, /*backwards=*/false, [&](std::string_view name, std::string_view value) {
-    if (!afford_element((2 * name.size()) + value.size())) return false;
-    copies.push_back({std::string(name), std::string(value)});
+// To write a value anew is a set that no client has asked for, and it could win against one at another site.
+bool DocumentReader::is_worn(DocumentNode& node) const {
+  const Tick& tick = table_.tick();
+  const JsonShape shape = node.shape();
+  if (!will_edit_ || tick.is_linked() ||
+      (shape != JsonShape::kArray && shape != JsonShape::kObject))
+    return false;
+  // Versions before 2.0 have stored each text in one piece.
+  if (node.inline_bytes() > table_.tick().store().shared().part_limits.changed_string_bytes)
     return true;
-  });
-  return copies;
+  return shape == JsonShape::kArray && node.removal_count() > kMaxSingleValues &&
+         node.removal_count() > node.size();
 }
 
-bool DocumentReader::allow_parsing(std::string_view text) {
-  constexpr size_t kBytesPerPart = 128;  // so a read of more than 1 MiB is a long one
-  return tick_.long_command().allow_read(text.size() / kBytesPerPart);
+// Null: the match has its children, if any.
+DocumentReader::Source* DocumentReader::source_without_children(const JsonValue& match) const {
+  const auto tree_of = [](const Source* source) { return &source->tree; };
+  const auto found = std::ranges::lower_bound(sources_, &match, {}, tree_of);
+  const bool is_source = found != sources_.end() && tree_of(*found) == &match;
+  return is_source && (*found)->state == Source::State::kSurface ? *found : nullptr;
 }
 
-// Null after a failure.
-JsonValue DocumentReader::parse(std::string_view text, JsonFocus focus) {
-  if (!allow_parsing(text)) return {nullptr};
-  Result<JsonValue> value = parse_json(text, focus);
-  if (value.ok()) return *std::move(value);
-  fail();
-  return {nullptr};
+bool DocumentReader::lacks_children(const JsonValue& match) const {
+  return source_without_children(match) != nullptr;
 }
 
-void DocumentReader::fail() {
-  if (budget_.is_exceeded()) return;
-  // After a miss or another error, the elements are incomplete.
-  if (TickRows& rows = tick_.store().rows(); rows.ok() && !tick_.long_command().is_too_long())
-    rows.fail_at(value_.key, Status::corruption("an element of the JSON document is ill-formed"));
+uint64_t DocumentReader::size_of(const JsonValue& match) {
+  if (const Source* const source = source_without_children(match)) {
+    const uint64_t size = source->node->size();
+    table_.fail_if_runs_are_missing();
+    return size;
+  }
+  if (const auto* const array = match.as<JsonArray>()) return array->size();
+  const auto* const object = match.as<JsonObject>();
+  return object != nullptr ? object->size() : 0;
+}
+
+JsonValue DocumentReader::item_of(const JsonValue& array, uint64_t index) {
+  const Source* const source = source_without_children(array);
+  if (source == nullptr) {
+    const JsonValue& item = array.as<JsonArray>()->at(index);
+    return afford_copies(item, 1) ? item : JsonValue{nullptr};
+  }
+  JsonValue item = source->node->item(index)->read();
+  table_.fail_if_runs_are_missing();
+  return item;
+}
+
+void DocumentReader::read_children(const JsonValue& match) {
+  if (Source* const source = source_without_children(match)) read(*source, Extent::kWhole);
+  table_.fail_if_runs_are_missing();
+}
+
+void DocumentReader::read_patched_members(JsonValue& match, const JsonValue& patch) {
+  const Source* const source = source_without_children(match);
+  auto* const object = match.as<JsonObject>();
+  if (source == nullptr || object == nullptr || patch.type() != JsonType::kObject) return;
+  assert(object->empty());
+  add_patched_members(*source->node, *patch.as<JsonObject>(), object);
+  table_.fail_if_runs_are_missing();
+}
+
+JsonMatches DocumentReader::outermost(JsonMatches matches) const {
+  JsonMatches trees;
+  for (Source* const source : sources_) trees.push_back(&source->tree);
+  return outermost_matches(trees, std::move(matches));
+}
+
+bool DocumentReader::are_all_children_of_root(const JsonMatches& targets) {
+  if (targets.empty() || sources_.front()->node->depth() > 1) return false;
+  JsonMatches sorted = targets;
+  std::ranges::sort(sorted);
+  uint64_t children = 0;
+  const auto count = [&](const JsonValue& child) {
+    if (std::ranges::binary_search(sorted, &child)) ++children;
+  };
+  for (const Source* const source : sources_)
+    source->node->depth() == 0 ? for_each_child(source->tree, count) : count(source->tree);
+  const bool are_all = children != 0 && root().node->size(children + 1) == children;
+  table_.fail_if_runs_are_missing();
+  return are_all;
 }
 
 }  // namespace syntropy

@@ -1,115 +1,104 @@
-// DocumentReader: builds a JSON document, or a part of it, from its elements (document_elements.h).
+// DocumentReader: the values that a path selects in a stored JSON document, as trees.
 //
-//   1. A value begins as what the text of its nearest set parent has there. Its own deletion hides that, and its
-//      own set replaces it.
-//   2. Then a number gets its sum, an array its items, and an object its members, by these same rules.
-//   3. Writes that were made apart can leave elements that don't fit the value's type, or that have no value. Such
-//      a path is *contested*. The type with the latest write shows, and begins empty if the value has another.
+// It follows the names, indexes and slices at the beginning of the path through the stored document
+// (document_node.h). The values that it reaches are the *sources*. It reads those, and selects the rest of the path
+// in their trees. So a command costs the size of what it selects or searches, and not that of the document.
 //
-// Time decides nothing else. A write removes the elements below it, so those that are left are newer or unseen.
-//
-// Reads that fail are handled as in CollectionReader. An ill-formed element fails the tick. Work and memory
-// are taken from the current RequestBudget. Once that is exceeded, the results are incomplete.
+// Failures are those of the ElementTable. If runs of a long value are missing, the tick fails with kUnavailable.
 //
 // Thread safety: as the tick.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "storage/base/request_budget.h"
-#include "storage/json/document_elements.h"
-#include "storage/json/json_parser.h"
-#include "storage/types/ordered_reader.h"
+#include "storage/json/json_selection.h"
+#include "storage/types/json/document_node.h"
 
 namespace syntropy {
 
-/// A sum or an increment of this size is written as a set, so that no sum leaves 64 bits.
-inline constexpr int64_t kMaxJsonSum = int64_t{1} << 62;
+/// A path is followed to at most so many values, and a command changes at most so many items of an array
+/// one by one, unless they are a small share of it. Beyond that, the whole array is cheaper.
+inline constexpr uint64_t kMaxSingleValues = 1024;
 
 class DocumentReader {
  public:
-  /// What becomes of the appended items of an array that the focus names.
-  enum class Items : uint8_t { kRead, kCounted };
-
-  /// What has given a contested path its type.
-  enum class Contest : uint8_t { kOwnValue, kAdditions };
-
-  /// Of a set element that read() has applied.
-  struct SetFacts {
-    HlcStamp born = 0;
-    bool hides_parent = false;  // the text of a parent has this member too
+  /// How much of its matches a command needs.
+  enum class Extent : uint8_t {
+    kWhole,
+    /// An array or object may come without its children. size_of() and item_of() still know them.
+    kSurface,
   };
 
-  /// `value` is a document. Valid until the key is written or the command ends.
-  DocumentReader(Tick& tick, const StoredValue& value)
-      : tick_(tick), value_(value), elements_(tick, value) {}
+  struct Source {
+    enum class State : uint8_t { kUnread, kSurface, kWhole };
 
-  /// The document, cut to `focus` as parse_json() does. It may have more.
-  JsonValue read(JsonFocus focus = {}, Items items = Items::kRead);
+    std::unique_ptr<DocumentNode> node;
+    JsonValue tree = {};
+    State state = State::kUnread;
+  };
+
+  /// `value` is a document. Valid until the key is written or the command ends. `will_edit`: a
+  /// DocumentEditor follows.
+  DocumentReader(Tick& tick, const StoredValue& value, bool will_edit = false)
+      : table_(tick, value), will_edit_(will_edit) {}
+  DocumentReader(const DocumentReader&) = delete;
+  DocumentReader& operator=(const DocumentReader&) = delete;
+
+  /// The whole document.
+  JsonValue read();
   /// The compact text of the whole document.
   std::string text();
-  /// Whether the root, which is an object, has another member than that one. It doesn't read their values.
-  bool has_member_beside(std::string_view member);
+  /// text(), but missing runs don't fail the tick. Unset: some are missing.
+  std::optional<std::string> text_if_complete();
 
-  // Of the last read(). A path is encoded as in an element's name.
-  /// How many items it has left out.
-  uint64_t unread_items() const { return unread_items_; }
-  /// Unset: the path is not contested.
-  std::optional<Contest> contest_at(std::string_view path) const;
-  /// Whether the number's sum has reached kMaxJsonSum, or the number an end of 64 bits.
-  bool has_full_sum(std::string_view path) const { return full_sums_.contains(path); }
-  /// Null: the path has no set of its own.
-  const SetFacts* set_at(std::string_view path) const;
+  /// The matches of the path. They stay valid while this lives. Errors and `may_take_long` as in select_json().
+  Result<JsonMatches> select(const JsonPath& path, Extent extent,
+                             const std::function<bool()>& may_take_long = {});
 
-  uint64_t element_count() const { return elements_.size(); }
-  /// Visits the names of the path's elements from the form `from` on, before `to`.
-  void walk_names(std::string_view path, ElementForm from, ElementForm to,
-                  const OrderedReader::Visitor& visit) const {
-    elements_.walk_names(ranks_of(path, from, to), visit);
-  }
+  // --- of the last select() ----------------------------------------------------------------------
+
+  /// The number of items or members of a match.
+  uint64_t size_of(const JsonValue& match);
+  /// A copy of an item of a match. `index` is below size_of().
+  JsonValue item_of(const JsonValue& array, uint64_t index);
+  /// Whether a match has come without its children.
+  bool lacks_children(const JsonValue& match) const;
+  /// Gives such a match all its children.
+  void read_children(const JsonValue& match);
+  /// Gives such an object those of its members that a merge patch names, at any depth. They are objects,
+  /// or else null.
+  void read_patched_members(JsonValue& match, const JsonValue& patch);
+  /// Those matches that lie within no other one, each once.
+  JsonMatches outermost(JsonMatches matches) const;
+  /// Whether `targets`, which are outermost(), include all children of the root, and it has some.
+  bool are_all_children_of_root(const JsonMatches& targets);
+
+  /// Each once. All are equally deep, so none lies within another one.
+  std::span<Source* const> sources() const { return sources_; }
+  ElementTable& table() { return table_; }
+  /// Whether the next change should write the value anew, because its stored form has become slow.
+  bool is_worn(DocumentNode& node) const;
 
  private:
-  using Elements = std::span<const NamedValue>;
-  /// The elements that add to the value at path_.
-  struct Additions {
-    Elements sum;
-    Elements items;
-    Elements members;
-  };
+  Source& root();
+  Source* keep(std::unique_ptr<DocumentNode> node);
+  bool follow(const JsonSegment& segment, std::vector<Source*>* found);
+  bool follow(const JsonSelector& selector, DocumentNode& node, std::vector<Source*>* found);
+  void read(Source& source, Extent extent);
+  Source* source_without_children(const JsonValue& match) const;
 
-  bool read_focused(JsonValue* value, Items items, size_t base);
-  HlcStamp apply_elements(JsonValue* value, Elements elements, size_t base, size_t depth);
-  HlcStamp apply_assignments(JsonValue* value, Elements assignments, JsonFocus focus, size_t* base);
-  void settle_contest(JsonValue* value, const Additions& additions, size_t base);
-  void apply_sum(JsonValue* number);
-  void apply_members(JsonValue* object, Elements elements, size_t base, size_t depth);
-
-  RankRange ranks_of(std::string_view path, ElementForm from, ElementForm to) const;
-  HlcStamp latest_write(Elements elements) const;
-  HlcStamp stamp_of(std::string_view name) const;
-  bool afford_element(size_t bytes);
-  std::vector<NamedValue> copy(RankRange ranks);
-  bool allow_parsing(std::string_view text);
-  JsonValue parse(std::string_view text, JsonFocus focus = {});
-  void fail();
-
-  Tick& tick_;
-  const StoredValue value_;
-  const OrderedReader elements_;
-  RequestBudget& budget_ = RequestBudget::current();
-
-  std::string path_;  // of the value at hand. A `base` is the length of the path of its nearest set
-  uint64_t unread_items_ = 0;
-  std::map<std::string, Contest, std::less<>> contests_;
-  std::set<std::string, std::less<>> full_sums_;
-  std::map<std::string, SetFacts, std::less<>> sets_;
+  ElementTable table_;
+  const bool will_edit_;
+  std::map<std::string_view, Source> kept_;  // by the paths of their nodes
+  std::vector<Source*> sources_;             // by address
 };
 
 }  // namespace syntropy

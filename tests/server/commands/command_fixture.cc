@@ -125,6 +125,7 @@ void CommandFixture::execute(Call& call, std::string* out) {
     }
     condition_ == Condition::kListener ? call_handler(call) : call.spec.handler(call);
     tick.end_shared();
+    if (tick.long_command().is_too_long() && std::exchange(tier, ReadTier::kDisk) == ReadTier::kMemory) continue;
     std::vector<std::string> misses = tick.misses();
     if (misses.empty()) tick.end_command();
     if (misses.empty() && !std::exchange(is_rehearsal, false)) break;

@@ -1,9 +1,14 @@
 // The JSON commands. tests/e2e/json_test.py compares random ones with a model.
+#include <format>
+
 #include "server/commands/common/values.h"
 #include "server/protocol/rdb/rdb_json.h"
 #include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/request_budget.h"
 #include "storage/json/document_elements.h"
+#include "storage/json/item_place.h"
+#include "storage/json/stored_text.h"
+#include "storage/types/ordered_reader.h"
 #include "tests/server/commands/command_fixture.h"
 #include "tests/server/commands/error_replies.h"
 
@@ -355,10 +360,10 @@ TEST_F(JsonTest, EachKeyOfMgetGivesItsMemoryBackButNotItsWork) {
   const auto mget = [&](size_t keys) {
     std::vector<std::string> request(1 + keys, "k");
     request.front() = "JSON.MGET";
-    request.emplace_back("$.z[0]");
+    request.emplace_back("$.z..none");
     return excess_of(request);
   };
-  EXPECT_EQ(mget(15), "");
+  EXPECT_EQ(mget(10), "");
   EXPECT_THAT(mget(300), HasSubstr("budget of work"));
 }
 
@@ -422,6 +427,165 @@ TEST_F(JsonTest, AppendedItemsAreCountedAndReadWhenTheDocumentIsSpread) {
   EXPECT_EQ(show("JSON.ARRTRIM k log 1498 -1"), "2");
   EXPECT_EQ(show("RENAME k other"), "OK");
   EXPECT_EQ(show("JSON.GET other"), R"({"log":[1498,1499],"n":2})");
+}
+
+// Documents with many items, however they were made.
+class LongJsonTest : public JsonTest {
+ protected:
+  static std::string numbers(int from, int to) {
+    std::string text;
+    for (int number = from; number < to; ++number)
+      text.append(text.empty() ? "" : ",").append(std::to_string(number));
+    return "[" + text + "]";
+  }
+  static std::string members(int count) {
+    std::string text;
+    for (int number = 0; number < count; ++number)
+      text += std::format("{}\"m{}\":{}", number == 0 ? "" : ",", number, number);
+    return "{" + text + "}";
+  }
+
+  // The reply, if the command gets by with some thousand steps, and with little memory.
+  std::string ask_cheaply(const std::vector<std::string>& args) {
+    RequestBudget budget({.base_bytes = 64 << 10, .max_bytes = 64 << 10});
+    const RequestBudget::Scope scope(&budget);
+    const uint64_t rows_before = rows_read();
+    const std::string reply = ask(args);
+    EXPECT_LT(rows_read() - rows_before, 150U) << args.front();
+    return budget.is_exceeded() ? std::string(budget.status().message()) : reply;
+  }
+  uint64_t rows_read() {
+    const RowCacheStats cache = server().keyspace.stats().row_cache;
+    return cache.hits + cache.misses;
+  }
+
+  // Of all elements' names and values.
+  size_t stored_bytes() {
+    Tick tick(server().keyspace);
+    tick.begin_command(now_ms(), ReadTier::kDisk);
+    const OrderedReader elements(tick, client_.db, "k", RowKind::kJson);
+    size_t bytes = 0;
+    elements.walk(elements.all(), false, [&](std::string_view name, std::string_view value) {
+      bytes += name.size() + value.size();
+      return true;
+    });
+    return bytes;
+  }
+
+  void expect_cheap_changes_of_array() {
+    EXPECT_EQ(ask_cheaply({"JSON.ARRAPPEND", "k", "a", "-1"}), ":100001");
+    EXPECT_EQ(ask_cheaply({"JSON.ARRINSERT", "k", "a", "50000", "-2", "-3"}), ":100003");
+    EXPECT_EQ(ask_cheaply({"JSON.ARRPOP", "k", "a", "0"}), "0");
+    EXPECT_EQ(ask_cheaply({"JSON.DEL", "k", "$.a[49998]"}), ":1");
+    EXPECT_EQ(ask_cheaply({"JSON.NUMINCRBY", "k", "a[50000]", "5"}), "50005");
+    EXPECT_EQ(ask_cheaply({"JSON.SET", "k", "$.a[-2]", R"({"n":1})"}), "+OK");
+    EXPECT_EQ(ask_cheaply({"JSON.MERGE", "k", "$", R"({"b":1})"}), "+OK");
+    EXPECT_EQ(ask_cheaply({"JSON.ARRTRIM", "k", "a", "1", "-1"}), ":100000");
+    EXPECT_EQ(ask_cheaply({"JSON.GET", "k", "$.a[49996:50001]"}), "[49998,-2,-3,50005,50001]");
+    EXPECT_EQ(ask_cheaply({"JSON.GET", "k", "$.a[0,-2,-1]"}), R"([2,{"n":1},-1])");
+    EXPECT_EQ(ask_cheaply({"JSON.TYPE", "k", "a"}), "array");
+    EXPECT_EQ(ask_cheaply({"JSON.OBJLEN", "k"}), ":2");
+    EXPECT_EQ(ask_cheaply({"JSON.DEL", "k", "b"}), ":1");
+    std::string expected = R"({"a":)" + numbers(2, 99'999) + "}";
+    expected.replace(expected.find("49999,50000,"), 12, "-2,-3,50005,");
+    expected.insert(expected.size() - 2, R"(,{"n":1},-1)");
+    EXPECT_TRUE(get() == expected);
+  }
+};
+
+TEST_F(LongJsonTest, SmallChangesOfAnArrayThatWasSetWholeAreCheap) {
+  put(R"({"a":)" + numbers(0, 100'000) + "}");
+  expect_cheap_changes_of_array();
+}
+
+TEST_F(LongJsonTest, SmallChangesOfAnArrayThatWasAppendedToAreCheap) {
+  put(R"({"a":[]})");
+  for (int first = 0; first < 100'000; first += 2000) {
+    std::vector<std::string> request = {"JSON.ARRAPPEND", "k", "a"};
+    for (int number = first; number < first + 2000; ++number)
+      request.push_back(std::to_string(number));
+    run_args(request);
+  }
+  expect_cheap_changes_of_array();
+}
+
+TEST_F(LongJsonTest, ATextThatVersion1HasStoredIsSplitByItsFirstChange) {
+  {
+    Tick tick(server().keyspace);
+    tick.begin_command(now_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    const std::string name = element_name({}, ElementForm::kSet);
+    const std::string value = begin_set_element(0) + R"({"b":0,"a":)" + numbers(0, 100'000) + "}";
+    ElementChange root{.name = name, .value = value};
+    tick.put_elements(client_.db, "k", RowKind::kJson, {&root, 1}, now_ms() + 5000);
+    ASSERT_TRUE(tick.commit().ok());
+  }
+  EXPECT_EQ(get("a[77777]"), "77777");
+  EXPECT_EQ(show("JSON.DEL k b"), "1");
+  EXPECT_EQ(ttl_ms("k"), 5000);
+  expect_cheap_changes_of_array();
+}
+
+TEST_F(LongJsonTest, SmallChangesOfAnObjectThatWasSetWholeAreCheapAndKeepItsOrder) {
+  put(members(100'000));
+  EXPECT_EQ(ask_cheaply({"JSON.NUMINCRBY", "k", "m777", "1"}), "778");
+  EXPECT_EQ(ask_cheaply({"JSON.MERGE", "k", "$", R"({"m0":null,"new":{"x":null},"m1":"one"})"}),
+            "+OK");
+  EXPECT_EQ(ask_cheaply({"JSON.DEL", "k", "m2"}), ":1");
+  EXPECT_EQ(ask_cheaply({"JSON.OBJLEN", "k"}), ":99999");
+  EXPECT_EQ(ask_cheaply({"JSON.GET", "k", "$['m99999','m2']"}), "[99999]");
+  std::string expected = members(100'000);
+  expected.replace(1, 20, R"("m1":"one")");
+  expected.replace(expected.find(":777,"), 5, ":778,");
+  expected.insert(expected.size() - 1, R"(,"new":{})");
+  EXPECT_TRUE(get() == expected);
+}
+
+TEST_F(LongJsonTest, WhatIsReplacedOrRemovedDoesNotStayStored) {
+  put(R"({"n":")" + std::string(1 << 20, 'x') + R"(","a":)" + numbers(0, 3000) + "}");
+  run("JSON.SET k n 1");
+  EXPECT_LT(stored_bytes(), 20'000U);
+  for (int item = 0; item < 2990; ++item)
+    ASSERT_EQ(show("JSON.ARRPOP k a 0"), std::to_string(item));
+  EXPECT_LT(stored_bytes(), 30'000U) << "a removal for each item would be 48 KB";
+  put(R"({"a":)" + numbers(0, 100'000) + "}");
+  EXPECT_EQ(show("JSON.ARRTRIM k a 5 6"), "2");
+  EXPECT_LT(stored_bytes(), 100U);
+  EXPECT_EQ(get(), R"({"a":[5,6]})");
+}
+
+TEST_F(LongJsonTest, AChangeOfMostItemsWritesTheArrayAnew) {
+  put(numbers(0, 20'000));
+  const size_t bytes = stored_bytes();
+  run("JSON.NUMINCRBY k $[*] 1");
+  EXPECT_LT(stored_bytes(), bytes + 100);
+  EXPECT_TRUE(get() == numbers(1, 20'001));
+}
+
+// Items of very different lengths make runs with very different counts.
+TEST_F(LongJsonTest, EachItemIsFoundInUnevenRuns) {
+  std::vector<std::string> items;
+  for (size_t i = 0; i < 3000; ++i)
+    items.push_back(i % 1000 < 60 ? '"' + std::string(150 * (i % 1000), 'a') + "\\\",]\""
+                                  : std::to_string(i));
+  std::string text;
+  for (const std::string& item : items) text.append(text.empty() ? "[" : ",").append(item);
+  put(text + "]");
+  for (size_t i = 0; i < items.size(); ++i)
+    ASSERT_TRUE(get("[" + std::to_string(i) + "]") == items[i]) << i;
+  EXPECT_TRUE(get() == text + "]");
+}
+
+// Stored names and texts depend on these, so they must never change.
+TEST(StoredTextTest, CheckVectors) {
+  EXPECT_EQ(split_text(R"("1234567")", 8).text, "\1s0d5d0dd338e7fb310000000000000001");
+  const SplitText array = split_text("[10,20,30]", 8);
+  ASSERT_EQ(array.runs.size(), 2U);
+  EXPECT_EQ(array.runs[0].value, "0,2,10,20");
+  EXPECT_EQ(array.runs[1].value, "2,1,30");
+  EXPECT_EQ(split_text(R"({"a\n":12})", 8).runs.at(0).value, R"(0,"a\n":12)");
+  EXPECT_EQ(text_place({.id = 0x4142434445464748, .index = 0x31323334}),
+            std::string(16, '\0') + '\2' + std::string(4, '\0') + "ABCDEFGH1234");
 }
 
 TEST_F(JsonTest, Resp3HasNumbersAndWrapsTypes) {

@@ -6,6 +6,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/json/document_elements.h"
+#include "storage/json/item_place.h"
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"
@@ -34,11 +35,30 @@ DocumentAssignment& assignment_of(KeyHistory& history, std::string_view name) {
   return history.assignments[std::string(name.substr(0, name.size() - 1))];
 }
 
+// A row that holds the whole document brings each of its elements again with every change.
+void note_array_element(KeyHistory& history, std::string_view name, const RowView& element) {
+  const std::string_view path = member_path_of_element(name);
+  const auto form = static_cast<ElementForm>(name[path.size()]);
+  if (form != ElementForm::kItem && form != ElementForm::kItemStep && form != ElementForm::kRemoval)
+    return;
+  ArrayHistory& array = history.arrays[std::string(path)];
+  const bool is_append = form == ElementForm::kItem && !element.payload.empty() &&
+                         is_appended_place(name.substr(path.size() + 1));
+  if (!is_append) {
+    const Result<HlcStamp> written = newest_stamp_of(element);
+    array.changed = written.ok() ? std::max(array.changed, *written) : UINT64_MAX;
+  } else if (name > array.last_append) {
+    array.last_append = name;
+    array.appends.push_back(element.version.stamp);
+  }
+}
+
 void note_document_element(KeyHistory& history, std::string_view name,
                            const std::optional<RowView>& element) {
   const bool is_there = element && element->kind != RowKind::kTombstone;
   const ElementForm form = form_of_element(name).value_or(ElementForm::kEnd);
   history.has_sums = history.has_sums || (is_there && form == ElementForm::kSum);
+  if (is_there && form != ElementForm::kEnd) note_array_element(history, name, *element);
   // An element goes only when its value or a parent is set or deleted. A member that was set stays assigned.
   if (!is_there || (form != ElementForm::kSet && form != ElementForm::kDeletion)) return;
   const bool has_text = form == ElementForm::kSet && element->kind == RowKind::kString;
@@ -105,6 +125,13 @@ void note_change(KeyHistory& history, const RowKeyView& key, const BackupItem& i
 }
 
 }  // namespace
+
+// An appended item that was removed has left no element, but it is missing from `size`.
+bool ArrayHistory::has_only_grown(HlcStamp since, size_t size) const {
+  const auto count =
+      std::ranges::count_if(appends, [since](HlcStamp stamp) { return stamp > since; });
+  return changed <= since && std::cmp_equal(count, size);
+}
 
 // An increment leaves a counter's version alone. Any other write gives the row a new one.
 void CounterHistory::note_write(const RowView& row) {

@@ -42,6 +42,16 @@ struct DocumentAssignment {
       text;  // the JSON that was set; empty: it was a deletion, or the archive has only a patch
 };
 
+/// The writes to the items of one array of a JSON document, and to all within them.
+struct ArrayHistory {
+  std::vector<HlcStamp> appends;  // one for each item
+  std::string last_append;        // the name of its element
+  HlcStamp changed = 0;           // the newest write that is no append; 0: there was none
+
+  /// Whether all that has happened to an array that was empty at that stamp is that it has got `size` items.
+  bool has_only_grown(HlcStamp since, size_t size) const;
+};
+
 /// The writes to one key since it was lost.
 struct KeyHistory {
   /// Why the rest can't be relied on.
@@ -61,6 +71,8 @@ struct KeyHistory {
   std::optional<ListEnd> first_push;                          // of a list
   /// Of a JSON document, by the path in the names of its elements (storage/json/document_elements.h).
   std::map<std::string, DocumentAssignment, std::less<>> assignments;
+  /// Likewise, of the arrays that lie in no other one.
+  std::map<std::string, ArrayHistory, std::less<>> arrays;
   bool has_sums = false;  // numbers of the document were incremented
   PatchedRow first_row;   // the newest one of a hash or a document, for its patches
 };

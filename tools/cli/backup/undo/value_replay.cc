@@ -185,6 +185,14 @@ class DocumentReplay {
                                                                                : nullptr;
   }
 
+  bool has_only_grown(const JsonValue& present, HlcStamp since) const {
+    const auto* const items = present.as<JsonArray>();
+    if (items == nullptr) return false;
+    const auto found = history_.arrays.find(path_);
+    return found != history_.arrays.end() ? found->second.has_only_grown(since, items->size())
+                                          : items->empty();
+  }
+
   void unite(const JsonValue& restored, const JsonValue& present, Origin origin) {
     const bool was_placeholder =
         origin.is_skeleton && origin.value != nullptr && is_empty_json(*origin.value);
@@ -201,7 +209,7 @@ class DocumentReplay {
     } else if (is_empty_json(restored)) {
       return;
     } else if (is_placeholder && restored.type() == JsonType::kArray &&
-               present.type() == JsonType::kArray) {
+               has_only_grown(present, origin.stamp)) {
       insert_items(*restored.as<JsonArray>());
     } else if (is_placeholder && restored.is_number() && present.is_number()) {
       plan_.commands.push_back(
@@ -220,9 +228,9 @@ class DocumentReplay {
   // Whether the later writes might have kept a part of the restored value, had it been there.
   static bool may_have_built_on(const JsonValue& restored, const JsonValue& present,
                                 const Origin& origin, bool is_set_by_path, bool was_placeholder) {
-    // A change within an array sets the whole array.
+    // An index would have named another item.
     if (restored.type() == JsonType::kArray && present.type() == JsonType::kArray) return true;
-    // So do an increment by a fraction and JSON.STRAPPEND with their values.
+    // An increment by a fraction and JSON.STRAPPEND set their values.
     if (is_set_by_path && !origin.is_skeleton)
       return was_placeholder &&
              (present.type() == JsonType::kDouble || present.type() == JsonType::kString);
