@@ -97,6 +97,14 @@ class Client(threading.Thread):
         self.join()
 
 
+def restart_with_this_version(site):
+    for one in site.nodes:
+        one.disconnect()
+        one.server.stop()
+        one.server.binary = server_under_test()
+    site.start()
+
+
 class UpgradeUnderLoad(E2ETest):
     def start_old(self, name, **shape):
         release = os.environ.get("SYNTROPY_E2E_RELEASE_1_1")
@@ -126,11 +134,7 @@ class UpgradeUnderLoad(E2ETest):
             self.addCleanup(client.stop)
         self.let_write(clients, KEPT["long"] + ROUNDS_A_STEP)
         for site in sites:
-            for one in site.nodes:
-                one.disconnect()
-                one.server.stop()
-                one.server.binary = server_under_test()
-            site.start()
+            restart_with_this_version(site)
             self.let_write(clients)
         for client in clients:
             client.stop()
@@ -183,6 +187,31 @@ class UpgradeUnderLoad(E2ETest):
         for client in clients:
             self.assert_holds(cluster, client)
         self.assert_replicas_equal(cluster)
+
+    def test_an_old_site_serves_alone_once_it_would_misread_a_document(self):
+        east = self.start_old("east").create()
+        west = self.start_old("west").join(east)
+        await_links(east, west)
+        east.text("JSON.SET", "doc", "$", '{"items":[{"n":0}],"pad":"%s"}' % ("x" * 20_000))
+        east.text("JSON.ARRAPPEND", "doc", "items", '{"n":0}')
+        await_writes(east, west)
+        restart_with_this_version(east)
+        await_links(east, west)
+        east.text("JSON.NUMINCRBY", "doc", "items[0].n", 5)
+        east.text("JSON.NUMINCRBY", "doc", "items[1].n", 7)
+        west.nodes[0].server.await_log("can't read a JSON document")
+        # After a restart the sites compare their trees, which must not bring the rows either.
+        restart_with_this_version(east)
+        wait_until(lambda: "can't read a JSON document"
+                   in east.nodes[0].server.log_tail().rpartition("links have started")[2],
+                   SETTLE_TIMEOUT_S, "the link ends again")
+        self.assertEqual(west.text("JSON.ARRAPPEND", "doc", "items", 1), "3")
+        self.assertEqual(west.text("JSON.GET", "doc", "items"), '[{"n":0},{"n":0},1]')
+        restart_with_this_version(west)
+        await_links(east, west)
+        await_writes(east, west)
+        for site in (east, west):
+            self.assertEqual(site.text("JSON.GET", "doc", "items"), '[{"n":5},{"n":7},1]')
 
     def test_two_sites(self):
         east = self.start_old("east", nodes=3).create()
