@@ -107,7 +107,7 @@ class Splitter {
     const size_t window_bytes = window.size();
     std::string_view text = take_text(&window);
     if (!afford_scanning(text) ||
-        !RequestBudget::current().take_bytes((is_object_ ? 2 : 1) * sizeof(text)))
+        !RequestBudget::current().take_bytes((is_object_ ? 2 : 1) * sizeof(std::string_view)))
       return false;
     if (text.size() > max_bytes_) {
       SplitText child = take(texts, max_bytes_);

@@ -89,7 +89,7 @@ class Subject(NamedTuple):
     def setup(self, size: int) -> Iterator[Command]:
         children = {f"m{number}": self.child(number) for number in range(size)}
         first = children if self.is_set_whole else {}
-        yield "JSON.SET", "key", "$", compact({"a": list(first.values()) if self.is_array else first})
+        yield "JSON.SET", "key", "$", compact({"a": [*first.values()] if self.is_array else first})
         for name, child in ({} if self.is_set_whole else children).items():
             yield (("JSON.ARRAPPEND", "key", "$.a", compact(child)) if self.is_array
                    else ("JSON.SET", "key", f"$.a.{name}", compact(child)))

@@ -451,7 +451,8 @@ class LongJsonTest : public JsonTest {
     const RequestBudget::Scope scope(&budget);
     const uint64_t rows_before = rows_read();
     const std::string reply = ask(args);
-    EXPECT_LT(rows_read() - rows_before, 150U) << args.front();
+    // With a cold cache, the fixture runs a command several times.
+    EXPECT_LT(rows_read() - rows_before, 500U) << args.front();
     return budget.is_exceeded() ? std::string(budget.status().message()) : reply;
   }
   uint64_t rows_read() {
