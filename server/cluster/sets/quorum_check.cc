@@ -97,13 +97,17 @@ bool QuorumCheck::lacks_majority(const Membership& membership, bool hands_over,
   const bool lacks_shard = group.lease_until() <= now || is_stalled;
   const bool has_lease = !lacks_shard && !is_unobserved;
   const TimeMs limit_ms = 2 * node_timeout_ms;
-  if (wants_lease && !has_lease &&
-      !waits_for_copiers(membership, replication_.board().status(now), limit_ms)) {
+  if (wants_lease && !has_lease) {
+    // The count rests during a copy. If it began anew, a primary with slow links could stay twice as long.
+    if (waits_for_copiers(membership, replication_.board().status(now), limit_ms)) {
+      if (leaseless_since_) *leaseless_since_ += now - ticked_at_;
+      return false;
+    }
     leaseless_since_ = leaseless_since_.value_or(now);
     if (!lacks_shard && should_stay_for_regained_lease(membership, now)) return false;
     return now >= *leaseless_since_ + limit_ms;
   }
-  if (wants_lease && has_lease && !is_held_down(outvoted_at_, node_timeout_ms, now)) {
+  if (wants_lease && !is_held_down(outvoted_at_, node_timeout_ms, now)) {
     pay_back_leaseless_time(limit_ms, now);
   } else {
     leaseless_since_.reset();
