@@ -80,7 +80,9 @@ class Recording {
     for (const NotedKey& key : keys_of(notes_)) {
       // A command such as DBSIZE drains the expired keys of all slots, also of one that is still arriving.
       const bool is_written = key.first_row != nullptr || !key.parts.empty();
-      if ((by_command_ && is_written) || table_.slots.contains(key.slot)) compare(key);
+      // The step of a spool continues a command, also if the node has just given up its claim.
+      const bool is_clients = by_command_ || tick_.key_changes().were_announced;
+      if ((is_clients && is_written) || table_.slots.contains(key.slot)) compare(key);
     }
     if (changes_.empty() && std::ranges::none_of(notes_, is_about_database)) return;
     record_flushes_of_new_slots(tick_);

@@ -93,8 +93,15 @@ bool SpoolApplier::may_write() const {
   return keyspace_.writer_role().check(kSpoolGeneration).ok();
 }
 
+// A new primary may write a moment before it claims its slots. A feed's entry needs the epoch of that claim.
+bool SpoolApplier::awaits_claim() const {
+  const FeedBoard& feeds = keyspace_.shared().feeds;
+  return feeds.has_feeds() && feeds.table()->slots.empty();
+}
+
 bool SpoolApplier::has_work() const {
-  return (table_.may_have_garbage() || table_.pending_count() != 0) && may_write();
+  return (table_.may_have_garbage() || (table_.pending_count() != 0 && !awaits_claim())) &&
+         may_write();
 }
 
 bool SpoolApplier::is_ahead_of_replicas() const {

@@ -47,6 +47,7 @@ class SpoolApplier {
 
  private:
   bool may_write() const;
+  bool awaits_claim() const;
   void begin_tick(Tick& tick, ReadTier tier) const;
   Status apply_next(const SpoolTable::Pending& spool);
   Status apply(const SpoolTable::Pending& spool, uint32_t number,

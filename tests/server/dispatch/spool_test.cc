@@ -602,6 +602,17 @@ class SpoolTestOfFeed : public SpoolTest {
   }
 };
 
+TEST_F(SpoolTestOfFeed, ANewPrimaryGoesOnWithASpoolOnlyOnceItClaimsItsSlots) {
+  ASSERT_EQ(node_.ask({"RENAME", "new", "k:renamed"}), kOk);
+  ASSERT_EQ(node_.pending(), 1U);
+  node_.keyspace->feeds().set_claim({}, 1);
+  finish();
+  EXPECT_EQ(node_.pending(), 1U);
+  node_.keyspace->feeds().set_claim(SlotRanges::all(), 2);
+  finish();
+  EXPECT_EQ(node_.pending(), 0U);
+}
+
 TEST_F(SpoolTestOfFeed, ALongTrimLocksOnlyTheReadersOfTheFeed) {
   // The write leaves an entry in the tick of the trim.
   const std::string trim =
