@@ -48,10 +48,13 @@ class DocumentGroup {
   /// The values of the rows that the site has set aside, one after the other.
   std::string lost_bytes(size_t site) {
     std::string bytes;
-    const auto at = sites_[site].engine.iterate({}, "\xff\xff\xff\xff", nullptr);
-    for (at->seek({}); at->valid(); at->next()) {
-      if (!is_row_key(at->key()) || database_of_row(at->key()) != 0) bytes += at->value();
-    }
+    run(site, [&](Tick& tick) {
+      const std::vector<SetAsideSummary> summaries = *list_set_aside(tick);
+      for (const SetAsideSummary& summary : summaries) {
+        const SetAsideEntry entry = *read_set_aside(tick, summary.id);
+        for (const auto& [key, row] : entry.rows) bytes += row;
+      }
+    });
     return bytes;
   }
 
@@ -300,7 +303,7 @@ TEST_P(DocumentRunsTest, RunsThatComeAfterTheirSetHasLostAreSetAside) {
   put(0, long_);
   put(1, "{}");
   group_.send(0, 1, is_no_run);
-  group_.send(0, 1);
+  group_.send(0, 1, is_run);
   EXPECT_THAT(group_.lost_bytes(1), ::testing::HasSubstr("to be stored in runs"));
   EXPECT_EQ(group_.settle(), "{}");
 }
