@@ -12,6 +12,7 @@ namespace syntropy {
 namespace {
 
 constexpr size_t kMaxUnheldBatches = 65'536;
+constexpr FormatLevel kLevel9{9};  // of version 1.1.0
 
 }  // namespace
 
@@ -81,7 +82,7 @@ void LinkSender::prepare(const std::shared_ptr<Snapshot>& snapshot) {
               [this, snapshot](const Status& prepared) {
                 status_ = prepared;
                 if (!prepared.ok()) return;
-                if (peer_level_ < kFormatLevel) snapshot->rows->watch_for(is_unreadable_at_level_9);
+                if (peer_level_ <= kLevel9) snapshot->rows->watch_for(is_unreadable_at_level_9);
                 snapshot->responder.emplace(snapshot->rows.get());
                 snapshot_ = snapshot;
                 when_safe(snapshot->shard_offset, [this] { start(snapshot_->start); });
@@ -248,7 +249,7 @@ void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
   const auto is_unreadable = [](const SiteRow& row) {
     return is_unreadable_at_level_9(row.key, row.value);
   };
-  if (peer_level_ < kFormatLevel && std::ranges::any_of(batch->rows, is_unreadable))
+  if (peer_level_ <= kLevel9 && std::ranges::any_of(batch->rows, is_unreadable))
     return refuse_old_peer();
   const uint64_t offset = shipper_->offset();
   assert(offset <= cycle.end);

@@ -312,7 +312,7 @@ TEST_P(DocumentRunsTest, AValueWhoseRunsWereDeletedOnTheirWayIsEmptyInTheEnd) {
   set(0, "$.more", long_);
   group_.send(0, 1, is_run);
   group_.run(1, [](Tick& tick) { tick.erase(0, "key"); });
-  EXPECT_THAT(group_.settle(), ::testing::AnyOf(R"({"more":{}})", "none"));
+  EXPECT_EQ(group_.settle(), R"({"more":{}})");
 }
 
 }  // namespace
