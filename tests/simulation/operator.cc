@@ -134,9 +134,8 @@ void Operator::recover(const WatchedShard& shard) {
   if (survivors.empty()) return;
   SimNode* heir = choose_heir(survivors);
   const auto is_whole = [](SimNode* node) { return survivor_of(*node).has_whole_log(); };
-  const auto is_salvaged = [&](SimNode* node) { return !is_whole(node) && !node->is_installing(); };
-  if (!is_whole(heir) && std::ranges::any_of(survivors, is_whole) &&
-      std::ranges::none_of(survivors, is_salvaged)) {
+  if (!is_whole(heir) && !survivor_of(*heir).is_salvaged() &&
+      std::ranges::any_of(survivors, is_whole)) {
     return world_.fail("the tool recovers with " + heir->name() + ", whose copy is incomplete");
   }
   SimNode* const any = survivors[world_.random().below(survivors.size())];

@@ -220,16 +220,16 @@ std::string cause_of(const LostMajority& shard) {
 }  // namespace
 
 void sort_by_completeness(std::vector<Survivor>* survivors) {
-  const bool has_salvage = std::ranges::any_of(*survivors, [](const Survivor& survivor) {
-    return survivor.has_data() && (!survivor.log || *survivor.log == LogMark());
-  });
-  std::ranges::stable_sort(*survivors, std::greater(), [has_salvage](const Survivor& survivor) {
+  std::ranges::stable_sort(*survivors, std::greater(), [](const Survivor& survivor) {
     // A node that is installing a snapshot has its primary's offset before it has the rows.
-    const bool counts_log = survivor.has_whole_log() && !has_salvage;
-    return std::tuple(survivor.has_data(), counts_log, counts_log ? 0 : survivor.keys,
-                      survivor.has_whole_log(), survivor.log, survivor.node.is_primary(),
-                      !survivor.is_recovering);
+    const bool counts_log = survivor.has_whole_log();
+    return std::tuple(survivor.has_data(), counts_log, counts_log ? 0 : survivor.keys, survivor.log,
+                      survivor.node.is_primary(), !survivor.is_recovering);
   });
+  // A salvage leaves no log to compare, so only the keys can tell that the longest log is far behind.
+  const auto salvaged = std::ranges::find_if(*survivors, &Survivor::is_salvaged);
+  if (salvaged != survivors->end() && salvaged->keys > survivors->front().keys)
+    std::rotate(survivors->begin(), salvaged, std::next(salvaged));
 }
 
 std::vector<LostMajority> find_lost_majorities(const std::vector<NodeReport>& reports) {

@@ -30,10 +30,12 @@ struct Survivor {
 
   bool has_whole_log() const { return log && log->is_whole; }
   bool has_data() const { return !is_witness && (has_whole_log() || keys != 0); }
+  bool is_salvaged() const { return has_data() && (!log || *log == LogMark()); }
 };
 
 /// Puts the best heir first: the one with the longest log, of those that have all rows of their logs. The
-/// number of keys decides if none has, or if a salvage has left a survivor with rows but no log.
+/// number of keys decides if none has. A salvaged survivor, which has rows but no log, goes before that
+/// heir if it has more keys.
 void sort_by_completeness(std::vector<Survivor>* survivors);
 
 struct LostMajority {

@@ -199,6 +199,20 @@ TEST_F(LostMajorityTest, KeysDecideAfterASalvage) {
   EXPECT_EQ(heir(), "c");
 }
 
+TEST_F(LostMajorityTest, ASalvagedSurvivorDoesNotChangeTheOrderOfTheOthers) {
+  const InfoFields installs = {{"shard_recovering", "1"}, {"shard_log_whole", "0"}};
+  InfoFields salvaged = installs;
+  salvaged.insert({{"shard_log_term", "0"}, {"db0", "keys=2"}});
+  answer(0, 0, salvaged);
+  answer(1, 10, {{"db0", "keys=5"}});
+  InfoFields copies = installs;
+  copies.emplace("db0", "keys=9");
+  answer(2, 20, copies);
+  EXPECT_EQ(heir(), "b") << "c is still copying";
+  answer(2, 20, {{"shard_recovering", "1"}, {"db0", "keys=4"}});
+  EXPECT_EQ(heir(), "c") << "c has the longer log, which has deleted a key";
+}
+
 TEST_F(LostMajorityTest, TheCauseTakesThePlaceOfItsConsequences) {
   answer(1, 10,
          parse_info("problems:3\nproblem0:level=critical,kind=cut-off,node=b:1\n"
