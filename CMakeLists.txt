@@ -18,7 +18,7 @@ option(SYNTROPY_COVERAGE "Count which lines and branches run (needs GCC)" OFF)
 option(SYNTROPY_SHARED_ROCKSDB "Link RocksDB's shared library though there is an archive" OFF)
 set(SYNTROPY_SANITIZE
     ""
-    CACHE STRING "Sanitizer: address, thread or undefined; empty for none")
+    CACHE STRING "Sanitizer: address (with undefined behaviour) or thread; empty for none")
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/tools/cmake)
 include(SyntropyTargets)

@@ -33,7 +33,7 @@ math(EXPR SYNTROPY_TEST_TIMEOUT "120 * ${SYNTROPY_TEST_SLOWDOWN}")
 # Tests spend their time in our libraries; their own code is optimized less and compiled sooner.
 # There GCC's warnings that follow from its optimizer are often wrong.
 add_library(syntropy_test_flags INTERFACE)
-target_compile_options(syntropy_test_flags INTERFACE $<$<CONFIG:Release>:-Og>
+target_compile_options(syntropy_test_flags INTERFACE $<$<NOT:$<CONFIG:Debug>>:-Og>
                                                      $<$<BOOL:${SYNTROPY_COVERAGE}>:-O0>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(

@@ -127,8 +127,8 @@ class ProcessTest(E2ETest):
         self.assertEqual(self.connect(server).call("SET", "still", "works"), ("+", b"OK"))
 
     def test_a_start_without_enough_descriptors_names_the_limit(self):
-        if SANITIZER == "undefined":
-            self.skipTest("this sanitizer needs a descriptor to check the type of an object")
+        if SANITIZER == "address":
+            self.skipTest("UndefinedBehaviorSanitizer needs a descriptor to check the type of an object")
         server = self.new_server()
         for limit in (8, 12, 16):
             with self.subTest(limit=limit):

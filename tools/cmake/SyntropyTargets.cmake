@@ -66,16 +66,24 @@ target_compile_options(syntropy_flags INTERFACE -fPIC -fno-semantic-interpositio
 target_compile_definitions(syntropy_flags INTERFACE _FILE_OFFSET_BITS=64)
 
 if(SYNTROPY_SANITIZE)
-  if(NOT SYNTROPY_SANITIZE MATCHES "^(address|thread|undefined)$")
-    message(FATAL_ERROR "SYNTROPY_SANITIZE is '${SYNTROPY_SANITIZE}': use address, thread or "
-                        "undefined, or leave it empty")
+  if(SYNTROPY_SANITIZE STREQUAL "address")
+    set(sanitizers address,undefined)
+    # With a call for each check in place of its code, GCC needs a third less time.
+    target_compile_options(
+      syntropy_flags
+      INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
+  elseif(SYNTROPY_SANITIZE STREQUAL "thread")
+    set(sanitizers thread)
+  else()
+    message(FATAL_ERROR "SYNTROPY_SANITIZE is '${SYNTROPY_SANITIZE}': use address or thread, or "
+                        "leave it empty. With address, undefined behaviour is found as well")
   endif()
   # Line tables are all that a report needs; full debug information doubles the build time.
   set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1")
   target_compile_options(
-    syntropy_flags INTERFACE -fsanitize=${SYNTROPY_SANITIZE} -fno-omit-frame-pointer
+    syntropy_flags INTERFACE -fsanitize=${sanitizers} -fno-omit-frame-pointer
                              -fno-sanitize-recover=all)
-  target_link_options(syntropy_flags INTERFACE -fsanitize=${SYNTROPY_SANITIZE})
+  target_link_options(syntropy_flags INTERFACE -fsanitize=${sanitizers})
   # What GCC's optimizer warns of in instrumented code is often wrong; the plain build asks it.
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     target_compile_options(

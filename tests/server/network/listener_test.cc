@@ -62,7 +62,7 @@ class ListenerTest : public ::testing::Test {
 
 TEST_F(ListenerTest, WithoutADescriptorLeftClientsAreToldAtOnce) {
 #ifdef SYNTROPY_SANITIZE_UNDEFINED
-  GTEST_SKIP() << "this sanitizer needs a descriptor to check the type of an object";
+  GTEST_SKIP() << "UndefinedBehaviorSanitizer needs a descriptor to check the type of an object";
 #endif
   RespPeer first(path_);
   RespPeer second(path_);
