@@ -31,6 +31,7 @@ void Tick::begin_command(uint64_t now_ms, ReadTier tier) {
   expiry_.begin_command(now_ms);
   if (lock_.is_exclusive()) expiry_.follow_clock_back();
   rows_.begin_command(tier);
+  store_.forget_used_stamp();
   lookups_ = {};
   key_locks_.begin_command();
   long_command_.begin_command();

@@ -191,7 +191,8 @@ class Tick {
   const LongCommand& long_command() const { return long_command_; }
   /// Whether the key is there after the command's writes so far. A tick that spools can't get() them.
   bool will_exist(uint16_t db, std::string_view key);
-  /// A version above all that is in the key's value, and above those that were given before.
+  /// A version above all that is in the key's value, and above those that were given before. The
+  /// command's write of the key is above it in turn, so it may serve as the name of an element.
   Version next_version(uint16_t db, std::string_view key);
 
   // --- lookups, counts and scans -------------------------------------------------------------------

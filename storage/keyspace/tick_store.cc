@@ -162,9 +162,14 @@ HlcStamp TickStore::stamp_above(HlcStamp floor) {
   return shared_.versions.stamp_above(floor, date_ms_);
 }
 
+void TickStore::note_used_stamp(const RowPlace& at, HlcStamp stamp) {
+  if (stamp > shared_.versions.last()) used_ = {stamp, at.row_key};
+}
+
 HlcStamp TickStore::write_floor(const RowPlace& at) const {
-  return std::max({databases_.flush_stamp(at.db), shared_.versions.reign_floor(), purge_floor(at),
-                   databases_.purged_up_to(), shared_.site.floor(),
+  const HlcStamp used = used_.stamp != 0 && at.row_key == used_.row_key ? used_.stamp : 0;
+  return std::max({used, databases_.flush_stamp(at.db), shared_.versions.reign_floor(),
+                   purge_floor(at), databases_.purged_up_to(), shared_.site.floor(),
                    shared_.moves.floor.load(std::memory_order_relaxed)});
 }
 

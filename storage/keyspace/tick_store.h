@@ -98,6 +98,10 @@ class TickStore {
   Version next_version(const RowPlace& replaced);
   /// next_version() for a caller that has decoded the place's row.
   Version next_version(const RowPlace& at, const RowView& replaced);
+  /// The command has put `stamp` into a name or a value of the place's key. Its further versions of that key are
+  /// above it. The clock sees to that, except for stamps that are too far ahead for it to follow.
+  void note_used_stamp(const RowPlace& at, HlcStamp stamp);
+  void forget_used_stamp() { used_.stamp = 0; }
   /// The version of a counter that begins where no live row is.
   Version origin_version(const RowPlace& at) const;
   /// A new value at the place has nothing to do with what is as old as this, though another site
@@ -153,6 +157,10 @@ class TickStore {
   RowSource source_ = RowSource::kClients;
   bool shares_date_ = false;
   uint64_t date_ms_ = 0;  // of the last stamp; 0: the next stamp reads the clock
+  struct {
+    HlcStamp stamp = 0;  // 0: none, or the clock has followed it
+    std::string row_key;
+  } used_;
   // A command asks for one summary several times.
   struct {
     uint64_t epoch = 0;  // TickRows::epoch() at which `summary` holds; 0: it was not read

@@ -288,8 +288,11 @@ void Tick::put_sum(uint16_t db, std::string_view key, std::string_view sum) {
 }
 
 Version Tick::next_version(uint16_t db, std::string_view key) {
-  if (SpoolWriter* const spool = long_command_.spool()) return spool->next_version();
-  return store_to_write().next_version(store_.locate(db, key));
+  const RowPlace& at = store_.locate(db, key);
+  if (SpoolWriter* const spool = long_command_.spool()) return spool->next_version(at);
+  const Version version = store_to_write().next_version(at);
+  store_.note_used_stamp(at, version.stamp);
+  return version;
 }
 
 size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,

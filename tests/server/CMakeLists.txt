@@ -28,6 +28,7 @@ syntropy_test(
     dispatch/series_test.cc
     dispatch/session_test.cc
     dispatch/spool_model_test.cc
+    dispatch/far_ahead_test.cc
     dispatch/spool_test.cc
     dispatch/stream_row_test.cc
     test_node.cc
