@@ -46,7 +46,7 @@ def seconds_until(condition: Callable[[], bool], what: str) -> float:
 
 
 @contextlib.contextmanager
-def members(options: Options, count: int, *kind: object) -> Iterator[list[Server]]:
+def members(syntropyd: str, count: int, *kind: object) -> Iterator[list[Server]]:
     """The first three are the seeds, and are started."""
     first = free_port_pair()
     ports = range(first, first + count * PORTS_APART, PORTS_APART)
@@ -54,8 +54,7 @@ def members(options: Options, count: int, *kind: object) -> Iterator[list[Server
     with contextlib.ExitStack() as stack:
         servers = []
         for port in ports:
-            servers.append(Server(options.syntropyd,
-                                  [*kind, "--seeds", seeds, "--maxmemory", "2gb"]))
+            servers.append(Server(syntropyd, [*kind, "--seeds", seeds, "--maxmemory", "2gb"]))
             servers[-1].port = port
             stack.callback(servers[-1].close)
         for server in servers[:3]:
@@ -101,7 +100,7 @@ def lacks_a_copy(front: Server) -> bool:
 
 def grow_machines(options: Options) -> None:
     pace = ("--cluster-slot-migration-percent", options.percent) if options.percent else ()
-    with members(options, 4, "--machine", "yes", "--machine-lost-after", LOST_AFTER_S,
+    with members(options.syntropyd, 4, "--machine", "yes", "--machine-lost-after", LOST_AFTER_S,
                  *pace) as fronts:
         first, last = fronts[0], fronts[-1]
         seconds_until(lambda: is_even(first, 3), "three machines form")
@@ -190,8 +189,8 @@ def write_cost_us(servers: Sequence[Server], port: int, requests: int, *flags: s
 
 
 def measure_writes(options: Options) -> None:
-    with members(options, 3, "--machine", "yes") as fronts, \
-            members(options, 3, "--replica-set", "bench") as of_set:
+    with members(options.syntropyd, 3, "--machine", "yes") as fronts, \
+            members(options.syntropyd, 3, "--replica-set", "bench") as of_set:
         seconds_until(lambda: is_even(fronts[0], 3), "three machines form")
         of_set[0].ask("SET", "formed", 1)
         (primary,) = (one for one in of_set if "shard_members" in one.info("all")

@@ -1,6 +1,7 @@
 """The load generator on a real server, the turns of tools/bench, and its rows at a tiny scale.
 
-Judges no speed. Needs no peer and no root. SYNTROPY_E2E_TOOLS names the folder of the programs.
+Judges no speed. Needs no peer but redis-server, and no root.
+SYNTROPY_E2E_TOOLS names the folder of the programs.
 """
 
 import contextlib
@@ -65,6 +66,10 @@ class LoadGenerator(unittest.TestCase):
         self.assertEqual(self.server.ask("STRLEN", "long"), 6 << 20)
         start = self.server.ask("GETRANGE", "long", 0, 9999)
         self.assertAlmostEqual(len(zlib.compress(start)) / len(start), 0.5, delta=0.1)
+
+    def test_the_commands_of_a_template_are_sent_together(self):
+        sample = self.send(Load(("MULTI ; INCR together ; EXEC",), requests=3, pipeline=1))
+        self.assertEqual((sample["requests"], self.server.ask("GET", "together")), (3, b"1"))
 
     def test_skewed_keys_have_a_favorite(self):
         self.send(Load(("ZINCRBY drawn 1 {k}",), keys=1000, order="skewed", requests=1000))
@@ -181,6 +186,21 @@ class Rows(unittest.TestCase):
         text = self.peers.result()["text"]
         self.assertRegex(text, "redis-8.8 is not in .*(redis-server instead|left out)")
         self.assertRegex(text, "kvrocks-2.14 is not in .*left out")
+
+
+class Wide(unittest.TestCase):
+    def test_the_worst_gap_comes_first(self):
+        done = subprocess.run([sys.executable, "-B", os.path.join(TOOLS, "bench_wide"),
+                               "--parts", "moves,feed", "--keys", "500", "--repeats", "1",
+                               "--binaries", BINARIES, "--peers", "redis",
+                               "--redis-server", "redis-server"],
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        rows = [line.split(" | ") for line in done.stdout.splitlines() if " | redis | " in line]
+        self.assertEqual({row[0] for row in rows},
+                         {"| import", "| restore", "| follow", "| compare", "| feed tail"})
+        ratios = [float(row[2].split()[0]) for row in rows]
+        self.assertEqual(ratios, sorted(ratios))
 
 
 if __name__ == "__main__":

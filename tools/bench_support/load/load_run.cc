@@ -154,8 +154,8 @@ class LoadRun {
     client.acks.clear();
     client.sent = 0;
     const size_t fresh = std::min<uint64_t>(options_.pipeline - client.ack_count, allowance());
-    for (size_t i = 0; i < fresh; ++i) maker_.append_next(&client.output);
-    client.awaited = std::exchange(client.ack_count, 0) + fresh;
+    client.awaited = std::exchange(client.ack_count, 0);
+    for (size_t i = 0; i < fresh; ++i) client.awaited += maker_.append_next(&client.output);
     issued_ += client.awaited;
     client.sent_at_us = elapsed_us();
     return flush(client);

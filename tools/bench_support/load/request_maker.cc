@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <iterator>
+#include <ranges>
 #include <sstream>
 
 #include "server/protocol/resp/reply.h"
@@ -35,31 +36,35 @@ Result<RequestMaker> RequestMaker::create(const std::vector<std::string>& templa
   if (templates.empty()) return Status::invalid_argument("there is no command");
   RequestMaker maker(shape);
   for (const std::string& text : templates) {
-    if (Status added = maker.add_template(text); !added.ok()) return added;
+    Template& made = maker.templates_.emplace_back();
+    for (const auto command : std::views::split(text, std::string_view(" ; "))) {
+      if (Status added = maker.add_command(std::string_view(command), &made.pieces); !added.ok())
+        return added;
+      ++made.requests;
+    }
+    if (made.requests == 0) return Status::invalid_argument("a command has no name");
   }
   return maker;
 }
 
-Status RequestMaker::add_template(const std::string& text) {
-  std::istringstream stream(text);
+Status RequestMaker::add_command(std::string_view text, Pieces* pieces) {
+  std::istringstream stream((std::string(text)));
   std::vector<std::string> words(std::istream_iterator<std::string>(stream), {});
   const auto bracket = std::find(words.begin(), words.end(), "[");
   const std::vector<std::string> repeated(bracket + (bracket == words.end() ? 0 : 1), words.end());
   words.erase(bracket, words.end());
   if (words.empty()) return Status::invalid_argument("a command has no name");
 
-  Pieces pieces(1);
-  ReplyWriter(&pieces.back().text, 2).array(words.size() + repeated.size() * shape_.batch);
+  ReplyWriter(&pieces->back().text, 2).array(words.size() + repeated.size() * shape_.batch);
   for (const std::string& word : words) {
-    if (Status added = add_word(word, Placeholder::kKey, 0, &pieces); !added.ok()) return added;
+    if (Status added = add_word(word, Placeholder::kKey, 0, pieces); !added.ok()) return added;
   }
   for (size_t repetition = 0; repetition < shape_.batch; ++repetition) {
     for (const std::string& word : repeated) {
-      Status added = add_word(word, Placeholder::kBatchKey, repetition, &pieces);
+      Status added = add_word(word, Placeholder::kBatchKey, repetition, pieces);
       if (!added.ok()) return added;
     }
   }
-  commands_.push_back(std::move(pieces));
   return {};
 }
 
@@ -143,8 +148,9 @@ uint64_t RequestMaker::element(size_t repetition) {
   return (made_ / shape_.keys * shape_.batch + repetition) % shape_.elements;
 }
 
-void RequestMaker::append_next(std::string* out) {
-  for (const Piece& piece : commands_[commands_.size() == 1 ? 0 : random() % commands_.size()]) {
+size_t RequestMaker::append_next(std::string* out) {
+  const Template& chosen = templates_[templates_.size() == 1 ? 0 : random() % templates_.size()];
+  for (const Piece& piece : chosen.pieces) {
     out->append(piece.text);
     switch (piece.placeholder) {
       case Placeholder::kNone:
@@ -170,6 +176,7 @@ void RequestMaker::append_next(std::string* out) {
     }
   }
   ++made_;
+  return chosen.requests;
 }
 
 }  // namespace syntropy

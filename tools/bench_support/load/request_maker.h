@@ -5,6 +5,7 @@
 //   {f}  an element's number, in 12 digits     {v}  a value that compresses to about half
 //   {i}  an element's number without leading zeros; it must be a whole word
 // The words from a "[" to the end are repeated `batch` times: "HSET h:{k} [ f:{f} {v}".
+// A " ; " separates commands that are sent together: "MULTI ; INCR c:{k} ; EXEC".
 //
 // The same templates and shape always give the same requests.
 //
@@ -42,8 +43,8 @@ class RequestMaker {
   static Result<RequestMaker> create(const std::vector<std::string>& templates,
                                      const RequestShape& shape);
 
-  /// Appends the next request. Each template has the same chance.
-  void append_next(std::string* out);
+  /// Appends the requests of one template, and returns their number. Each template has the same chance.
+  size_t append_next(std::string* out);
 
  private:
   enum class Placeholder : uint8_t { kNone, kKey, kBatchKey, kElement, kIndex, kNumber, kValue };
@@ -54,9 +55,13 @@ class RequestMaker {
     size_t repetition = 0;  // of the words after "[", from 0
   };
   using Pieces = std::vector<Piece>;
+  struct Template {
+    Pieces pieces = Pieces(1);
+    size_t requests = 0;
+  };
 
   explicit RequestMaker(const RequestShape& shape) : shape_(shape), random_state_(shape.seed) {}
-  Status add_template(const std::string& text);
+  Status add_command(std::string_view text, Pieces* pieces);
   Status add_word(std::string_view word, Placeholder key, size_t repetition, Pieces* pieces);
   void make_value_pool();
 
@@ -66,8 +71,8 @@ class RequestMaker {
 
   RequestShape shape_;
   uint64_t random_state_;
-  uint64_t made_ = 0;  // requests
-  std::vector<Pieces> commands_;
+  uint64_t made_ = 0;  // how often a template was used
+  std::vector<Template> templates_;
   std::string value_pool_;  // values are cut from it; empty if no template has {v}
 };
 

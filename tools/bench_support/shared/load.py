@@ -69,10 +69,14 @@ def parse(output: str) -> Sample:
 
 
 def run(server: Server, requests: int, pipeline: int, *arguments: object) -> Sample:
+    return run_at(server.port, requests, pipeline, *arguments)
+
+
+def run_at(port: int, requests: int, pipeline: int, *arguments: object) -> Sample:
     """Runs the command_line() to its end."""
-    done = subprocess.run(command_line(server.port, requests, pipeline, *arguments),
+    done = subprocess.run(command_line(port, requests, pipeline, *arguments),
                           capture_output=True, text=True, check=False)
     if done.returncode != 0:
-        raise BenchError(f"redis-benchmark against {server.name}: "
+        raise BenchError(f"redis-benchmark at port {port}: "
                          f"{done.stdout[-500:]}{done.stderr[-500:]}")
     return parse(done.stdout)

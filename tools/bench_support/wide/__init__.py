@@ -1,0 +1,1 @@
+"""tools/bench_wide: each interface beside its best peer."""
