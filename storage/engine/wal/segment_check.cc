@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/base/prefetch.h"
 #include "storage/base/random.h"
 #include "storage/engine/commit_log.h"
 #include "storage/engine/wal/patch_chain.h"
@@ -49,8 +50,19 @@ std::string_view describe(ChangeRefusal refusal) {
 }
 
 ChangeRefusal SegmentCheck::add(std::span<const LoggedChange> changes) {
-  for (const LoggedChange& change : changes) {
-    if (const ChangeRefusal refusal = add(change); refusal != ChangeRefusal::kNone) return refusal;
+  // Each change goes to a random place of a table that is larger than the processor's caches.
+  constexpr size_t kAhead = 8;
+  const auto prefetch = [this](const LoggedChange& change) {
+    if (!change.is_first()) {
+      if (change.number < keys_.size()) prefetch_line(&keys_[change.number]);
+    } else if (!names_.empty()) {
+      prefetch_line(&names_[hash_of_name(change.key) & (names_.size() - 1)]);
+    }
+  };
+  for (size_t i = 0; i < changes.size(); ++i) {
+    if (i + kAhead < changes.size()) prefetch(changes[i + kAhead]);
+    if (const ChangeRefusal refusal = add(changes[i]); refusal != ChangeRefusal::kNone)
+      return refusal;
   }
   return ChangeRefusal::kNone;
 }
