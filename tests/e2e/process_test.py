@@ -128,7 +128,7 @@ class ProcessTest(E2ETest):
 
     def test_a_start_without_enough_descriptors_names_the_limit(self):
         if SANITIZER == "address":
-            self.skipTest("UndefinedBehaviorSanitizer needs a descriptor to check the type of an object")
+            self.skipTest("UndefinedBehaviorSanitizer needs a descriptor to check a type")
         server = self.new_server()
         for limit in (8, 12, 16):
             with self.subTest(limit=limit):
