@@ -68,10 +68,6 @@ target_compile_definitions(syntropy_flags INTERFACE _FILE_OFFSET_BITS=64)
 if(SYNTROPY_SANITIZE)
   if(SYNTROPY_SANITIZE STREQUAL "address")
     set(sanitizers address,undefined)
-    # With a call for each check in place of its code, GCC needs a third less time.
-    target_compile_options(
-      syntropy_flags
-      INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
   elseif(SYNTROPY_SANITIZE STREQUAL "thread")
     set(sanitizers thread)
   else()
