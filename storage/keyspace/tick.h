@@ -193,6 +193,7 @@ class Tick {
   bool will_exist(uint16_t db, std::string_view key);
   /// A version above all that is in the key's value, and above those that were given before. The
   /// command's write of the key is above it in turn, so it may serve as the name of an element.
+  /// A tick that spools doesn't look at the value, so it must add no such element to an existing one.
   Version next_version(uint16_t db, std::string_view key);
 
   // --- lookups, counts and scans -------------------------------------------------------------------

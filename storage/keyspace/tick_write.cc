@@ -288,8 +288,8 @@ void Tick::put_sum(uint16_t db, std::string_view key, std::string_view sum) {
 }
 
 Version Tick::next_version(uint16_t db, std::string_view key) {
+  if (SpoolWriter* const spool = long_command_.spool()) return spool->next_version();
   const RowPlace& at = store_.locate(db, key);
-  if (SpoolWriter* const spool = long_command_.spool()) return spool->next_version(at);
   const Version version = store_to_write().next_version(at);
   store_.note_used_stamp(at, version.stamp);
   return version;

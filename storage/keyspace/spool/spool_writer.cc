@@ -5,7 +5,6 @@
 #include <memory>
 #include <mutex>
 
-#include "storage/base/last_stamp.h"
 #include "storage/base/request_budget.h"
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/spool/spool_applier.h"
@@ -117,14 +116,10 @@ std::optional<bool> SpoolWriter::will_exist(uint16_t db, std::string_view key) c
   return target_->elements != 0 && !target_->is_past(reader_->now_ms());
 }
 
-Version SpoolWriter::next_version(const RowPlace& at) {
-  // A head is written with every change of its value. Above kLastStamp, the commit fails.
-  if (const Result<RowView> head = decode_row(at.row ? at.row->value() : ""); head.ok())
-    used_stamp_ = std::max(used_stamp_, head->version.stamp);
+Version SpoolWriter::next_version() {
   SharedState& shared = keyspace_.shared();
   const std::lock_guard lock(shared.lock);
-  used_stamp_ = shared.versions.stamp_above(std::min(used_stamp_, kLastStamp - 1));
-  return {used_stamp_, shared.versions.writer()};
+  return {shared.versions.stamp_above(0), shared.versions.writer()};
 }
 
 uint32_t SpoolWriter::write_run(std::string_view bytes) {
@@ -185,8 +180,6 @@ void SpoolWriter::commit_target(Tick& tick, const Target& target) {
     tick.erase(target.db, target.key);
     return;
   }
-  TickStore& store = tick.store_to_write();
-  store.note_used_stamp(store.locate(target.db, target.key), used_stamp_);
   std::vector<ElementChange> changes;
   for (const std::string& chunk : held_) (void)decode_spool_chunk(chunk, &changes);
   if (chunks_ != 0) return commit_header(tick, target, changes);

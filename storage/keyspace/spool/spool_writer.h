@@ -84,8 +84,8 @@ class SpoolWriter {
   void set_unfit() { is_unfit_ = true; }
   /// nullopt: the command doesn't change that.
   std::optional<bool> will_exist(uint16_t db, std::string_view key) const;
-  /// Tick::next_version() of the key at that place of the reader. Takes the keyspace's lock.
-  Version next_version(const RowPlace& at);
+  /// Above all that were given before. Takes the keyspace's lock.
+  Version next_version();
 
   // --- for ElementSorter -----------------------------------------------------------------------------
 
@@ -124,7 +124,6 @@ class SpoolWriter {
   SpoolId id_ = 0;  // 0: not begun
   Status status_;
   bool is_unfit_ = false;
-  HlcStamp used_stamp_ = 0;  // the last of next_version()
 
   std::vector<Read> reads_;
   std::vector<std::pair<uint16_t, std::string>> erased_;

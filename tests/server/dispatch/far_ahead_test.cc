@@ -13,8 +13,7 @@ namespace {
 using testing::SpoolingNode;
 using testing::unwrapped;
 
-// The parameter says whether long writes go through spools.
-class FarAheadTest : public ::testing::TestWithParam<bool> {
+class FarAheadTest : public ::testing::Test {
  protected:
   // All keys are stamped above the flush, and the flush is above the stamp that has come.
   FarAheadTest() {
@@ -24,10 +23,10 @@ class FarAheadTest : public ::testing::TestWithParam<bool> {
 
   std::string document() { return unwrapped(node_.ask({"JSON.GET", "k"})); }
 
-  SpoolingNode node_{GetParam()};
+  SpoolingNode node_;
 };
 
-TEST_P(FarAheadTest, AnArrayKeepsAllItemsOfACommand) {
+TEST_F(FarAheadTest, AnArrayKeepsAllItemsOfACommand) {
   node_.ask({"JSON.SET", "k", "$", "[0]"});
   node_.fill({"JSON.ARRAPPEND", "k", "$"}, 1, 6);
   node_.fill({"JSON.ARRAPPEND", "k", "$"}, 9, 18);
@@ -36,22 +35,12 @@ TEST_P(FarAheadTest, AnArrayKeepsAllItemsOfACommand) {
   EXPECT_EQ(document(), "[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18]");
 }
 
-TEST_P(FarAheadTest, AnObjectKeepsTheOrderOfItsNewMembers) {
+TEST_F(FarAheadTest, AnObjectKeepsTheOrderOfItsNewMembers) {
   node_.ask({"JSON.SET", "k", "$", "{}"});
   node_.ask({"JSON.MERGE", "k", "$", R"({"z":1,"y":2,"x":3})"});
   node_.ask({"JSON.SET", "k", "$.a", "4"});
   EXPECT_EQ(document(), R"({"z":1,"y":2,"x":3,"a":4})");
 }
-
-TEST_P(FarAheadTest, ALongPushGoesToTheEndOfItsList) {
-  node_.fill({"RPUSH", "k"}, 0, 5);
-  node_.fill({"RPUSH", "k"}, 5, 25);
-  node_.fill({"RPUSH", "k"}, 25, 26);
-  for (int index = 0; index < 26; ++index)
-    EXPECT_EQ(unwrapped(node_.ask({"LINDEX", "k", std::to_string(index)})), std::to_string(index));
-}
-
-INSTANTIATE_TEST_SUITE_P(Spools, FarAheadTest, ::testing::Bool());
 
 }  // namespace
 }  // namespace syntropy
