@@ -103,7 +103,7 @@ struct Plan {
 /// Calls a second; 0 after a failure.
 double measure(const Plan& plan) {
   std::mt19937_64 random(plan.keys);
-  // Values are cut from a text that compresses to about half, so that they differ.
+  // Values are cut from a random text, so that they differ.
   constexpr size_t kValueStarts = size_t{1} << 20;
   std::string text(kValueStarts + plan.value_bytes, ' ');
   for (char& byte : text) byte = static_cast<char>('a' + (random() % 16));

@@ -4,8 +4,8 @@ Fills a standalone node, a set and a Valkey with two replicas, and prints by how
 grown their processes. Then the set and Valkey take turns: a replica is killed, and starts again
 with an empty folder. The figure is the time from that start until it has all keys, and follows.
 
-  tools/bench_members                    5 million keys: about 4 minutes
-  tools/bench_members --keys 500000      half a minute
+  tools/bench_members                    5 million keys
+  tools/bench_members --keys 500000
 
 Valkey is found in $SYNTROPY_PEERS, or in build-peers, where tools/test --peers installs it.
 """
@@ -22,7 +22,7 @@ from bench_support.shared.program import BenchError, Flags, Options, data_folder
 from bench_support.shared.repeats import in_turn
 from bench_support.shared.servers import REST_TIMEOUT_S
 from bench_support.throughput import contenders
-from bench_support.throughput.contenders import BUILDS, OURS, VALKEY
+from bench_support.throughput.contenders import OURS, VALKEY
 from bench_support.throughput.teams import FORMS, Team
 from harness.server import wait_until
 
@@ -46,7 +46,7 @@ def copy_s(team: Team, keys: int) -> float:
     os.mkdir(replica.directory)
     begin = time.monotonic()
     replica.start()
-    if team.name not in BUILDS:  # a member finds its set by its seeds
+    if team.name != OURS:  # a member finds its set by its seeds
         replica.ask("REPLICAOF", HOST, team.primary.port)
 
     def has_copied() -> bool:
@@ -92,8 +92,6 @@ def main() -> None:
     flags.add("--value-bytes", 100, "size of a value")
     flags.add("--repeats", 3, "copies by each server")
     flags.add_folders("syntropyd and syntropy_bench_load")
-    flags.add_argument("--previous", metavar="DIR",
-                       help="folder of an earlier build's syntropyd, to measure in the same run")
     flags.add_server_option()
-    flags.set_defaults(peer_option=[])
+    flags.set_defaults(previous=None, peer_option=[])
     execute(run, flags.parse_args())

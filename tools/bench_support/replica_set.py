@@ -7,8 +7,6 @@ and while redis-benchmark writes through that member as fast as it can.
 
 Prints medians of the rounds (least - greatest).
 
-  tools/bench_replica_set                  about 3 minutes
-
 Needs redis-benchmark.
 """
 

@@ -20,23 +20,18 @@ class Gap(NamedTuple):
         return [ours / theirs for ours, theirs in zip(self.ours, self.theirs)]
 
 
-def gap_to_best(interface: str, work: str, rates: Mapping[str, list[float]]) -> Gap:
-    """`rates` is by server, and has ours and at least one peer."""
+def gap_in_turns(interface: str, work: str, repeats: int,
+                 turns: Mapping[str, Callable[[], float]]) -> Gap:
+    """Each of `turns` does the work once, and returns its rate. It has ours, and a peer's."""
+    rates: dict[str, list[float]] = {name: [] for name in turns}
+    for repeat in range(repeats):
+        for name in in_turn(list(turns), repeat):
+            rates[name].append(turns[name]())
     best = max((name for name in rates if name != OURS),
                key=lambda name: statistics.median(rates[name]))
     gap = Gap(interface, work, rates[OURS], best, rates[best])
     report.progress(f"{interface}, {work}: {statistics.median(gap.ratios()):.2f} of {best}")
     return gap
-
-
-def gap_in_turns(interface: str, work: str, repeats: int,
-                 turns: Mapping[str, Callable[[], float]]) -> Gap:
-    """Each of `turns` does the work once, and returns its rate."""
-    rates: dict[str, list[float]] = {name: [] for name in turns}
-    for repeat in range(repeats):
-        for name in in_turn(list(turns), repeat):
-            rates[name].append(turns[name]())
-    return gap_to_best(interface, work, rates)
 
 
 def print_ranked(gaps: Iterable[Gap]) -> None:

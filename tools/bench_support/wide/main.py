@@ -3,7 +3,7 @@
 It has few rows for each interface, with small and large inputs. tools/bench goes deeper into the
 types and sizes at a set's primary, and into stores that are larger than memory.
 
-  tools/bench_wide                        all parts: about 20 minutes
+  tools/bench_wide                        all parts
   tools/bench_wide --parts set,moves
 
 Needs redis-benchmark and Valkey, which tools/test --peers installs. The parts native and python

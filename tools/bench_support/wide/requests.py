@@ -5,6 +5,7 @@ three."""
 import contextlib
 import functools
 import hashlib
+import itertools
 import tempfile
 from typing import Callable, Iterator, NamedTuple
 
@@ -43,7 +44,7 @@ COMMON = {
     "SET 50 KB": LONG._replace(commands=(LONG.fill,)),
     "ZINCRBY in 25,000": BOARDS._replace(commands=("ZINCRBY z:{k} {i} m:{f}",)),
 }
-# What tools/bench has no row for. The way of a request doesn't change its cost.
+# What tools/bench has no row for. Only a node and a set's primary get these.
 RARE = {
     "ZREVRANK in 25,000": BOARDS._replace(commands=("ZREVRANK z:{k} m:{f}",)),
     "APPEND 20 B": Work("SET c:{k} {v}", ("APPEND c:{k} {v}",), 10_000, value_bytes=20),
@@ -79,6 +80,7 @@ class Entries(NamedTuple):
 
     def measure(self, bench: Bench, interface: str, works: dict[str, Work],
                 wrap: Callable[[str], str] = str) -> Iterator[Gap]:
+        seeds = itertools.count()  # with one seed, each turn would find its keys in the caches
         for title, work in works.items():
             requests = Load(tuple(map(wrap, work.commands)), bench.scaled(work.keys), work.elements,
                             work.value_bytes)
@@ -86,7 +88,7 @@ class Entries(NamedTuple):
             def rate_at(door: Server, requests: Load = requests) -> float:
                 for server in self.servers:
                     server.rest()
-                return float(bench.generator.run(door, bench.turn_of(requests, 0))["rps"])
+                return float(bench.generator.run(door, bench.turn_of(requests, next(seeds)))["rps"])
 
             yield gap_in_turns(interface, title, bench.options.repeats,
                                {name: functools.partial(rate_at, door)
