@@ -8,7 +8,7 @@ import signal
 import subprocess
 
 from harness.case import E2ETest, main
-from harness.server import SANITIZER, free_port, wait_until
+from harness.server import free_port, wait_until
 
 DEBIAN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "server", "config",
                       "redis-7.0.conf")
@@ -127,8 +127,6 @@ class ProcessTest(E2ETest):
         self.assertEqual(self.connect(server).call("SET", "still", "works"), ("+", b"OK"))
 
     def test_a_start_without_enough_descriptors_names_the_limit(self):
-        if SANITIZER == "address":
-            self.skipTest("UndefinedBehaviorSanitizer needs a descriptor to check a type")
         server = self.new_server()
         for limit in (8, 12, 16):
             with self.subTest(limit=limit):

@@ -62,8 +62,3 @@ syntropy_test(
 
 # They fork, so no thread of another test may run.
 syntropy_test(fork_tests SOURCES node/embedded_fork_test.cc LINK syntropy_node)
-
-# GCC has no macro that tells.
-if(SYNTROPY_SANITIZE STREQUAL "address")
-  target_compile_definitions(server_tests PRIVATE SYNTROPY_SANITIZE_UNDEFINED)
-endif()

@@ -89,6 +89,10 @@ if(SYNTROPY_SANITIZE)
   if(SYNTROPY_SANITIZE STREQUAL "thread")
     # Asio orders its queues with fences, which GCC's sanitizer doesn't follow and warns of.
     target_compile_options(syntropy_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-tsan>)
+  else()
+    # The check of an object's dynamic type opens a pipe, so it fails in a process that has no free
+    # descriptor, and tests make such processes.
+    target_compile_options(syntropy_flags INTERFACE -fno-sanitize=vptr)
   endif()
 endif()
 

@@ -61,9 +61,6 @@ class ListenerTest : public ::testing::Test {
 };
 
 TEST_F(ListenerTest, WithoutADescriptorLeftClientsAreToldAtOnce) {
-#ifdef SYNTROPY_SANITIZE_UNDEFINED
-  GTEST_SKIP() << "UndefinedBehaviorSanitizer needs a descriptor to check the type of an object";
-#endif
   RespPeer first(path_);
   RespPeer second(path_);
   {
