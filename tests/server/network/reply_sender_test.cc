@@ -3,10 +3,10 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <chrono>
 #include <future>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -21,10 +21,17 @@ namespace {
 
 using Arrived = RespPeer::Arrived;
 
-// A node under "appendfsync always" whose first sync ends when the test says so.
+// A node under "appendfsync always" whose sync for the first write ends when the test says so.
 class HeldReplies : public ::testing::Test {
  protected:
-  HeldReplies() { pool_.start(); }
+  HeldReplies() {
+    // After a slow sync, an I/O thread leaves the next one to the thread of `durability_`.
+    node_.clock.set_step_ms(1);
+    EXPECT_TRUE(durability_->sync_here(0).has_value());
+    node_.clock.set_step_ms(0);
+    holds_next_sync_ = true;
+    pool_.start();
+  }
 
   // As a node is taken down: those who sync tell the threads, which have to be there.
   ~HeldReplies() override {
@@ -36,20 +43,12 @@ class HeldReplies : public ::testing::Test {
 
   PoolPeer connect() { return testing::connect(pool_); }
 
-  // A client whose write is being synced when this returns: all replies are held from then on. So many other
-  // commands come with it that the I/O thread leaves the sync to its own thread.
-  static constexpr int kOthers = 100;
+  // A client whose write is being synced when this returns: all replies are held from then on.
   PoolPeer connect_writer() {
     PoolPeer made = connect();
-    std::string commands;
-    for (int i = 0; i < kOthers; ++i) commands += "PING\r\n";
-    EXPECT_TRUE(made.peer->send(commands + "SET held 1"));
+    EXPECT_TRUE(made.peer->send("SET held 1"));
     begun_.get_future().wait();
     return made;
-  }
-  // The writer gets the replies to those others.
-  static void read_others(const PoolPeer& writer) {
-    for (int i = 0; i < kOthers; ++i) ASSERT_EQ(writer.peer->read_line(), "+PONG\r\n");
   }
   // The client's reply is held when this returns.
   void ask_for_monitor(PoolPeer& client) {
@@ -81,13 +80,12 @@ class HeldReplies : public ::testing::Test {
 
  private:
   void on_synced() {
-    std::call_once(first_, [this] {
-      begun_.set_value();
-      end_.get_future().wait();
-    });
+    if (!holds_next_sync_.exchange(false)) return;
+    begun_.set_value();
+    end_.get_future().wait();
   }
 
-  std::once_flag first_;
+  std::atomic<bool> holds_next_sync_{false};
   std::promise<void> begun_;
   std::promise<void> end_;
   bool let_go_ = false;
@@ -127,7 +125,6 @@ TEST_F(HeldReplies, WhatIsPushedFollowsTheErrorOfAFailedSync) {
   EXPECT_EQ(writer.peer->arrived(), Arrived::kNothing);
 
   end_sync();
-  read_others(writer);
   EXPECT_TRUE(writer.peer->read_line().starts_with("-MISCONF "));
   ASSERT_TRUE(writer.peer->send("PING"));
   ASSERT_EQ(writer.peer->read_line(), "+pushed\r\n");
@@ -149,7 +146,6 @@ TEST_F(HeldReplies, TooManyMonitorLinesCloseTheClient) {
 
   // Nobody is there for its reply; the writer gets what it waits for.
   end_sync();
-  read_others(writer);
   EXPECT_EQ(writer.peer->read_line(), kOk);
   EXPECT_EQ(writer.peer->call("PING"), "+PONG\r\n");
 }
