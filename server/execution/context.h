@@ -177,7 +177,7 @@ struct ServerContext {
   /// Null when the node keeps no trees ('merkle-trees no').
   RowTrees* trees = nullptr;
   /// Null in tests that run no server.
-  const StoreMender* mender = nullptr;
+  StoreMender* mender = nullptr;
   /// Never null.
   std::shared_ptr<KeyWatch> watch = make_key_watch(keyspace, pubsub, clients);
   /// Never null.

@@ -45,10 +45,12 @@ StoreMender::StoreMender(Engine& engine, RowTrees* trees, Peers peers)
 }
 
 void StoreMender::tend(uint64_t now_ms, uint64_t cold_interval_ms) {
-  bool more = false;
+  const bool was_mended_by_hand =
+      std::exchange(is_mended_by_hand_, mends_by_hand_.exchange(0) != 0);
+  bool has_news = was_mended_by_hand && !is_mended_by_hand_;
   for (const DamagedFile& file : engine_.damaged_files()) {
     if (!known_.insert(file.path).second) continue;
-    more = true;
+    has_news = true;
     logger().error(
         "{} is damaged; other data is still served: {}. See 'A file is damaged' in "
         "docs/recovering.md",
@@ -58,8 +60,8 @@ void StoreMender::tend(uint64_t now_ms, uint64_t cold_interval_ms) {
   {
     const std::lock_guard lock(mutex_);
     const uint64_t positions = cold_pace_.begin(now_ms, cold_interval_ms);
-    if (stopping_ || (!more && positions == 0)) return;
-    found_more_ = found_more_ || more;
+    if (stopping_ || (!has_news && positions == 0)) return;
+    has_news_ = has_news_ || has_news;
     if (positions != 0) cold_positions_ = positions;
   }
   wake_.notify_all();
@@ -85,7 +87,7 @@ StoreMenderStats StoreMender::stats() const {
 void StoreMender::run() {
   Steady::duration pause = kShortestPause;
   std::optional<Steady::time_point> attempt_at;  // nullopt: nothing has been wrong so far
-  const auto is_called = [this] { return stopping_ || found_more_ || cold_positions_ != 0; };
+  const auto is_called = [this] { return stopping_ || has_news_ || cold_positions_ != 0; };
   while (true) {
     std::unique_lock lock(mutex_);
     if (attempt_at) {
@@ -95,13 +97,13 @@ void StoreMender::run() {
     }
     if (stopping_) return;
     const uint64_t cold_positions = std::exchange(cold_positions_, 0);
-    const bool has_new_file = std::exchange(found_more_, false);
+    const bool has_news = std::exchange(has_news_, false);
     lock.unlock();
 
     const size_t wrong_slots = wrong_slots_.size();
     if (cold_positions != 0) run_cold_step(cold_positions);
     const Steady::time_point begun = Steady::now();
-    if (has_new_file || wrong_slots_.size() > wrong_slots) {
+    if (has_news || wrong_slots_.size() > wrong_slots) {
       pause = kShortestPause;
     } else if (!attempt_at || begun < *attempt_at) {
       continue;

@@ -14,11 +14,11 @@
 // The node then asks for a snapshot of another member (Peers::replace_store).
 //
 // Bounded: one leaf's rows, or one slot's index, at a time.
-// Attempts that don't help are made less and less often.
+// Attempts that don't help are made less and less often, until more is damaged or rows come back by hand.
 //
 // Threads: one of its own, from the first damage or the first step of the cold check on.
 //
-// Thread safety: tend() and stop() by one thread; stats() by any.
+// Thread safety: tend() and stop() by one thread; note_mended_by_hand() and stats() by any.
 #pragma once
 
 #include <atomic>
@@ -72,6 +72,9 @@ class StoreMender {
   /// About once a second: takes note of new damage, lets the cold check take a step if one is due, and
   /// returns at once. The arguments are those of ColdPace::begin().
   void tend(uint64_t now_ms, uint64_t cold_interval_ms);
+  /// An operator has put rows back, so another attempt may succeed. The first tend() that follows no such
+  /// call begins it, because an attempt reads much, and the operator's tool mends one leaf at a time.
+  void note_mended_by_hand() { ++mends_by_hand_; }
   void stop();
 
   // The thread calls these two. Tests call them in its place.
@@ -115,6 +118,8 @@ class StoreMender {
   bool has_silent_peer_ = false;  // in the attempt under way: a peer has failed to send its records
   uint64_t hopeless_attempts_ = 0;  // in a row: they have failed although all peers have answered
 
+  std::atomic<uint64_t> mends_by_hand_{0};  // since the last tend()
+  bool is_mended_by_hand_ = false;          // of tend(): its last call has found such mends
   std::atomic<uint64_t> wrong_slot_count_{0};
   std::atomic<uint64_t> mended_records_{0};
   std::atomic<uint64_t> failed_attempts_{0};  // in a row
@@ -122,7 +127,8 @@ class StoreMender {
   std::atomic<bool> stopping_{false};  // written with the lock
   std::mutex mutex_;                   // guards all down to the thread
   std::condition_variable wake_;
-  bool found_more_ = false;  // since the last attempt began
+  bool has_news_ =
+      false;  // since the last attempt began: more damage, or rows that came back by hand
   ColdPace cold_pace_;
   uint64_t cold_positions_ = 0;  // of the step that is due; 0: none is
   std::thread thread_;

@@ -207,11 +207,18 @@ void reconcile_index_command(Call& call) {
   call.reply.bulk(encode_reply(FetchReply{.values = true, .rows = *std::move(records), .marks = {}}));
 }
 
+// Makes the rows durable that an operator has put back. They may be the last that a damaged file lacked.
+Status finish_mend(const ServerContext& server) {
+  const Status flushed = server.keyspace.engine().flush();
+  if (server.mender != nullptr) server.mender->note_mended_by_hand();
+  return flushed;
+}
+
 void reconcile_mend_command(Call& call) {
   RowTrees* const trees = trees_of(call);
   if (trees == nullptr) return;
   Status mended = TreeVerifier(*trees).mend(std::string(call.args[2]), call.args[3]);
-  if (mended.ok()) mended = call.server.keyspace.engine().flush();
+  if (mended.ok()) mended = finish_mend(call.server);
   if (!mended.ok()) return reply_status(call, mended);
   call.reply.ok();
 }
@@ -233,7 +240,7 @@ void reconcile_mend_leaf_command(Call& call) {
   const Result<MendedLeaf> mended = TreeVerifier(*trees).mend_leaf(
       {static_cast<unsigned>(*level), static_cast<uint64_t>(*index)}, rows);
   const Status durable =
-      mended.ok() && mended->rows != 0 ? call.server.keyspace.engine().flush() : mended.status();
+      mended.ok() && mended->rows != 0 ? finish_mend(call.server) : mended.status();
   if (!durable.ok()) return reply_status(call, durable);
   call.reply.integer(static_cast<int64_t>(mended->rows));
 }

@@ -6,12 +6,14 @@
 #include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <map>
 #include <memory>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "merkle/tree.h"
@@ -214,6 +216,28 @@ TEST_F(MendedStore, KeepsTheFileUntilSomebodyHasItsRows) {
   theirs_ = theirs;
   EXPECT_GT(mender_->mend(), 0u);
   expect_whole();
+}
+
+TEST_F(MendedStore, TriesAgainWithoutAPauseWhenRowsCameBackByHand) {
+  close();
+  damage_tables(1000);
+  open();
+  meet_damage();
+  peers_.clear();
+  {
+    // The first attempt takes two seconds, so a pause of forty would follow.
+    const auto paused = trees_->pause_upkeep();
+    mender_->tend(0, /*cold_interval_ms=*/0);
+    std::this_thread::sleep_for(std::chrono::seconds(2));
+  }
+  // No row does come back, so the attempts fail, and the third one shows.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  while (!mender_->stats().is_stuck) {
+    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    mender_->note_mended_by_hand();
+    for (int i = 0; i < 2; ++i) mender_->tend(0, /*cold_interval_ms=*/0);
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
 }
 
 }  // namespace
