@@ -16,6 +16,12 @@ OTHER_CAUSES = ("free disk space", "write-ahead log damaged")
 QUICK = ("--cluster-node-timeout", 500, "--cluster-write-acks-timeout", 500)
 
 
+def kill_without_election(nodes, primary):
+    """The primary goes last, or the others might elect a new one before the next kill."""
+    for node in sorted(nodes, key=lambda node: node is primary):
+        node.kill()
+
+
 class Recover(E2ETest):
     def start_set(self, has_witness=False):
         members = self.new_set(*QUICK)
@@ -72,8 +78,7 @@ class Recover(E2ETest):
     def test_a_replica_goes_on_alone_but_only_when_confirmed(self):
         members = self.start_set()
         primary, (heir, other) = members.primary(), members.replicas()
-        primary.kill()
-        other.kill()
+        kill_without_election([primary, other], primary)
         self.await_advice(heir)
         asked = subprocess.run([CLI, "cluster", "recover", "-p", str(heir.port)], input="",
                                capture_output=True, text=True, check=False)
@@ -89,8 +94,7 @@ class Recover(E2ETest):
             members = self.start_set()
             heir = members.replicas()[0] if is_primary_lost else members.primary()
             lost = [node for node in members.nodes if node is not heir]
-            for node in lost:
-                node.kill()
+            kill_without_election(lost, members.primary())
             for node in lost:
                 node.server.renew()
             self.recover(lost[0], heir)
@@ -135,8 +139,7 @@ class Recover(E2ETest):
         members = self.start_set(has_witness=True)
         lost = [members.primary(), members.nodes[2]]
         replica, = set(members.nodes) - set(lost)
-        for node in lost:
-            node.kill()
+        kill_without_election(lost, members.primary())
         for node in lost:
             node.server.renew()
         self.recover(replica, replica)
@@ -179,8 +182,7 @@ class Recover(E2ETest):
         heir, other = [node for node in cluster.nodes
                        if node.nodes()[node.id()]["primary"] == owner.id()]
         self.await_copies([heir], 1)
-        owner.kill()
-        other.kill()
+        kill_without_election([owner, other], owner)
         entry = next(node for node in cluster.nodes if node not in (owner, heir, other))
         self.recover(entry, heir)
         wait_until(lambda: heir.call("GET", "b") == ("$", b"v"), SETTLE_TIMEOUT_S, "it serves")
