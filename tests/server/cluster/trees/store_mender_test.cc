@@ -6,6 +6,7 @@
 #include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
@@ -67,7 +68,8 @@ class MendedStore : public ::testing::Test {
         StoreMender::Peers{
             [this] { return peers_; },
             [this](const std::string&, const TreeLeaf& leaf) { return rows_of(leaf); },
-            [](const std::string&, uint16_t) { return Status::unavailable("it has no index"); }});
+            [](const std::string&, uint16_t) { return Status::unavailable("it has no index"); },
+            [this] { ++snapshot_requests_; }});
   }
   void close() {
     mender_.reset();
@@ -181,6 +183,7 @@ class MendedStore : public ::testing::Test {
   std::vector<ReconcileRow> theirs_;
   std::vector<std::string> damaged_;
   int asked_ = 0;
+  std::atomic<int> snapshot_requests_{0};
   WriterId next_writer_ = 1;
 };
 
@@ -223,20 +226,15 @@ TEST_F(MendedStore, TriesAgainWithoutAPauseWhenRowsCameBackByHand) {
   damage_tables(1000);
   open();
   meet_damage();
-  peers_.clear();
-  {
-    // The first attempt takes two seconds, so a pause of forty would follow.
-    const auto paused = trees_->pause_upkeep();
-    mender_->tend(0, /*cold_interval_ms=*/0);
-    std::this_thread::sleep_for(std::chrono::seconds(2));
-  }
-  // No row does come back, so the attempts fail, and the third one shows.
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-  while (!mender_->stats().is_stuck) {
+  // No row does come back, so all attempts fail, and each third one asks for a snapshot. The pauses
+  // between nine attempts would add up to more than eight minutes.
+  theirs_.clear();
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  while (snapshot_requests_ < 3) {
     ASSERT_LT(std::chrono::steady_clock::now(), deadline);
     mender_->note_mended_by_hand();
     for (int i = 0; i < 2; ++i) mender_->tend(0, /*cold_interval_ms=*/0);
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    std::this_thread::yield();
   }
 }
 
