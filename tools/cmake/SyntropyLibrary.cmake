@@ -19,7 +19,7 @@ target_link_libraries(libsyntropy PRIVATE Threads::Threads fmt::fmt spdlog::spdl
                                           syntropy::protobuf OpenSSL::SSL OpenSSL::Crypto)
 target_compile_features(libsyntropy INTERFACE cxx_std_20)
 if(SYNTROPY_SANITIZE)
-  target_link_options(libsyntropy INTERFACE -fsanitize=${SYNTROPY_SANITIZE})
+  target_link_options(libsyntropy INTERFACE -fsanitize=${SYNTROPY_SANITIZERS})
 endif()
 
 # The headers as an installation has them, so that no other folder of ours is in their users' sight.

@@ -67,9 +67,9 @@ target_compile_definitions(syntropy_flags INTERFACE _FILE_OFFSET_BITS=64)
 
 if(SYNTROPY_SANITIZE)
   if(SYNTROPY_SANITIZE STREQUAL "address")
-    set(sanitizers address,undefined)
+    set(SYNTROPY_SANITIZERS address,undefined)
   elseif(SYNTROPY_SANITIZE STREQUAL "thread")
-    set(sanitizers thread)
+    set(SYNTROPY_SANITIZERS thread)
   else()
     message(FATAL_ERROR "SYNTROPY_SANITIZE is '${SYNTROPY_SANITIZE}': use address or thread, or "
                         "leave it empty. With address, undefined behaviour is found as well")
@@ -77,9 +77,9 @@ if(SYNTROPY_SANITIZE)
   # Line tables are all that a report needs; full debug information doubles the build time.
   set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1")
   target_compile_options(
-    syntropy_flags INTERFACE -fsanitize=${sanitizers} -fno-omit-frame-pointer
+    syntropy_flags INTERFACE -fsanitize=${SYNTROPY_SANITIZERS} -fno-omit-frame-pointer
                              -fno-sanitize-recover=all)
-  target_link_options(syntropy_flags INTERFACE -fsanitize=${sanitizers})
+  target_link_options(syntropy_flags INTERFACE -fsanitize=${SYNTROPY_SANITIZERS})
   # What GCC's optimizer warns of in instrumented code is often wrong; the plain build asks it.
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     target_compile_options(
