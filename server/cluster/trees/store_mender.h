@@ -127,8 +127,7 @@ class StoreMender {
   std::atomic<bool> stopping_{false};  // written with the lock
   std::mutex mutex_;                   // guards all down to the thread
   std::condition_variable wake_;
-  bool has_news_ =
-      false;  // since the last attempt began: more damage, or rows that came back by hand
+  bool has_news_ = false;  // since the last attempt began: more damage, or rows mended by hand
   ColdPace cold_pace_;
   uint64_t cold_positions_ = 0;  // of the step that is due; 0: none is
   std::thread thread_;
